@@ -280,8 +280,8 @@ pub(crate) struct ListOptions {
     pub limit: Option<usize>,
     /// Where to go on.
     pub continue_token: String,
-    /// How long a watch lasts.
-    pub timeout_seconds: Option<u64>,
+    /// How long a watch lasts; `None` where the server chooses.
+    pub timeout_seconds: Option<u32>,
     /// Whether a watch wants bookmarks.
     pub allow_watch_bookmarks: bool,
     /// Whether a watch begins with the objects as they are.
@@ -337,11 +337,16 @@ impl ListOptions {
             },
             limit: limit.and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit > 0),
             continue_token,
-            timeout_seconds: timeout.and_then(|seconds| u64::try_from(seconds).ok()),
+            timeout_seconds: timeout.and_then(watch_seconds),
             allow_watch_bookmarks: query.flag("allowWatchBookmarks").unwrap_or(false),
             send_initial_events,
         })
     }
+}
+
+/// Zero is no wish at all, less than that is over at once, and a century is as good as more.
+fn watch_seconds(asked: i64) -> Option<u32> {
+    (asked != 0).then(|| u32::try_from(asked.max(0)).unwrap_or(u32::MAX))
 }
 
 fn wrong_list(

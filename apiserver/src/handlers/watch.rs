@@ -140,9 +140,10 @@ struct Watcher {
 
 impl Watcher {
     fn new(call: &Call<'_>, options: ListOptions, form: Form) -> Self {
-        let lasts = options
-            .timeout_seconds
-            .map_or_else(|| random_between(call.server.min_request_timeout), Duration::from_secs);
+        let lasts = match options.timeout_seconds {
+            Some(seconds) => Duration::from_secs(seconds.into()),
+            None => random_between(call.server.min_request_timeout),
+        };
         Self {
             server: Arc::clone(call.server),
             resource: Arc::clone(&call.resource),

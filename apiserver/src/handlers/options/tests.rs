@@ -83,3 +83,12 @@ fn dry_run_knows_one_value() {
          supported values: \"All\""
     );
 }
+
+#[test]
+fn a_watch_lasts_as_long_as_it_asks_within_what_a_clock_can_tell() {
+    let lasts = |seconds: i64| {
+        let query = Query::parse(&format!("timeoutSeconds={seconds}"));
+        ListOptions::read(&query, true).unwrap().timeout_seconds
+    };
+    assert_eq!([0, -1, 5, i64::MAX].map(lasts), [None, Some(0), Some(5), Some(u32::MAX)]);
+}
