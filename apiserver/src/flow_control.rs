@@ -22,6 +22,7 @@ use crate::metrics::{Counting, Metrics};
 use crate::options::Config;
 use crate::reply::Failure;
 use crate::request::{Record, Turn};
+use crate::selector::FieldSelector;
 
 /// A request without a deadline waits for this part of `--request-timeout` at most.
 const DEFAULT_WAIT_PARTS: u32 = 4;
@@ -239,10 +240,14 @@ impl FlowControl {
 
     /// Counts a watch for the work estimates of requests that change what it looks at.
     #[must_use]
-    pub fn register_watch(&self, info: &RequestInfo) -> Option<WatchRegistration> {
+    pub fn register_watch(
+        &self,
+        info: &RequestInfo,
+        fields: &FieldSelector,
+    ) -> Option<WatchRegistration> {
         match (&self.limiter, target(info)) {
             (Limiter::Levels(controller), Target::Resource(target)) => {
-                controller.register_watch(&target, None)
+                controller.register_watch(&target, fields.required("spec.nodeName"))
             }
             _ => None,
         }

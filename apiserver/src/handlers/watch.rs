@@ -144,6 +144,7 @@ impl Watcher {
             Some(seconds) => Duration::from_secs(seconds.into()),
             None => random_between(call.server.min_request_timeout),
         };
+        let counted = call.server.flow_control.register_watch(&call.request.info, &options.fields);
         Self {
             server: Arc::clone(call.server),
             resource: Arc::clone(&call.resource),
@@ -161,7 +162,7 @@ impl Watcher {
                 &call.resource.kind.version,
                 &call.resource.described.plural,
             ),
-            _counted: call.server.flow_control.register_watch(&call.request.info),
+            _counted: counted,
         }
     }
 

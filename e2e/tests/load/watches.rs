@@ -1,4 +1,4 @@
-//! A watch holds its seat until its client took the events that it begins with.
+//! What watches cost: seats at their start, and work for those who write.
 
 use std::io::Read as _;
 use std::time::Duration;
@@ -71,6 +71,18 @@ fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
     });
     assert!(ended.is_some(), "the watch still counts as running");
     loaded.assert_at_rest();
+}
+
+#[test]
+fn watches_of_the_pods_of_one_node_make_no_write_wider() {
+    let loaded = Loaded::start(&[]);
+    let _open = ["spec.nodeName%3Dn1", "spec.nodeName%3D", ""].map(|selector| {
+        let watch = Call::of("GET", format!("/api/v1/pods?watch=1&fieldSelector={selector}"));
+        loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap()
+    });
+    loaded.call(&as_user(Call::of("DELETE", "/api/v1/namespaces/default/pods/none"), "writer"));
+    let watches = "apiserver_flowcontrol_watch_count_samples";
+    assert_eq!(loaded.metrics().mean(watches, &[("flow_schema", "global-default")]), 2.0);
 }
 
 fn contains(text: &[u8], part: &[u8]) -> bool {
