@@ -1,5 +1,7 @@
 //! Getting and listing (spec: apimachinery 2.6, 3.1 to 3.3).
 
+use std::borrow::Cow;
+
 use api::status::Status;
 use storage::Revision;
 use storage::cache::{Freshness, List, ReadError};
@@ -106,16 +108,16 @@ impl Call<'_> {
         let from = prefix.clone() + start.as_deref().unwrap_or_default();
         let below = list.below(&prefix);
         let begin = below.partition_point(|entry| entry.key.as_str() < from.as_str());
-        let mut candidates = below[begin..].to_vec();
+        let mut candidates = Cow::Borrowed(&below[begin..]);
         let by_fields = needs_whole(options.fields.fields());
         if by_fields {
-            candidates = self.as_served(candidates).await?;
+            candidates = self.as_served(candidates.into_owned()).await?.into();
         }
         let limit = options.limit.filter(|_| !options.takes_any_version());
         let limit = limit.unwrap_or(usize::MAX);
         let mut entries = Vec::new();
         let mut looked_at = 0;
-        for entry in &candidates {
+        for entry in candidates.iter() {
             looked_at += 1;
             if selects(options, &self.resource, &entry.object) {
                 entries.push(ObjectEntry::clone(entry));
