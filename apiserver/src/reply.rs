@@ -49,6 +49,15 @@ pub enum Reply {
         /// The form.
         accepted: Accepted,
     },
+    /// An object or a list in protobuf.
+    Protobuf {
+        /// The HTTP status code.
+        code: u16,
+        /// The envelope.
+        body: Bytes,
+        /// The same as JSON text, where the audit log tells it.
+        audited: Option<Bytes>,
+    },
     /// A Status that is no failure.
     Status(Box<Status>, Accepted),
     /// Plain text.
@@ -229,6 +238,11 @@ fn render(record: &Record, reply: Reply) -> Response<Body> {
             long_work::run(text.len() >= long_work::LONG_BYTES_MIN, || {
                 let (content_type, body) = in_form(record, text, accepted);
                 compressed(record, code, content_type, body)
+            })
+        }
+        Reply::Protobuf { code, body, .. } => {
+            long_work::run(body.len() >= long_work::LONG_BYTES_MIN, || {
+                compressed(record, code, MediaType::Protobuf.name(), body)
             })
         }
         Reply::Status(status, accepted) => {

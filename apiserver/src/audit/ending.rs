@@ -45,6 +45,9 @@ impl Ending {
                     object: tells_objects.then(|| text.clone()),
                 }
             }
+            Ok(Reply::Protobuf { audited, .. }) => {
+                Self::Given { status: None, object: audited.clone() }
+            }
             Ok(Reply::Status(status, _)) => Self::of_status(status, tells_objects),
             // Who takes no form that there is gets a text that nobody logs.
             Err(Failure::Status(status) | Failure::Forbidden(status)) if status.code != 406 => {

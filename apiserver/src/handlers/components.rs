@@ -14,9 +14,9 @@ use storage::{Key, Revision};
 use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
-use super::present::{IncludeObject, ListMeta, Presenter};
+use super::present::{ListMeta, Presenter};
 use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
-use crate::codec::accept::{self, Transform};
+use crate::codec::accept;
 use crate::objects::Object;
 use crate::reply::Reply;
 use crate::request::Authorized;
@@ -73,12 +73,7 @@ pub(super) fn serve(server: &Server, request: &Authorized, name: &str) -> Result
     check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
     note_deprecation(&request.record, resource);
     let accepted = request.negotiate(&accept::OBJECT)?;
-    let include_object = match accepted.transform {
-        Transform::Table(_) => IncludeObject::parse(request.query.text("includeObject"))?,
-        _ => IncludeObject::Metadata,
-    };
-    let now = server.clock.timestamp();
-    let presenter = Presenter { resource, accepted, include_object, now };
+    let presenter = Presenter::of(request, resource, accepted, server.clock.timestamp())?;
     let store = store(server.storage_status().failure.as_deref());
     let store = Object::unstored(store, resource.layout);
     match name {

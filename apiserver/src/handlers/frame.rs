@@ -29,12 +29,7 @@ pub(super) fn write(
     object: &[u8],
 ) -> Option<Bytes> {
     if media_type == MediaType::Protobuf {
-        let object = protobuf::known::write_text(object)?;
-        let event = protobuf::watch_event(event_type, &object);
-        return match framing {
-            Framing::Messages => Some(event.into()),
-            Framing::Stream => protobuf::with_length(&event).map(Bytes::from),
-        };
+        return write_protobuf(framing, event_type, &protobuf::known::write_text(object)?);
     }
     let mut line = Vec::with_capacity(object.len() + 40);
     line.extend_from_slice(b"{\"type\":\"");
@@ -43,6 +38,15 @@ pub(super) fn write(
     line.extend_from_slice(object);
     line.extend_from_slice(b"}\n");
     Some(line.into())
+}
+
+/// An event about an object that is in its envelope already.
+pub(super) fn write_protobuf(framing: Framing, event_type: &str, object: &[u8]) -> Option<Bytes> {
+    let event = protobuf::watch_event(event_type, object);
+    match framing {
+        Framing::Messages => Some(event.into()),
+        Framing::Stream => protobuf::with_length(&event).map(Bytes::from),
+    }
 }
 
 #[cfg(test)]

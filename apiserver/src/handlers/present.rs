@@ -7,10 +7,11 @@ use bytes::Bytes;
 use serde_json::{Value, json};
 
 use crate::codec::accept::{Accepted, MetaVersion, Transform};
-use crate::codec::{MediaType, json as text};
+use crate::codec::{MediaType, json as text, protobuf};
 use crate::objects::{Object, ObjectEntry};
 use crate::reply::Reply;
-use crate::resources::Resource;
+use crate::request::Authorized;
+use crate::resources::{GroupVersionKind, Resource};
 use api::time::Timestamp;
 
 /// What of an object stands in the rows of a Table.
@@ -43,6 +44,8 @@ pub(super) struct Presenter<'a> {
     pub(super) accepted: Accepted,
     pub(super) include_object: IncludeObject,
     pub(super) now: Timestamp,
+    /// The audit log tells the answer, in JSON whatever the client gets.
+    pub(super) is_audited: bool,
 }
 
 /// The metadata of a list.
@@ -79,12 +82,26 @@ impl ListMeta {
     }
 }
 
-impl Presenter<'_> {
+impl<'a> Presenter<'a> {
+    /// Shows objects as a request asks for.
+    pub(super) fn of(
+        request: &Authorized,
+        resource: &'a Resource,
+        accepted: Accepted,
+        now: Timestamp,
+    ) -> Result<Self, Status> {
+        let include_object = match accepted.transform {
+            Transform::Table(_) => IncludeObject::parse(request.query.text("includeObject"))?,
+            _ => IncludeObject::Metadata,
+        };
+        let is_audited = request.record.audit.tells(audit::Level::RequestResponse);
+        Ok(Self { resource, accepted, include_object, now, is_audited })
+    }
+
     /// Documents of which nothing is known but a schema have no form in protobuf, other than as
     /// their metadata.
     pub(super) fn check_form(&self, list: bool) -> Result<(), Status> {
-        let protobuf = self.accepted.media_type == MediaType::Protobuf;
-        if self.resource.is_typed() || !protobuf || self.accepted.transform != Transform::None {
+        if self.resource.is_typed() || !self.is_whole_protobuf() {
             return Ok(());
         }
         Err(not_acceptable(format!(
@@ -97,6 +114,9 @@ impl Presenter<'_> {
     /// One object as an answer.
     pub(super) fn object(&self, code: u16, object: &Object) -> Result<Reply, Status> {
         self.check_form(false)?;
+        if let Some(body) = self.object_protobuf(object) {
+            return Ok(self.protobuf(code, body, || object.full_json(self.resource)));
+        }
         Ok(Reply::Json {
             code,
             text: self.object_text(object, true)?.into(),
@@ -107,9 +127,6 @@ impl Presenter<'_> {
     /// One object as text. `columns` says whether a Table has its headings.
     pub(super) fn object_text(&self, object: &Object, columns: bool) -> Result<Vec<u8>, Status> {
         match self.accepted.transform {
-            Transform::None if self.accepted.media_type == MediaType::Protobuf => {
-                Ok(object.sent_json(self.resource))
-            }
             Transform::None => Ok(object.full_json(self.resource)),
             Transform::Table(version) => {
                 let resource_version = &object.metadata.resource_version;
@@ -136,6 +153,9 @@ impl Presenter<'_> {
     /// A list as an answer.
     pub(super) fn list(&self, entries: &[ObjectEntry], meta: &ListMeta) -> Result<Reply, Status> {
         self.check_form(true)?;
+        if let Some(body) = self.list_protobuf(entries, meta) {
+            return Ok(self.protobuf(200, body, || self.plain_list(entries, meta)));
+        }
         let text: Bytes = match self.accepted.transform {
             Transform::None => self.plain_list(entries, meta).into(),
             Transform::Table(version) => {
@@ -168,6 +188,33 @@ impl Presenter<'_> {
             }
         };
         Ok(Reply::Json { code: 200, text, accepted: self.accepted })
+    }
+
+    fn is_whole_protobuf(&self) -> bool {
+        self.accepted.media_type == MediaType::Protobuf
+            && self.accepted.transform == Transform::None
+    }
+
+    /// One object in its envelope, if that is the form that is asked for.
+    pub(super) fn object_protobuf(&self, object: &Object) -> Option<Vec<u8>> {
+        let message = self.is_whole_protobuf().then(|| object.message(self.resource))??;
+        Some(protobuf::seal(&self.resource.kind, &message))
+    }
+
+    /// Joins the messages that are already there, if that is the form that is asked for.
+    fn list_protobuf(&self, entries: &[ObjectEntry], meta: &ListMeta) -> Option<Vec<u8>> {
+        if !self.is_whole_protobuf() {
+            return None;
+        }
+        let messages = entries.iter().map(|entry| entry.object.message(self.resource));
+        let messages = messages.collect::<Option<Vec<_>>>()?;
+        let GroupVersionKind { group, version, .. } = &self.resource.kind;
+        let kind = GroupVersionKind::new(group, version, &self.resource.described.list_kind);
+        Some(protobuf::seal_list(&kind, &meta.value(), messages))
+    }
+
+    fn protobuf(&self, code: u16, body: Vec<u8>, json: impl FnOnce() -> Vec<u8>) -> Reply {
+        Reply::Protobuf { code, body: body.into(), audited: self.is_audited.then(|| json().into()) }
     }
 
     fn values(&self, entries: &[ObjectEntry]) -> Vec<Value> {
@@ -207,11 +254,7 @@ impl Presenter<'_> {
             if index > 0 {
                 out.push(b',');
             }
-            if self.accepted.media_type == MediaType::Protobuf {
-                entry.object.push_sent_item_json(self.resource, out);
-            } else {
-                entry.object.push_item_json(self.resource, out);
-            }
+            entry.object.push_item_json(self.resource, out);
         }
         out.push(b']');
     }

@@ -8,9 +8,9 @@ use storage::cache::{Freshness, List, ReadError};
 
 use super::Call;
 use super::options::{ListOptions, Match};
-use super::present::{IncludeObject, ListMeta, Presenter};
+use super::present::{ListMeta, Presenter};
 use super::{failure, versions};
-use crate::codec::accept::{self, Accepted, Transform};
+use crate::codec::accept::{self, Accepted};
 use crate::codec::continue_token::ContinueToken;
 use crate::long_work;
 use crate::objects::{Object, ObjectEntry};
@@ -58,9 +58,7 @@ pub(super) async fn list(call: Call<'_>) -> Result<Reply, Status> {
     call.check_fields(&options)?;
     let presenter = call.presenter(accepted)?;
     let page = call.page(&options).await?;
-    // As plain JSON they are only copied.
-    let is_long =
-        accepted.transform != Transform::None && page.entries.len() >= long_work::LONG_OBJECTS_MIN;
+    let is_long = page.entries.len() >= long_work::LONG_OBJECTS_MIN;
     long_work::run(is_long, || presenter.list(&page.entries, &page.meta))
 }
 
@@ -85,12 +83,7 @@ impl Call<'_> {
     }
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
-        let include_object = match accepted.transform {
-            Transform::Table(_) => IncludeObject::parse(self.request.query.text("includeObject"))?,
-            _ => IncludeObject::Metadata,
-        };
-        let now = self.server.clock.timestamp();
-        Ok(Presenter { resource: &self.resource, accepted, include_object, now })
+        Presenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
     }
 
     /// Field selectors name only fields that the kind can be selected by.

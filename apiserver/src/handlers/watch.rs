@@ -54,10 +54,8 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.request.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, true)?;
     call.check_fields(&options)?;
-    let include_object = match accepted.transform {
-        Transform::Table(_) => IncludeObject::parse(call.request.query.text("includeObject"))?,
-        _ => IncludeObject::Metadata,
-    };
+    let presenter = call.presenter(accepted)?;
+    let include_object = presenter.include_object;
     let start = match options.resource_version.as_str() {
         "" => Start::Latest,
         "0" => Start::Any,
@@ -67,7 +65,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
             Start::After(Revision(revision))
         }
     };
-    call.presenter(accepted)?.check_form(false)?;
+    presenter.check_form(false)?;
     accepted
         .check_stream()
         .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))?;
@@ -284,12 +282,17 @@ impl Watcher {
             accepted: self.form.accepted,
             include_object: self.form.include_object,
             now: self.server.clock.timestamp(),
+            is_audited: false,
         }
     }
 
     /// An event; `None` for an object that cannot be shown as asked.
     fn event(&mut self, event_type: &str, object: &Object) -> Option<Bytes> {
-        let text = self.presenter().object_text(object, self.columns).ok()?;
+        let presenter = self.presenter();
+        if let Some(sealed) = presenter.object_protobuf(object) {
+            return frame::write_protobuf(self.form.framing, event_type, &sealed);
+        }
+        let text = presenter.object_text(object, self.columns).ok()?;
         self.columns &= self.form.accepted.transform == Transform::None;
         self.form.write(event_type, &text)
     }

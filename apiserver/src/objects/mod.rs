@@ -3,7 +3,8 @@
 pub mod metadata;
 mod store;
 
-use std::sync::Arc;
+use std::borrow::Cow;
+use std::sync::{Arc, OnceLock};
 
 use api::meta::ObjectMeta;
 use bytes::Bytes;
@@ -12,14 +13,14 @@ use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
 
-use crate::codec::json;
 use crate::codec::raw::RawTexts;
+use crate::codec::{json, protobuf};
 use crate::resources::{Layout, Resource};
 
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 
 /// An object of the watch cache: its text is written once and shared by everyone who gets it.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone)]
 pub struct Object {
     /// What identifies and selects it.
     pub metadata: ObjectMeta,
@@ -28,6 +29,8 @@ pub struct Object {
     json: Bytes,
     /// Its raw JSON, where that was sent in another way than it stands there.
     raw: Option<Arc<RawTexts>>,
+    /// Its protobuf in the stored version, from when somebody first asks for it.
+    message: OnceLock<Option<Box<[u8]>>>,
 }
 
 impl Object {
@@ -63,11 +66,14 @@ impl Object {
             _ => {}
         }
         let metadata = ObjectMeta::deserialize(&value["metadata"]).unwrap_or_default();
-        if raw.is_empty() {
-            return Self { metadata, layout, json: json::to_vec(&value).into(), raw: None };
-        }
-        let json = raw.compacted().write(&value).into();
-        Self { metadata, layout, json, raw: Some(Arc::new(raw)) }
+        let raw = (!raw.is_empty()).then(|| Arc::new(raw));
+        let json = match &raw {
+            None => json::to_vec(&value),
+            Some(raw) => raw.compacted().write(&value),
+        };
+        // A copy: the room that was left for the text to grow in would be kept as long as it is.
+        let json = Bytes::copy_from_slice(&json);
+        Self { metadata, layout, json, raw, message: OnceLock::new() }
     }
 
     /// Its raw JSON, where its value does not tell how that was sent.
@@ -82,13 +88,17 @@ impl Object {
         Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
     }
 
-    /// The JSON with kind and version, and with raw JSON as it was sent: what answers in protobuf
-    /// are made from.
+    /// The message in protobuf, with raw JSON as it was sent; `None` where the kind has none.
     #[must_use]
-    pub fn sent_json(&self, resource: &Resource) -> Vec<u8> {
-        match &self.raw {
-            None => self.full_json(resource),
-            Some(raw) => raw.write(&self.value(resource)),
+    pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
+        let write = || {
+            let type_def = protobuf::known::type_of(&resource.kind)?;
+            Some(protobuf::message(&type_def, &self.value(resource), self.raw.as_deref()))
+        };
+        if resource.is_stored_as_served() {
+            self.message.get_or_init(|| write().map(Box::from)).as_deref().map(Cow::Borrowed)
+        } else {
+            write().map(Cow::Owned)
         }
     }
 
@@ -106,14 +116,6 @@ impl Object {
         } else {
             let served = Self::unstored(self.value(resource), self.layout);
             out.extend_from_slice(served.item_json());
-        }
-    }
-
-    /// Appends the JSON as it stands in lists of a version, with raw JSON as it was sent.
-    pub fn push_sent_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
-        match &self.raw {
-            None => self.push_item_json(resource, out),
-            Some(_) => out.extend_from_slice(&self.sent_json(resource)),
         }
     }
 

@@ -122,7 +122,8 @@ impl Envelope {
 
 /// Puts an object's message into an envelope. The reference writes both empty texts at the end.
 pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
-    let mut out = PREFIX.to_vec();
+    let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
+    out.extend_from_slice(&PREFIX);
     put_message(&mut out, 1, |out| {
         put_bytes(out, 1, api_version.as_bytes());
         put_bytes(out, 2, kind.as_bytes());

@@ -7,15 +7,11 @@ use api::meta::aggregated::ApiGroupDiscoveryList;
 use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions};
 use api::meta::status::Status;
 use api::schema::{Described, TypeDef};
-use kinds::raw;
 use openapi::recorded;
 use openapi::resource::Serves;
-use serde::Deserialize;
 use serde_json::Value;
-use serde_json::value::RawValue;
 
-use super::{DecodeError, decode, encode, encode_list, encode_list_with, encode_with};
-use crate::codec::raw::RawTexts;
+use super::{DecodeError, decode, encode, encode_list};
 use crate::resources::{GroupVersionKind, older};
 
 /// What stands in metadata only; the reference has it in no group of its own.
@@ -80,35 +76,10 @@ pub fn read(
     decode(bytes, expected, &type_of)
 }
 
-/// A document that is given as JSON in protobuf, with raw JSON as it stands there; `None` where its
-/// kind has no protobuf form.
+/// A document that is given as JSON in protobuf; `None` where its kind has no protobuf form.
 #[must_use]
 pub fn write_text(text: &[u8]) -> Option<Vec<u8>> {
-    let document: Value = serde_json::from_slice(text).unwrap_or_default();
-    let kind = kind_of(&document);
-    let members = raw::members(&kind.group, &kind.kind);
-    if !members.is_empty() {
-        let texts = RawTexts::of_json(members, text);
-        return type_of(&kind).map(|type_def| encode_with(&type_def, &kind, &document, &texts));
-    }
-    let item = kind.kind.strip_suffix("List").unwrap_or_default();
-    let members = raw::members(&kind.group, item);
-    if members.is_empty() {
-        return write(&document);
-    }
-    let items: Items<'_> = serde_json::from_slice(text).unwrap_or_default();
-    let texts =
-        items.items.into_iter().map(|item| RawTexts::of_json(members, item.get().as_bytes()));
-    let values = document["items"].as_array().into_iter().flatten();
-    let item = type_of(&GroupVersionKind { kind: item.to_owned(), ..kind.clone() })?;
-    Some(encode_list_with(&item, &kind, &document["metadata"], values.zip(texts)))
-}
-
-/// The items of a list as text.
-#[derive(Default, Deserialize)]
-struct Items<'t> {
-    #[serde(borrow)]
-    items: Vec<&'t RawValue>,
+    write(&serde_json::from_slice(text).ok()?)
 }
 
 /// The kind that a document says it is of.

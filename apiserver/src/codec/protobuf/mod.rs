@@ -82,22 +82,7 @@ pub enum DecodeError {
 /// An object in its envelope.
 #[must_use]
 pub fn encode(type_def: &TypeDef, kind: &GroupVersionKind, object: &Value) -> Vec<u8> {
-    let mut raw = Vec::new();
-    write::message(&mut raw, type_def, object);
-    envelope::seal(&kind.group_version(), &kind.kind, &raw)
-}
-
-/// An object in its envelope, with raw JSON in its places.
-fn encode_with(
-    type_def: &TypeDef,
-    kind: &GroupVersionKind,
-    object: &Value,
-    texts: &RawTexts,
-) -> Vec<u8> {
-    let mut message = Vec::new();
-    write::message(&mut message, type_def, object);
-    let message = raw::write(type_def, &message, texts);
-    envelope::seal(&kind.group_version(), &kind.kind, &message)
+    seal(kind, &message(type_def, object, None))
 }
 
 /// A list in its envelope; `kind` is that of the list, `item` the type of what is in it.
@@ -108,33 +93,41 @@ pub fn encode_list<'v>(
     metadata: &Value,
     items: impl IntoIterator<Item = &'v Value>,
 ) -> Vec<u8> {
-    let mut raw = Vec::new();
-    if let Some(list_meta) = ListMeta::type_def() {
-        wire::put_message(&mut raw, 1, |out| write::message(out, list_meta, metadata));
-    }
-    for value in items {
-        wire::put_message(&mut raw, 2, |out| write::message(out, item, value));
-    }
-    envelope::seal(&kind.group_version(), &kind.kind, &raw)
+    seal_list(kind, metadata, items.into_iter().map(|value| message(item, value, None)))
 }
 
-/// A list in its envelope, with the raw JSON of each item in its places.
-fn encode_list_with<'v>(
-    item: &TypeDef,
+/// An object without an envelope, as it stands in lists, with raw JSON in its places.
+#[must_use]
+pub fn message(type_def: &TypeDef, object: &Value, texts: Option<&RawTexts>) -> Vec<u8> {
+    let mut message = Vec::new();
+    write::message(&mut message, type_def, object);
+    match texts {
+        Some(texts) => raw::write(type_def, &message, texts),
+        None => message,
+    }
+}
+
+/// A [`message`] in its envelope.
+#[must_use]
+pub fn seal(kind: &GroupVersionKind, message: &[u8]) -> Vec<u8> {
+    envelope::seal(&kind.group_version(), &kind.kind, message)
+}
+
+/// A list of [`message`]s in its envelope; `kind` is that of the list.
+#[must_use]
+pub fn seal_list(
     kind: &GroupVersionKind,
     metadata: &Value,
-    items: impl IntoIterator<Item = (&'v Value, RawTexts)>,
+    messages: impl IntoIterator<Item = impl AsRef<[u8]>>,
 ) -> Vec<u8> {
     let mut list = Vec::new();
     if let Some(list_meta) = ListMeta::type_def() {
         wire::put_message(&mut list, 1, |out| write::message(out, list_meta, metadata));
     }
-    for (value, texts) in items {
-        let mut message = Vec::new();
-        write::message(&mut message, item, value);
-        wire::put_bytes(&mut list, 2, &raw::write(item, &message, &texts));
+    for message in messages {
+        wire::put_bytes(&mut list, 2, message.as_ref());
     }
-    envelope::seal(&kind.group_version(), &kind.kind, &list)
+    seal(kind, &list)
 }
 
 /// A Status in its envelope.
