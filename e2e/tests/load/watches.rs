@@ -19,9 +19,7 @@ fn executing(loaded: &Loaded) -> f64 {
     loaded.metrics().sum(gauge, &[("priority_level", "watching")])
 }
 
-#[test]
-fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
-    let mut loaded = Loaded::start(&[]);
+fn create_large_objects(loaded: &Loaded) {
     for number in 0..OBJECTS {
         let object = json!({
             "metadata": {
@@ -33,6 +31,26 @@ fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
         let create = Call::of("POST", LEVELS).with_body(Body::Json(object));
         assert_eq!(loaded.call(&create).0, 201);
     }
+}
+
+#[test]
+fn watches_that_are_not_read_hold_no_copies_of_all_objects() {
+    const WATCHES: usize = 20;
+    let loaded = Loaded::start(&[]);
+    create_large_objects(&loaded);
+    let before = loaded.resident_kilobytes();
+    let watch = Call::of("GET", format!("{LEVELS}?watch=1"));
+    let _unread = [(); WATCHES]
+        .map(|()| loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap());
+    let grown = usize::try_from(loaded.resident_kilobytes().saturating_sub(before)).unwrap();
+    let copies = WATCHES * OBJECTS * ANNOTATION_BYTES / 1024;
+    assert!(grown < copies / 4, "{grown} kB more; copies would take {copies}");
+}
+
+#[test]
+fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
+    let mut loaded = Loaded::start(&[]);
+    create_large_objects(&loaded);
     loaded.create(LEVELS, "watching", &level(1, 64));
     loaded.lead("watcher", &["watcher"], "watching", 600);
     let path = format!(

@@ -1,5 +1,7 @@
 //! Watching (spec: apimachinery 3.5).
 
+mod stream;
+
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -12,10 +14,11 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use http::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use storage::cache::{Event, FUTURE_WAIT, Freshness, ReadError, Subscription};
+use storage::cache::{Event, Freshness, ReadError, Subscription};
 use storage::{EventKind, Revision};
 use tokio::time::Instant;
 
+use self::stream::{Live, Stream};
 use super::frame::Framing;
 use super::options::ListOptions;
 use super::present::{IncludeObject, Presenter};
@@ -26,7 +29,7 @@ use crate::codec::{MediaType, json};
 use crate::draining::Running;
 use crate::flow_control::Seats;
 use crate::metrics::WatchMetrics;
-use crate::objects::{Object, ObjectStore};
+use crate::objects::{Object, ObjectEntry, ObjectStore};
 use crate::reply::Reply;
 use crate::request::query::parse_uint;
 use crate::resources::Resource;
@@ -36,8 +39,6 @@ use crate::server::Server;
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long before its end a watch gets a last bookmark.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
-/// A bookmark that came at a bad moment is tried again after this.
-const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 
 /// The resource version that a watch starts from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -113,6 +114,18 @@ impl Form {
     }
 }
 
+/// An event that is still to be sent. It is written only when the connection takes it: a client that
+/// reads nothing holds references to objects, and no copies of them.
+enum Pending {
+    /// The type of the event, and its object.
+    Object(&'static str, ObjectEntry),
+    /// An object as it was when it last matched, and the revision at which it stopped to.
+    Unselected(ObjectEntry, Revision),
+    Bookmark(Revision),
+    InitialEventsEnd(Revision),
+    Error(Box<Status>),
+}
+
 /// What a watch sends, and how.
 struct Watcher {
     server: Arc<Server>,
@@ -165,7 +178,7 @@ impl Watcher {
     }
 
     async fn start(
-        mut self,
+        self,
         start: Start,
         seats: Seats,
     ) -> Result<impl futures_util::Stream<Item = Bytes>, Status> {
@@ -191,8 +204,7 @@ impl Watcher {
             Ok(subscription) => Some(subscription),
             Err(error @ ReadError::Store(_)) => return Err(failure::read(&error)),
             Err(error) => {
-                let status = json::to_vec(&refusal(&error));
-                pending.extend(self.form.write("ERROR", &status));
+                pending.push_back(Pending::Error(Box::new(refusal(&error))));
                 None
             }
         };
@@ -203,15 +215,18 @@ impl Watcher {
         if let Some(subscription) = &mut subscription {
             self.begin(subscription, wants_state, skip_up_to, &mut pending).await?;
         }
-        self.metrics.begins_with(pending.len());
-        let initial = Initial { _seats: seats, left: pending.len() }.unless_over();
         let next_bookmark = self.first_bookmark();
         let live = subscription.map(|subscription| Live {
-            skip_up_to: skip_up_to.max(subscription.revision_if(wants_state)),
+            // Without the state, what comes next is told from the past by the subscription itself.
+            skip_up_to: if wants_state {
+                skip_up_to.max(subscription.revision)
+            } else {
+                skip_up_to
+            },
             events: subscription.events,
             next_bookmark,
         });
-        let stream = Stream { watcher: self, pending, initial, live };
+        let stream = Stream::new(self, pending, seats, live);
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {
             stream.next().await.map(|bytes| (bytes, stream))
         }))
@@ -219,21 +234,21 @@ impl Watcher {
 
     /// The events that are there at the start.
     async fn begin(
-        &mut self,
+        &self,
         subscription: &mut Subscription<Object>,
         wants_state: bool,
         skip_up_to: Revision,
-        pending: &mut VecDeque<Bytes>,
+        pending: &mut VecDeque<Pending>,
     ) -> Result<(), Status> {
         if let (true, Some(list)) = (wants_state, subscription.initial.take()) {
             let entries = list.entries.to_vec();
             for entry in versions::as_served(&self.server, &self.resource, entries).await? {
                 if self.takes(&entry.object) {
-                    pending.extend(self.event("ADDED", &entry.object));
+                    pending.push_back(Pending::Object("ADDED", entry));
                 }
             }
             if self.options.allow_watch_bookmarks {
-                pending.extend(self.bookmark(subscription.revision, true));
+                pending.push_back(Pending::InitialEventsEnd(subscription.revision));
             }
         }
         for event in std::mem::take(&mut subscription.backlog) {
@@ -251,28 +266,37 @@ impl Watcher {
     }
 
     /// What a change is to this watch.
-    async fn change(&mut self, event: Arc<Event<Object>>) -> Result<Option<Bytes>, Status> {
+    async fn change(&self, event: Arc<Event<Object>>) -> Result<Option<Pending>, Status> {
         let event = versions::event_as_served(&self.server, &self.resource, event).await?;
         Ok(self.matched(&event))
     }
 
     /// Objects come, change and go as they match or not.
-    fn matched(&mut self, event: &Event<Object>) -> Option<Bytes> {
-        let before = event.previous.as_ref().is_some_and(|entry| self.takes(&entry.object));
+    fn matched(&self, event: &Event<Object>) -> Option<Pending> {
+        let before = event.previous.as_ref().filter(|entry| self.takes(&entry.object));
         let after = event.kind == EventKind::Put && self.takes(&event.current.object);
+        let current = |event_type| Some(Pending::Object(event_type, Arc::clone(&event.current)));
         match (before, after) {
-            (false, false) => None,
-            (false, true) => self.event("ADDED", &event.current.object),
-            (true, true) => self.event("MODIFIED", &event.current.object),
-            (true, false) if event.kind == EventKind::Delete => {
-                self.event("DELETED", &event.current.object)
+            (None, false) => None,
+            (None, true) => current("ADDED"),
+            (Some(_), true) => current("MODIFIED"),
+            (Some(_), false) if event.kind == EventKind::Delete => current("DELETED"),
+            (Some(before), false) => {
+                Some(Pending::Unselected(Arc::clone(before), event.revision()))
             }
-            (true, false) => {
-                // As it was when it last matched, at the revision at which it stopped to.
-                let previous = event.previous.as_ref()?;
-                let object = previous.object.at(event.revision().0, &self.store.resource);
+        }
+    }
+
+    fn write(&mut self, pending: Pending) -> Option<Bytes> {
+        match pending {
+            Pending::Object(event_type, entry) => self.event(event_type, &entry.object),
+            Pending::Unselected(entry, revision) => {
+                let object = entry.object.at(revision.0, &self.store.resource);
                 self.event("DELETED", &object)
             }
+            Pending::Bookmark(revision) => self.bookmark(revision, false),
+            Pending::InitialEventsEnd(revision) => self.bookmark(revision, true),
+            Pending::Error(status) => self.form.write("ERROR", &json::to_vec(&status)),
         }
     }
 
@@ -313,104 +337,6 @@ impl Watcher {
     }
 }
 
-/// Makes the revision that the initial state stands for the one to go on from.
-trait StartsFrom {
-    fn revision_if(&self, wants_state: bool) -> Revision;
-}
-
-impl StartsFrom for Subscription<Object> {
-    fn revision_if(&self, wants_state: bool) -> Revision {
-        // Without the state, what comes next is told from the past by the subscription itself.
-        if wants_state { self.revision } else { Revision(0) }
-    }
-}
-
-struct Live {
-    events: tokio::sync::mpsc::Receiver<Arc<Event<Object>>>,
-    skip_up_to: Revision,
-    next_bookmark: Option<Instant>,
-}
-
-/// The events that a watch begins with, and the seats it holds until the connection took them all
-/// (spec: apf 8.4). What comes later costs nobody a seat.
-struct Initial {
-    _seats: Seats,
-    left: usize,
-}
-
-impl Initial {
-    fn unless_over(self) -> Option<Self> {
-        (self.left > 0).then_some(self)
-    }
-
-    fn after_one(self) -> Option<Self> {
-        Self { left: self.left.saturating_sub(1), ..self }.unless_over()
-    }
-}
-
-/// A watch that is being sent.
-struct Stream {
-    watcher: Watcher,
-    pending: VecDeque<Bytes>,
-    /// `None` once they were sent.
-    initial: Option<Initial>,
-    /// `None` for a watch that only says why there is none.
-    live: Option<Live>,
-}
-
-impl Stream {
-    /// Says why there is nothing more to come.
-    fn end_with(&mut self, status: &Status) {
-        self.pending.extend(self.watcher.form.write("ERROR", &json::to_vec(status)));
-        self.live = None;
-    }
-
-    /// The next piece; `None` at the end.
-    async fn next(&mut self) -> Option<Bytes> {
-        loop {
-            if let Some(bytes) = self.pending.pop_front() {
-                self.watcher.metrics.sent(bytes.len());
-                self.initial = self.initial.take().and_then(Initial::after_one);
-                return Some(bytes);
-            }
-            let live = self.live.as_mut()?;
-            let bookmark = live.next_bookmark.unwrap_or(self.watcher.ends_at);
-            tokio::select! {
-                event = live.events.recv() => {
-                    let event = event?;
-                    if event.revision() > live.skip_up_to {
-                        match self.watcher.change(event).await {
-                            Ok(bytes) => self.pending.extend(bytes),
-                            Err(status) => self.end_with(&status),
-                        }
-                    }
-                }
-                () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
-                () = tokio::time::sleep_until(bookmark), if live.next_bookmark.is_some() => {
-                    // Read before it is seen that no event waits, so that none is behind it.
-                    let revision = self.watcher.store.cache.progress();
-                    let now = Instant::now();
-                    // A closed channel may hide events that were never sent.
-                    if live.events.is_empty() && !live.events.is_closed() {
-                        self.pending.extend(self.watcher.bookmark(revision, false));
-                        live.next_bookmark = Some(self.watcher.bookmark_after(now));
-                    } else {
-                        live.next_bookmark = Some(now + BOOKMARK_RETRY);
-                    }
-                }
-                () = self.watcher.server.draining.refuses(), if !self.watcher.is_ending => {
-                    let rest = self.watcher.server.draining.watch_may_last();
-                    if rest.is_zero() {
-                        return None;
-                    }
-                    self.watcher.is_ending = true;
-                    self.watcher.ends_at = self.watcher.ends_at.min(Instant::now() + rest);
-                }
-            }
-        }
-    }
-}
-
 fn refusal(error: &ReadError) -> Status {
     match error {
         ReadError::TooOld { requested, oldest } => {
@@ -426,6 +352,5 @@ fn random_between(at_least: Duration) -> Duration {
         uuid::Uuid::new_v4().as_bytes()[0],
         uuid::Uuid::new_v4().as_bytes()[1],
     ]);
-    debug_assert!(FUTURE_WAIT < Duration::from_secs(60));
     at_least + at_least.mul_f64(f64::from(random) / f64::from(u16::MAX))
 }
