@@ -12,13 +12,15 @@ use crate::target::Target;
 
 pub(super) const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 
+pub(super) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
 const BINDINGS: &str = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
 
 /// Who sends all load.
-const USER: &str = "alice";
+pub(super) const USER: &str = "alice";
 
 /// After this the server's own controller has written the status of an object.
-const SETTLED_WAIT: Duration = Duration::from_secs(30);
+pub(super) const SETTLED_WAIT: Duration = Duration::from_secs(30);
 
 /// A FlowSchema below the one that serves the load's own user, so that it costs that user nothing.
 pub(super) fn flow_schema(name: &str) -> Value {

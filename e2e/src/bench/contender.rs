@@ -35,8 +35,9 @@ impl Program {
         Self::Ours(plan.server.clone())
     }
 
-    pub(super) fn reference(baseline: &Baseline) -> Self {
-        Self::Reference(baseline.clone())
+    /// Ours, and the reference if the plan has one.
+    pub(super) fn all(plan: &Plan) -> impl Iterator<Item = Self> {
+        std::iter::once(Self::ours(plan)).chain(plan.baseline.clone().map(Self::Reference))
     }
 
     pub(super) fn name(&self) -> &'static str {

@@ -35,6 +35,7 @@ const NAME: &str = "bench-fan-out";
 /// checked.
 #[derive(Debug, Clone)]
 pub struct FanOut {
+    server: &'static str,
     watchers: usize,
     events: usize,
     /// From the first write to the last event at the last watcher.
@@ -62,9 +63,9 @@ impl FanOut {
 
 impl fmt::Display for FanOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { watchers, events, .. } = self;
+        let Self { server, watchers, events, .. } = self;
         let [took, wrote] = [self.took, self.wrote].map(|time| time.as_secs_f64());
-        writeln!(f, "{events} events to each of {watchers} watchers, on a connection each")?;
+        writeln!(f, "{server}: {events} events to each of {watchers} watchers")?;
         writeln!(f, "  all delivered, in order, after {took:.2} s; written after {wrote:.2} s")?;
         writeln!(f, "  delivered        {:.0} events per second", self.per_second())?;
         writeln!(f, "  idle watch       {:.1} kB, TLS included", self.kilobytes_per_watch())?;
@@ -72,10 +73,10 @@ impl fmt::Display for FanOut {
     }
 }
 
-pub(super) fn measure(plan: &Plan) -> Result<FanOut, Error> {
+pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
     raise_descriptor_limit()?;
     let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
-    let running = Program::ours(plan).start(folder.path())?;
+    let running = program.start(folder.path())?;
     running.open()?;
     let target = running.target();
     let version = create_settled(target, NAME)?;
@@ -103,6 +104,7 @@ pub(super) fn measure(plan: &Plan) -> Result<FanOut, Error> {
             watcher.join().unwrap_or_else(|_| Err(Error::Http("a watcher panicked".to_owned())))?;
         }
         Ok(FanOut {
+            server: program.name(),
             watchers: plan.watchers,
             events: plan.events,
             took: begin.elapsed(),
@@ -190,6 +192,7 @@ mod tests {
     #[test]
     fn figures_are_for_all_watchers_together_and_for_each() {
         let fan_out = FanOut {
+            server: "a server",
             watchers: 10,
             events: 20,
             took: Duration::from_secs(2),
@@ -200,7 +203,7 @@ mod tests {
         };
         assert_eq!(
             fan_out.to_string(),
-            "20 events to each of 10 watchers, on a connection each\n\
+            "a server: 20 events to each of 10 watchers\n\
              \x20 all delivered, in order, after 2.00 s; written after 0.50 s\n\
              \x20 delivered        100 events per second\n\
              \x20 idle watch       50.0 kB, TLS included\n\

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::common::{FLOW_SCHEMAS, call, create_settled, flow_schema, user, version};
+use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, call, create_settled, flow_schema, user, version};
+use super::jail;
 use super::lanes::{self, Source};
 use crate::case::{Body, Call};
 use crate::clock::now;
@@ -14,7 +15,9 @@ use crate::target::Target;
 /// The object that is applied again and again.
 const APPLIED: &str = "bench-applied";
 
-const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+/// So many objects are patched in turns, so that connections seldom meet at one.
+const PATCHED: u64 = 64;
+
 /// The object that is read with and without Priority and Fairness.
 const SAME: &str = "bench-same";
 const SAME_BYTES: usize = 1000;
@@ -29,6 +32,10 @@ pub(super) enum Kind {
     List,
     /// Applies an object as it is.
     Apply,
+    /// Changes a ConfigMap by a merge patch.
+    Patch,
+    /// Reads at a level without room.
+    Rejected,
     Create,
 }
 
@@ -45,19 +52,26 @@ pub struct Load {
 
 impl Kind {
     /// In the order in which they are sent: what adds objects comes last.
-    pub(super) const ALL: [Self; 4] = [Self::Get, Self::List, Self::Apply, Self::Create];
+    pub(super) const ALL: [Self; 6] =
+        [Self::Get, Self::List, Self::Apply, Self::Patch, Self::Rejected, Self::Create];
 
     fn name(self) -> &'static str {
         match self {
             Self::Get | Self::GetSame => "GET",
             Self::List => "LIST",
             Self::Apply => "APPLY, no change",
+            Self::Patch => "PATCH, durable",
+            Self::Rejected => "GET, 429",
             Self::Create => "CREATE, durable",
         }
     }
 
     fn expected(self) -> u16 {
-        if self == Self::Create { 201 } else { 200 }
+        match self {
+            Self::Create => 201,
+            Self::Rejected => 429,
+            Self::Get | Self::GetSame | Self::List | Self::Apply | Self::Patch => 200,
+        }
     }
 
     fn call(self, number: u64) -> Call {
@@ -66,6 +80,10 @@ impl Kind {
             Self::GetSame => Call::of("GET", format!("{CONFIG_MAPS}/{SAME}")),
             Self::List => Call::of("GET", FLOW_SCHEMAS),
             Self::Apply => apply(),
+            Self::Patch => Call::of("PATCH", format!("{CONFIG_MAPS}/{}", patched(number)))
+                .with_header("Content-Type", "application/merge-patch+json")
+                .with_body(Body::Json(json!({ "data": { "number": number.to_string() } }))),
+            Self::Rejected => jail::request(),
             Self::Create => {
                 let schema = flow_schema(&format!("bench-{number}"));
                 Call::of("POST", FLOW_SCHEMAS).with_body(Body::Json(schema))
@@ -77,10 +95,18 @@ impl Kind {
 
 /// Makes the object of [`Kind::GetSame`], about as large as a FlowSchema.
 pub(super) fn create_same(target: &Target) -> Result<(), Error> {
+    create_config_map(target, SAME)
+}
+
+fn patched(number: u64) -> String {
+    format!("bench-patched-{}", number % PATCHED)
+}
+
+fn create_config_map(target: &Target, name: &str) -> Result<(), Error> {
     let object = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
-        "metadata": { "name": SAME },
+        "metadata": { "name": name },
         "data": { "text": "x".repeat(SAME_BYTES) },
     });
     call(target, &Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object))).map(drop)
@@ -107,12 +133,29 @@ pub(super) fn run(
     connections: usize,
     wait: Duration,
 ) -> Result<Load, Error> {
-    if kind != Kind::Apply {
-        return send_until(target, kind, connections, End::After(wait));
+    let send = |wait| send_until(target, kind, connections, End::After(wait));
+    match kind {
+        Kind::Get | Kind::GetSame | Kind::List | Kind::Create => send(wait),
+        Kind::Apply => without_change(target, || send(wait)),
+        Kind::Patch => {
+            (0..PATCHED).try_for_each(|number| create_config_map(target, &patched(number)))?;
+            send(wait)
+        }
+        Kind::Rejected => {
+            let _held = jail::fill(target)?;
+            send(wait.min(jail::FULL_FOR))
+        }
     }
+}
+
+/// Sees to it that what is applied is there, and that applying it does not write.
+fn without_change(
+    target: &Target,
+    send: impl FnOnce() -> Result<Load, Error>,
+) -> Result<Load, Error> {
     create_settled(target, APPLIED)?;
     let before = version(&call(target, &apply())?);
-    let load = send_until(target, kind, connections, End::After(wait))?;
+    let load = send()?;
     let after = version(&call(target, &apply())?);
     if before == after {
         Ok(load)
@@ -158,7 +201,7 @@ impl Source for Requests<'_> {
             End::At(requests) => self.number >= requests,
         };
         // What is the same each time is made once for each connection.
-        if !over && (bytes.is_empty() || self.kind == Kind::Create) {
+        if !over && (bytes.is_empty() || matches!(self.kind, Kind::Create | Kind::Patch)) {
             let message = self.target.message(&self.kind.call(self.number))?;
             *bytes = message.to_bytes(&self.target.address);
         }

@@ -4,6 +4,7 @@ mod common;
 mod contender;
 mod cost;
 mod fan_out;
+mod jail;
 mod lanes;
 mod lists;
 mod load;
@@ -56,11 +57,7 @@ pub struct Baseline {
 ///
 /// Where a server does not start, or answers other than expected.
 pub fn run(plan: &Plan) -> Result<Vec<Report>, Error> {
-    let mut reports = vec![measure(&contender::Program::ours(plan), plan)?];
-    if let Some(baseline) = &plan.baseline {
-        reports.push(measure(&contender::Program::reference(baseline), plan)?);
-    }
-    Ok(reports)
+    contender::Program::all(plan).map(|program| measure(&program, plan)).collect()
 }
 
 /// Measures what Priority and Fairness costs the server of the plan.
@@ -81,13 +78,13 @@ pub fn lists(plan: &Plan) -> Result<Lists, Error> {
     lists::measure(plan)
 }
 
-/// Measures how fast many watchers learn of changes.
+/// Measures how fast many watchers learn of changes, on all servers of the plan.
 ///
 /// # Errors
 ///
 /// As those of [`run`], and where an event is missing or out of order.
-pub fn fan_out(plan: &Plan) -> Result<FanOut, Error> {
-    fan_out::measure(plan)
+pub fn fan_out(plan: &Plan) -> Result<Vec<FanOut>, Error> {
+    contender::Program::all(plan).map(|program| fan_out::measure(&program, plan)).collect()
 }
 
 fn measure(program: &contender::Program, plan: &Plan) -> Result<Report, Error> {

@@ -9,9 +9,9 @@ use e2e::{Error, binary};
 
 use super::say;
 
-/// Starts the server with its objects on disk and measures start-up, memory, and GETs, LISTs, applies
-/// and durable CREATEs over TLS by an ordinary user; what Priority and Fairness costs a GET; lists of
-/// many objects; and events to many watchers.
+/// Starts the server with its objects on disk and measures start-up, memory, and GETs, LISTs, applies,
+/// 429s, durable PATCHes and CREATEs over TLS by an ordinary user; what Priority and Fairness costs a
+/// GET; lists of many objects; and events to many watchers.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
     /// The server's program; built where left out.
@@ -66,7 +66,9 @@ impl Bench {
         }
         say(&bench::flow_control_cost(&plan)?.to_string());
         say(&bench::lists(&plan)?.to_string());
-        say(&bench::fan_out(&plan)?.to_string());
+        for fan_out in bench::fan_out(&plan)? {
+            say(&fan_out.to_string());
+        }
         Ok(ExitCode::SUCCESS)
     }
 }

@@ -1,0 +1,76 @@
+//! A priority level without room, so that what a 429 costs can be measured.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, SETTLED_WAIT, USER, call, user};
+use crate::case::{Body, Call};
+use crate::clock::poll;
+use crate::error::Error;
+use crate::http::{Connection, Timeouts};
+use crate::target::{Target, send};
+
+const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations";
+const NAME: &str = "bench-jail";
+
+/// For so long the level is sure to stay full: servers end requests after a minute.
+pub(super) const FULL_FOR: Duration = Duration::from_secs(30);
+
+/// What is rejected.
+pub(super) fn request() -> Call {
+    Call::of("GET", format!("{CONFIG_MAPS}/{NAME}")).sent_by(user())
+}
+
+/// Has [`request`] rejected for as long as the connections are kept: on one of them a request that
+/// lacks its last byte is all that the level serves.
+pub(super) fn fill(target: &Target) -> Result<Vec<Connection>, Error> {
+    configure(target)?;
+    let mut held = Vec::new();
+    // Those that come before the configuration is in use take seats elsewhere.
+    let full = poll(SETTLED_WAIT, Duration::from_millis(200), || {
+        let is_full = target.call(&request()).ok()?.head.status == 429;
+        if !is_full {
+            held.push(hold(target).ok()?);
+        }
+        is_full.then_some(())
+    });
+    full.map(|()| held).ok_or_else(|| Error::Http(format!("{NAME} rejects nothing")))
+}
+
+fn hold(target: &Target) -> Result<Connection, Error> {
+    let create = Call::of("POST", CONFIG_MAPS).with_body(Body::Json(json!({}))).sent_by(user());
+    let mut bytes = target.message(&create)?.to_bytes(&target.address);
+    bytes.pop();
+    let mut connection = target.address.connect(Timeouts { each: FULL_FOR, whole: None })?;
+    send(&mut connection, &bytes)?;
+    Ok(connection)
+}
+
+fn configure(target: &Target) -> Result<(), Error> {
+    let level = json!({
+        "type": "Limited",
+        "limited": {
+            "nominalConcurrencyShares": 0,
+            "borrowingLimitPercent": 0,
+            "limitResponse": { "type": "Reject" },
+        },
+    });
+    let schema = json!({
+        "priorityLevelConfiguration": { "name": NAME },
+        "rules": [{
+            "subjects": [{ "kind": "User", "user": { "name": USER } }],
+            "resourceRules": [{
+                "verbs": ["get", "create"],
+                "apiGroups": [""],
+                "resources": ["configmaps"],
+                "namespaces": ["*"],
+            }],
+        }],
+    });
+    for (path, spec) in [(LEVELS, level), (FLOW_SCHEMAS, schema)] {
+        let object = json!({ "metadata": { "name": NAME }, "spec": spec });
+        call(target, &Call::of("POST", path).with_body(Body::Json(object)))?;
+    }
+    Ok(())
+}
