@@ -13,9 +13,11 @@ use auth::authenticate::{
 };
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::{RbacAuthorizer, bootstrap};
-use auth::authorize::{AuthorizationMode, Union};
+use auth::authorize::{
+    Attributes, AuthorizationMode, Authorizer as _, ResourceTarget, Target, Union,
+};
 use auth::impersonate::ConstrainedImpersonation;
-use auth::user::ServiceAccountName;
+use auth::user::{ServiceAccountName, User};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -55,6 +57,12 @@ pub struct Access {
 }
 
 impl Access {
+    /// Whether a user may do something that is not what their request asks for, but part of it.
+    pub(crate) fn allows(&self, user: &User, verb: &str, target: ResourceTarget<'_>) -> bool {
+        let attributes = Attributes { user, verb, target: Target::Resource(target) };
+        self.authorizer.authorize(&attributes).is_allowed()
+    }
+
     /// Reads what the flags name.
     ///
     /// # Errors

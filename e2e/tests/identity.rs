@@ -338,3 +338,19 @@ fn pods_without_a_node_cannot_be_connected_to() {
     let components = get(&server, "admin", "/api/v1/componentstatuses").1;
     assert_eq!(components["items"][0]["conditions"][0]["status"], "True");
 }
+
+#[test]
+fn a_role_that_is_made_of_others_is_not_bound_for_free_while_nobody_fills_it() {
+    let folder = folder();
+    let server = start(&launch(&folder).flag("--disable-admission-plugins=ServiceAccount"));
+    let rules = json!([{ "verbs": ["*"], "apiGroups": ["*"], "resources": ["rolebindings"] }]);
+    allow(&server, "bob", "binder", &rules);
+    let bindings = format!("{RBAC}/namespaces/default/rolebindings");
+    settles(&server, 200, |server| get(server, "bob", &bindings));
+    let binding = json!({
+        "metadata": { "name": "mine" },
+        "roleRef": { "kind": "ClusterRole", "name": "admin" },
+        "subjects": [{ "kind": "User", "name": "bob" }],
+    });
+    assert_eq!(send(&server, "bob", "POST", &bindings, binding).0, 403);
+}

@@ -2,12 +2,13 @@
 
 use api::status::Status;
 use auth::User;
-use auth::authorize::rbac::{PolicyRule, uncovered};
-use auth::authorize::{Attributes, Authorizer as _, ResourceTarget, Target};
+use auth::authorize::rbac::{PolicyRule, Role, has_every_right, rules_by_name, uncovered};
+use auth::authorize::{Authorizer as _, ResourceTarget};
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::write::WriteContext;
-use crate::objects::metadata;
+use crate::objects::{ObjectEntry, metadata};
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 /// Members of this group may do everything, whatever roles say.
@@ -17,11 +18,7 @@ impl WriteContext<'_> {
     /// Refuses roles and bindings that give what their writer does not have, unless the writer may
     /// `escalate` or `bind`. `live` is the object as it was.
     pub(super) fn check_grants(&self, live: Option<&Value>, object: &Value) -> Result<(), Status> {
-        let user = self.origin.user.as_deref();
-        let Some(user) = user.filter(|user| !user.groups.iter().any(|group| group == MASTERS))
-        else {
-            return Ok(());
-        };
+        let Some(user) = self.unprivileged_writer() else { return Ok(()) };
         if self.resource.kind.group != GROUP || self.server.access.rbac.is_none() {
             return Ok(());
         }
@@ -29,17 +26,32 @@ impl WriteContext<'_> {
             return Ok(());
         }
         match self.resource.described.plural.as_str() {
-            "roles" | "clusterroles" => {
-                let name = metadata::text(object, "name");
-                let own = self.resource.described.plural.as_str();
-                if self.may(user, "escalate", own, self.namespace, name) {
-                    return Ok(());
-                }
-                self.check_rules(user, &object["rules"], object)
-            }
+            "roles" | "clusterroles" => self.check_role(user, live, object),
             "rolebindings" | "clusterrolebindings" => self.check_binding(user, object),
             _ => Ok(()),
         }
+    }
+
+    /// The writer, unless that is the server itself or somebody who may do everything anyway.
+    pub(super) fn unprivileged_writer(&self) -> Option<&User> {
+        self.origin.user.as_deref().filter(|user| !user.is_in(MASTERS))
+    }
+
+    fn check_role(&self, user: &User, live: Option<&Value>, role: &Value) -> Result<(), Status> {
+        // The name is that of the path, so that a right to one name creates nothing.
+        if self.may(user, "escalate", &self.resource.described.plural, self.name) {
+            return Ok(());
+        }
+        self.check_rules(user, &Role::deserialize(role).map_err(unreadable)?.rules, role)?;
+        // Selectors can pick any rule that there is, or will be.
+        let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
+        if (selects(role) || live.is_some_and(selects))
+            && !has_every_right(&self.server.access.authorizer.rules_for(user, ""))
+        {
+            let why = "must have cluster-admin privileges to use the aggregationRule";
+            return Err(self.forbidden(role, why));
+        }
+        Ok(())
     }
 
     fn check_binding(&self, user: &User, binding: &Value) -> Result<(), Status> {
@@ -48,7 +60,7 @@ impl WriteContext<'_> {
             Some("Role") => ("roles", self.namespace),
             _ => ("clusterroles", ""),
         };
-        if self.may(user, "bind", plural, self.namespace, name) {
+        if self.may(user, "bind", plural, name) {
             return Ok(());
         }
         let Some(role) = self.server.catalog.peek().stores.peek(GROUP, plural, namespace, name)
@@ -56,27 +68,41 @@ impl WriteContext<'_> {
             let resource = api::status::GroupResource { group: GROUP, resource: plural };
             return Err(Status::not_found(resource, name));
         };
-        let role: Value = serde_json::from_slice(role.object.item_json()).unwrap_or_default();
-        self.check_rules(user, &role["rules"], binding)
+        let role = read_role(&role)?;
+        let rules = match role.aggregation_rule {
+            None => role.rules,
+            Some(_) => self.aggregated_rules(name)?,
+        };
+        self.check_rules(user, &rules, binding)
     }
 
-    fn may(&self, user: &User, verb: &str, resource: &str, namespace: &str, name: &str) -> bool {
+    /// What the authorizer grants by a role that is made of others, whether or not a controller
+    /// has written that into it.
+    fn aggregated_rules(&self, name: &str) -> Result<Vec<PolicyRule>, Status> {
+        let served = self.server.served();
+        let store =
+            served.stores.find(GROUP, "clusterroles").ok_or_else(Status::unknown_resource)?;
+        let list = store.cache.peek_list();
+        let roles = list.entries.iter().map(read_role).collect::<Result<Vec<_>, _>>()?;
+        Ok(rules_by_name(&roles).remove(name).unwrap_or_default())
+    }
+
+    fn may(&self, user: &User, verb: &str, resource: &str, name: &str) -> bool {
         let target = ResourceTarget {
             group: GROUP,
             version: &self.resource.kind.version,
             resource,
-            namespace,
+            namespace: self.namespace,
             name,
             ..ResourceTarget::default()
         };
-        let attributes = Attributes { user, verb, target: Target::Resource(target) };
-        self.server.access.authorizer.authorize(&attributes).is_allowed()
+        self.server.access.allows(user, verb, target)
     }
 
-    fn check_rules(&self, user: &User, rules: &Value, object: &Value) -> Result<(), Status> {
-        let rules: Vec<PolicyRule> = serde_json::from_value(rules.clone()).unwrap_or_default();
+    fn check_rules(&self, user: &User, rules: &[PolicyRule], object: &Value) -> Result<(), Status> {
         let own = self.server.access.authorizer.rules_for(user, self.namespace);
-        let missing = uncovered(&own, &rules);
+        let missing =
+            uncovered(&own, rules).map_err(|why| self.forbidden(object, &why.to_string()))?;
         if missing.is_empty() {
             return Ok(());
         }
@@ -88,9 +114,16 @@ impl WriteContext<'_> {
             groups.join(" "),
             missing.join("\n")
         );
-        let name = metadata::text(object, "name");
-        Err(Status::forbidden(self.resource.group_resource(), name, &why))
+        Err(self.forbidden(object, &why))
     }
+}
+
+fn read_role(entry: &ObjectEntry) -> Result<Role, Status> {
+    serde_json::from_slice(entry.object.item_json()).map_err(unreadable)
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Status {
+    Status::internal_error(&format!("a role cannot be read: {error}"))
 }
 
 /// Whether nothing changed but who owns the object and what holds it: the garbage collector writes that

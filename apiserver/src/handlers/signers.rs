@@ -4,7 +4,7 @@
 
 use api::status::Status;
 use auth::User;
-use auth::authorize::{Attributes, Authorizer as _, ResourceTarget, Target};
+use auth::authorize::ResourceTarget;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
@@ -13,7 +13,6 @@ use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
 
 use super::part::Part;
 use super::write::WriteContext;
-use crate::objects::metadata;
 
 const GROUP: &str = "certificates.k8s.io";
 const REQUESTS: &str = "certificatesigningrequests";
@@ -77,14 +76,13 @@ impl WriteContext<'_> {
                 name,
                 ..ResourceTarget::default()
             };
-            let attributes = Attributes { user, verb, target: Target::Resource(target) };
-            self.server.access.authorizer.authorize(&attributes).is_allowed()
+            self.server.access.allows(user, verb, target)
         };
         if may(signer) || may(&format!("{domain}/*")) {
             return Ok(());
         }
         let why = format!("user not permitted to {to} signerName {}", go_quote(signer));
-        Err(self.forbidden_by_signer(object, &why))
+        Err(self.forbidden(object, &why))
     }
 
     /// Nobody gets a certificate that makes them do everything.
@@ -97,16 +95,10 @@ impl WriteContext<'_> {
             Ok(true) => {
                 let why =
                     format!("use of {CLIENT_SIGNER} signer with {MASTERS} group is not allowed");
-                Err(self.forbidden_by_signer(object, &why))
+                Err(self.forbidden(object, &why))
             }
-            Err(why) => {
-                Err(self.forbidden_by_signer(object, &format!("failed to parse CSR: {why}")))
-            }
+            Err(why) => Err(self.forbidden(object, &format!("failed to parse CSR: {why}"))),
         }
-    }
-
-    fn forbidden_by_signer(&self, object: &Value, why: &str) -> Status {
-        Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
     }
 }
 

@@ -111,6 +111,11 @@ impl<'c> WriteContext<'c> {
         warnings.into_iter().for_each(|warning| record.warn(warning));
     }
 
+    /// 403 about an object.
+    pub(super) fn forbidden(&self, object: &Value, why: &str) -> Status {
+        Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
+    }
+
     /// Sees to it that the object is in the namespace of the request.
     fn place(&self, object: &mut Value) -> Result<(), Status> {
         if self.namespace.is_empty() {

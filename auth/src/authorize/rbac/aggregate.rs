@@ -9,7 +9,8 @@ use super::rule::PolicyRule;
 ///
 /// Roles contribute in the order of their names and each rule once. Aggregated roles may be parts
 /// of others; rules only grow, so passing over the roles until nothing changes comes to an end.
-pub(super) fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
+#[must_use]
+pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
     let mut roles: Vec<&Role> = cluster_roles.iter().collect();
     roles.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
     let mut rules: BTreeMap<&str, Vec<PolicyRule>> = roles

@@ -14,31 +14,65 @@ enum Right<'a> {
     Path { path: &'a str, verb: &'a str },
 }
 
+/// How many rights the rules of one role may give, and how many bytes their names may have together.
+/// A rule gives the product of its lists: a few kilobytes name billions.
+const RIGHTS_MAX: usize = 100_000;
+const RIGHTS_BYTES_MAX: usize = 16 << 20;
+/// How many missing rights are told.
+const TOLD_MAX: usize = 2_000;
+
+/// Rules that give more rights than are looked through.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the rules grant too many permissions to be compared with those currently held")]
+pub struct TooManyRights;
+
 /// What rules give that none of somebody's own rules gives, a line for each resource, as the
 /// reference writes it. Nothing if all is theirs.
-#[must_use]
-pub fn uncovered(own: &UserRules, rules: &[PolicyRule]) -> Vec<String> {
-    let rights = rules.iter().flat_map(rights);
-    describe(rights.filter(|right| !has(own, right)))
+///
+/// # Errors
+/// [`TooManyRights`]
+pub fn uncovered(own: &UserRules, rules: &[PolicyRule]) -> Result<Vec<String>, TooManyRights> {
+    let all = || rules.iter().flat_map(rights);
+    if all().nth(RIGHTS_MAX).is_some() || all().map(Right::bytes).sum::<usize>() > RIGHTS_BYTES_MAX
+    {
+        return Err(TooManyRights);
+    }
+    Ok(describe(all().filter(|right| !has(own, right)).take(TOLD_MAX)))
 }
 
-fn rights(rule: &PolicyRule) -> Vec<Right<'_>> {
-    let names: Vec<Option<&str>> = match rule.resource_names.as_slice() {
-        [] => vec![None],
-        names => names.iter().map(|name| Some(name.as_str())).collect(),
-    };
-    let mut rights = Vec::new();
-    for verb in &rule.verbs {
-        for group in &rule.api_groups {
-            for resource in &rule.resources {
-                let named =
-                    names.iter().map(|&name| Right::Resource { group, resource, name, verb });
-                rights.extend(named);
+/// Whether somebody may do everything, to every resource and on every path.
+#[must_use]
+pub fn has_every_right(own: &UserRules) -> bool {
+    has(own, &Right::Resource { group: "*", resource: "*", name: None, verb: "*" })
+        && has(own, &Right::Path { path: "*", verb: "*" })
+}
+
+impl Right<'_> {
+    fn bytes(self) -> usize {
+        match self {
+            Self::Resource { group, resource, name, verb } => {
+                group.len() + resource.len() + name.map_or(0, str::len) + verb.len()
             }
+            Self::Path { path, verb } => path.len() + verb.len(),
         }
-        rights.extend(rule.non_resource_urls.iter().map(|path| Right::Path { path, verb }));
     }
-    rights
+}
+
+fn rights(rule: &PolicyRule) -> impl Iterator<Item = Right<'_>> {
+    let names = || {
+        let any = rule.resource_names.is_empty().then_some(None);
+        rule.resource_names.iter().map(|name| Some(name.as_str())).chain(any)
+    };
+    // Groups without resources give nothing, and would be walked for each verb.
+    let groups = if rule.resources.is_empty() { &[] } else { rule.api_groups.as_slice() };
+    rule.verbs.iter().flat_map(move |verb| {
+        let resources = groups.iter().flat_map(move |group| {
+            rule.resources.iter().flat_map(move |resource| {
+                names().map(move |name| Right::Resource { group, resource, name, verb })
+            })
+        });
+        resources.chain(rule.non_resource_urls.iter().map(move |path| Right::Path { path, verb }))
+    })
 }
 
 fn has(own: &UserRules, right: &Right<'_>) -> bool {
@@ -121,9 +155,9 @@ mod tests {
     #[test]
     fn rights_that_somebody_has_can_be_given() {
         let wanted = rules(json!([{ "verbs": ["get"], "apiGroups": [""], "resources": ["pods"] }]));
-        assert!(uncovered(&own(&["*"], &["pods"]), &wanted).is_empty());
-        assert!(uncovered(&own(&["get"], &["*"]), &wanted).is_empty());
-        assert!(uncovered(&UserRules::all(), &wanted).is_empty());
+        assert!(uncovered(&own(&["*"], &["pods"]), &wanted).unwrap().is_empty());
+        assert!(uncovered(&own(&["get"], &["*"]), &wanted).unwrap().is_empty());
+        assert!(uncovered(&UserRules::all(), &wanted).unwrap().is_empty());
     }
 
     #[test]
@@ -133,7 +167,7 @@ mod tests {
             { "verbs": ["get"], "nonResourceURLs": ["/x"] },
         ]));
         assert_eq!(
-            uncovered(&own(&["get"], &["pods"]), &wanted),
+            uncovered(&own(&["get"], &["pods"]), &wanted).unwrap(),
             [
                 r#"{APIGroups:[""], Resources:["pods"], Verbs:["list"]}"#,
                 r#"{APIGroups:[""], Resources:["secrets"], Verbs:["get" "list"]}"#,
@@ -145,6 +179,20 @@ mod tests {
     #[test]
     fn a_right_to_all_is_more_than_rights_to_some() {
         let all = rules(json!([{ "verbs": ["*"], "apiGroups": [""], "resources": ["pods"] }]));
-        assert_eq!(uncovered(&own(&["get", "list"], &["pods"]), &all).len(), 1);
+        assert_eq!(uncovered(&own(&["get", "list"], &["pods"]), &all).unwrap().len(), 1);
+    }
+
+    #[test]
+    fn a_rule_of_a_trillion_rights_is_refused_unexpanded() {
+        let list: Vec<String> = (0..1_000).map(|number| number.to_string()).collect();
+        let rule =
+            json!({ "verbs": list, "apiGroups": list, "resources": list, "resourceNames": list });
+        assert_eq!(uncovered(&UserRules::all(), &rules(json!([rule]))), Err(TooManyRights));
+    }
+
+    #[test]
+    fn every_right_is_more_than_all_verbs_in_one_group() {
+        assert!(has_every_right(&UserRules::all()));
+        assert!(!has_every_right(&own(&["*"], &["*"])));
     }
 }

@@ -17,7 +17,8 @@ use std::sync::Arc;
 
 use arc_swap::ArcSwap;
 
-pub use escalation::uncovered;
+pub use aggregate::rules_by_name;
+pub use escalation::{TooManyRights, has_every_right, uncovered};
 pub use index::RbacIndex;
 pub use objects::{
     AggregationRule, Binding, LabelSelector, LabelSelectorRequirement, Metadata, ObjectError,
