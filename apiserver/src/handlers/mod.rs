@@ -11,6 +11,7 @@ mod frame;
 mod grants;
 mod node_restriction;
 pub(crate) mod options;
+mod parameters;
 mod part;
 mod patch;
 mod present;

@@ -97,6 +97,12 @@ impl Resources {
         self.index.get(group)?.get(version)?.get(plural)
     }
 
+    /// The resource whose objects say that they are of this version and kind.
+    #[must_use]
+    pub fn of_kind(&self, api_version: &str, kind: &str) -> Option<&Arc<Resource>> {
+        self.iter().find(|found| found.kind.kind == kind && found.api_version() == api_version)
+    }
+
     /// Whether any kind of that version is served.
     #[must_use]
     pub fn has_version(&self, group: &str, version: &str) -> bool {

@@ -134,9 +134,7 @@ impl ParamKind {
 
     fn find(&self, request: &Request<'_>) -> Result<(Arc<Resource>, Arc<ObjectStore>), ParamError> {
         let served = request.catalog.now();
-        let resource = served.resources.iter().find(|resource| {
-            resource.kind.kind == self.kind && resource.api_version() == self.api_version
-        });
+        let resource = served.resources.of_kind(&self.api_version, &self.kind);
         let found = resource.and_then(|resource| Some((resource, served.stores.of(resource)?)));
         let found = found.map(|(resource, store)| (Arc::clone(resource), Arc::clone(store)));
         found.ok_or_else(|| ParamError::UnknownKind {

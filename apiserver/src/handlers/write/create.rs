@@ -84,6 +84,7 @@ impl WriteContext<'_> {
         self.check_node(None, &object)?;
         self.check_grants(None, &object)?;
         failure::invalid_object(self.resource, &object, &name, &self.errors_of_new(&object))?;
+        self.check_parameters(None, &object)?;
         self.check_signer(None, &object)?;
         self.warn(&object, None);
         self.admit_valid(&object, None).await?;

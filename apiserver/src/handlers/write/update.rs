@@ -89,6 +89,7 @@ impl WriteContext<'_> {
         };
         raw::check(&changed_raw, &object, &raw, &mut errors);
         failure::invalid_object(self.resource, &object, self.name, &errors)?;
+        self.check_parameters(Some(live), &object)?;
         self.check_signer(Some(live), &object)?;
         self.warn(&object, Some(live));
         self.admit_valid(&object, Some(live)).await?;
