@@ -6,6 +6,7 @@ use std::sync::Arc;
 use arc_swap::{ArcSwap, Guard};
 use storage::{Backend, Error};
 
+use crate::handlers::Review;
 use crate::nonresource::{AboutServer, Documents};
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
@@ -80,7 +81,9 @@ impl Catalog {
     #[must_use]
     pub fn is_built_in(&self, custom: &Resource) -> bool {
         let (group, plural) = (&custom.kind.group, &custom.described.plural);
-        self.kept.of(custom).is_some() || self.built_in.has_resource(group, plural)
+        self.kept.of(custom).is_some()
+            || self.built_in.has_resource(group, plural)
+            || Review::has_group(group)
     }
 
     /// Serves the built-in kinds and these. Only one task may do so.

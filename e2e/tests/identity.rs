@@ -354,3 +354,29 @@ fn a_role_that_is_made_of_others_is_not_bound_for_free_while_nobody_fills_it() {
     });
     assert_eq!(send(&server, "bob", "POST", &bindings, binding).0, 403);
 }
+
+#[test]
+fn no_definition_takes_the_place_of_reviews() {
+    let folder = folder();
+    let server = start(&launch(&folder));
+    let definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    for group in ["authentication.k8s.io", "later.k8s.io"] {
+        let definition = json!({
+            "metadata": {
+                "name": format!("selfsubjectreviews.{group}"),
+                "annotations": { "api-approved.kubernetes.io": "unapproved" },
+            },
+            "spec": {
+                "group": group,
+                "scope": "Cluster",
+                "names": { "plural": "selfsubjectreviews", "kind": "SelfSubjectReview" },
+                "versions": [{ "name": "v1", "served": true, "storage": true,
+                    "schema": { "openAPIV3Schema": { "type": "object" } } }],
+            },
+        });
+        assert_eq!(send(&server, "admin", "POST", definitions, definition).0, 201);
+    }
+    settles(&server, 200, |server| get(server, "admin", "/apis/later.k8s.io/v1"));
+    let (_, review) = send(&server, "bob", "POST", REVIEWS, json!({}));
+    assert_eq!(review["status"]["userInfo"]["username"], "bob", "{review}");
+}
