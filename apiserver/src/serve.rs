@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
-use auth::authenticate::{Credentials, Outcome, PeerCertificate};
+use auth::authenticate::{Credentials, Outcome};
 use auth::authorize::{Attributes, Authorizer as _, Forbidden};
 use auth::impersonate::{impersonate, requested_user, strip_headers};
 use auth::request_info::{RequestInfo, RequestInfoError};
@@ -265,14 +265,10 @@ async fn authenticate(
 ) -> Result<Acting, Failure> {
     let Received { record, connection, parts, .. } = &mut bounded.received;
     let authenticator = &server.access.authenticator;
-    let certificate = connection.certificate.as_ref().map(|shown| PeerCertificate {
-        der: &shown.der,
-        is_client: shown.verified,
-        is_front_proxy: shown.front_proxy,
-    });
+    let now = server.clock.timestamp().unix_seconds();
+    let certificate = connection.certificate.as_ref().map(|shown| shown.at(now));
     let credentials =
         Credentials { headers: &parts.headers, path: &bounded.info.path, certificate };
-    let now = server.clock.timestamp().unix_seconds();
     let mut found = authenticator.authenticate(&credentials, now);
     if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(issuer) = authenticator.issuer_to_ask(&parts.headers)

@@ -21,6 +21,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
+use auth::authenticate::PeerCertificate;
 use parking_lot::Mutex;
 use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
@@ -142,6 +143,21 @@ pub struct ClientCertificate {
     pub verified: bool,
     /// Whether the front proxies' CA did, in the same way.
     pub front_proxy: bool,
+    /// The last second of the certificate, or of the first that ends of those that came with it.
+    not_after_unix_seconds: i64,
+}
+
+impl ClientCertificate {
+    /// What it is worth at a time: connections outlast certificates.
+    #[must_use]
+    pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
+        let holds = now_unix_seconds <= self.not_after_unix_seconds;
+        PeerCertificate {
+            der: &self.der,
+            is_client: self.verified && holds,
+            is_front_proxy: self.front_proxy && holds,
+        }
+    }
 }
 
 impl ConnectionInfo {

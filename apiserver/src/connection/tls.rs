@@ -115,8 +115,16 @@ impl Tls {
             der,
             verified: verify(self.clients.trusted.as_ref(), chain, now),
             front_proxy: verify(self.clients.proxies.as_ref(), chain, now),
+            not_after_unix_seconds: first_end(chain, now),
         })
     }
+}
+
+/// When the first of the certificates ends that hold now; those that are over vouched for nobody.
+fn first_end(chain: &[CertificateDer<'_>], now: UnixTime) -> i64 {
+    let parsed = chain.iter().filter_map(|der| x509_parser::parse_x509_certificate(der).ok());
+    let ends = parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp());
+    ends.filter(|end| *end >= now.as_secs().cast_signed()).min().unwrap_or(i64::MIN)
 }
 
 fn content(file: &PemFile, why: &str) -> TlsError {

@@ -93,3 +93,14 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
         assert!(error.starts_with(begins) && error.lines().count() == 1, "{error}");
     }
 }
+
+#[tokio::test]
+async fn a_certificate_is_worth_nothing_after_its_end_though_its_connection_goes_on() {
+    const CENTURY_SECONDS: i64 = 100 * 365 * 24 * 3600;
+    let made = make();
+    let (tls, connector) = (made.tls(), made.connector("http/1.1", Some(&made.client)));
+    let (ours, theirs) = tokio::io::duplex(64 * 1024);
+    let (accepted, _client) = tokio::join!(tls.accept(theirs), shake_hands(&connector, ours));
+    let shown = tls.client_certificate(&accepted.unwrap()).unwrap();
+    assert_eq!([NOW, NOW + CENTURY_SECONDS].map(|now| shown.at(now).is_client), [true, false]);
+}
