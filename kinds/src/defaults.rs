@@ -72,13 +72,16 @@ pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) 
 /// What the server decides about an object of which one part is about to be changed; `now` is the
 /// time as objects have it. Gives whether it decided anything.
 pub fn prepare_part_update(
-    (group, kind): (&str, &str),
+    (group, kind, subresource): (&str, &str, &str),
     object: &mut Value,
     old: &Value,
     now: &str,
 ) -> bool {
     match (group, kind) {
         ("certificates.k8s.io", "CertificateSigningRequest") => {
+            if subresource == "status" {
+                conditions::keep_decisions(object, old);
+            }
             conditions::stamp(object, old, now);
             true
         }

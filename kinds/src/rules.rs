@@ -111,7 +111,11 @@ pub fn validate_part_update(
             resize::update(object, old, &mut errors);
             errors
         }
-        ("certificates.k8s.io", _, "approval") => validate_status_update(group, kind, object, old),
+        ("certificates.k8s.io", _, "approval") => {
+            let mut errors = metadata::of_changed(object, old);
+            signing::decisions(&mut errors, object, old);
+            errors
+        }
         _ => validate_update(group, kind, object, old),
     }
 }

@@ -3,21 +3,29 @@
 
 use api::status::{GroupResource, Status};
 use auth::User;
+use auth::authorize::ResourceTarget;
 use auth::authorize::node::restriction::{Lookup, Operation, Refusal, Write, restrict};
 use serde_json::Value;
 
 use super::Call;
 use super::write::WriteContext;
-use crate::objects::{Stores, metadata};
+use crate::objects::metadata;
 use crate::resources::Resource;
 use crate::server::Server;
 
-/// Stored objects as they are known now.
-struct Stored<'a>(&'a Stores);
+/// Stored objects and the writer's rights, as they are known now.
+struct Known<'a> {
+    server: &'a Server,
+    user: &'a User,
+}
 
-impl Lookup for Stored<'_> {
-    fn find(&self, plural: &str, namespace: &str, name: &str) -> Option<Value> {
-        let found = self.0.peek("", plural, namespace, name)?;
+impl Lookup for Known<'_> {
+    fn may(&self, verb: &str, target: ResourceTarget<'_>) -> bool {
+        self.server.access.allows(self.user, verb, target)
+    }
+
+    fn find(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+        let found = self.server.served().stores.peek(group, plural, namespace, name)?;
         serde_json::from_slice(found.object.item_json()).ok()
     }
 }
@@ -79,7 +87,7 @@ fn check(
     if !server.access.restricts_nodes {
         return Ok(());
     }
-    restrict(user, write, &Stored(&server.catalog.now().stores)).map_err(|refusal| match refusal {
+    restrict(user, write, &Known { server, user }).map_err(|refusal| match refusal {
         Refusal::Forbidden(why) => Status::forbidden(resource.group_resource(), write.name, &why),
         Refusal::NotFound(plural, name) => {
             Status::not_found(GroupResource { group: "", resource: plural }, &name)

@@ -4,12 +4,10 @@
 
 use api::status::Status;
 use auth::User;
+use auth::authenticate::requested_subject;
 use auth::authorize::ResourceTarget;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 use validation::text::go_quote;
-use x509_parser::prelude::{FromDer as _, X509CertificationRequest};
 
 use super::part::Part;
 use super::write::WriteContext;
@@ -109,16 +107,13 @@ fn conditions(status: &Value) -> &[Value] {
 
 /// Whether a request, which is PEM in base64, asks for the group that may do everything.
 fn names_masters(request: &str) -> Result<bool, String> {
-    let pem = STANDARD.decode(request).map_err(|error| error.to_string())?;
-    let (_, block) = x509_parser::pem::parse_x509_pem(&pem).map_err(|error| error.to_string())?;
-    let (_, request) =
-        X509CertificationRequest::from_der(&block.contents).map_err(|error| error.to_string())?;
-    let subject = &request.certification_request_info.subject;
-    Ok(subject.iter_organization().any(|organization| organization.as_str() == Ok(MASTERS)))
+    Ok(requested_subject(request)?.is_in(MASTERS))
 }
 
 #[cfg(test)]
 mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
     use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 
     use super::*;

@@ -84,8 +84,8 @@ impl Strategy for BuiltIn {
         self.put_in_order(object);
     }
 
-    fn prepare_part_update(&self, object: &mut Value, old: &Value, now: &str) {
-        if defaults::prepare_part_update((&self.group, &self.kind), object, old, now) {
+    fn prepare_part_update(&self, subresource: &str, object: &mut Value, old: &Value, now: &str) {
+        if defaults::prepare_part_update((&self.group, &self.kind, subresource), object, old, now) {
             self.put_in_order(object);
         }
     }

@@ -98,7 +98,14 @@ pub trait Strategy: Send + Sync {
 
     /// Decides what the server decides about an object of which one part is changed; `now` is the
     /// time as objects have it.
-    fn prepare_part_update(&self, _object: &mut Value, _old: &Value, _now: &str) {}
+    fn prepare_part_update(
+        &self,
+        _subresource: &str,
+        _object: &mut Value,
+        _old: &Value,
+        _now: &str,
+    ) {
+    }
 
     /// Why an object of that name must not be deleted, if so.
     fn deletion_refusal(&self, _name: &str) -> Option<&'static str> {

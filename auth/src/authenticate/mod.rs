@@ -36,7 +36,7 @@ pub use token::{Known, TokenAuthenticator, TokenUser};
 pub use token_cache::TokenCache;
 pub use token_file::{TokenFile, TokenFileError};
 pub use web_socket::{WebSocketTokenError, is_web_socket};
-pub use x509::{CertificateError, certificate_user};
+pub use x509::{CertificateError, certificate_user, requested_subject};
 
 use crate::user::User;
 use bearer::Bearer;

@@ -3,8 +3,13 @@
 use std::fmt::Write as _;
 
 use aws_lc_rs::digest::{SHA256, digest};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use x509_parser::der_parser::der::Tag;
 use x509_parser::der_parser::oid::Oid;
-use x509_parser::prelude::{AttributeTypeAndValue, FromDer, X509Certificate, X509Name};
+use x509_parser::prelude::{
+    AttributeTypeAndValue, FromDer, X509Certificate, X509CertificationRequest, X509Name,
+};
 
 use crate::user::{CREDENTIAL_ID_KEY, User};
 
@@ -30,19 +35,35 @@ pub enum CertificateError {
 pub fn certificate_user(der: &[u8]) -> Result<Option<User>, CertificateError> {
     let certificate = parse(der)?;
     let subject = certificate.subject();
-    let name = last_common_name(subject);
-    if name.is_empty() {
+    let mut user = named(subject);
+    if user.name.is_empty() {
         return Ok(None);
     }
-    let mut user = User::new(name).with_groups(subject.iter_organization().filter_map(text));
     user.uid = uid(subject)?;
     user.extra.insert(CREDENTIAL_ID_KEY.to_owned(), vec![credential_id(der)]);
     Ok(Some(user))
 }
 
+/// The name and groups that a request for a certificate asks for; it is PEM in base64, as in a
+/// CertificateSigningRequest.
+///
+/// # Errors
+/// Why it is no such request.
+pub fn requested_subject(request: &str) -> Result<User, String> {
+    let pem = STANDARD.decode(request).map_err(|error| error.to_string())?;
+    let (_, block) = x509_parser::pem::parse_x509_pem(&pem).map_err(|error| error.to_string())?;
+    let (_, request) =
+        X509CertificationRequest::from_der(&block.contents).map_err(|error| error.to_string())?;
+    Ok(named(&request.certification_request_info.subject))
+}
+
+fn named(subject: &X509Name<'_>) -> User {
+    User::new(last_common_name(subject)).with_groups(subject.iter_organization().filter_map(text))
+}
+
 /// The common name of a verified certificate; empty if it has none.
 pub(super) fn common_name(der: &[u8]) -> Result<String, CertificateError> {
-    Ok(last_common_name(parse(der)?.subject()).to_owned())
+    Ok(last_common_name(parse(der)?.subject()))
 }
 
 fn parse(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
@@ -51,7 +72,7 @@ fn parse(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
     Ok(certificate)
 }
 
-fn last_common_name<'a>(subject: &'a X509Name<'_>) -> &'a str {
+fn last_common_name(subject: &X509Name<'_>) -> String {
     subject.iter_common_name().filter_map(text).last().unwrap_or_default()
 }
 
@@ -60,16 +81,25 @@ fn uid(subject: &X509Name<'_>) -> Result<String, CertificateError> {
     let mut uids = subject.iter_by_oid(&attribute);
     match (uids.next(), uids.next()) {
         (None, _) => Ok(String::new()),
-        (Some(uid), None) => text(uid)
-            .filter(|uid| !uid.is_empty())
-            .map(ToOwned::to_owned)
-            .ok_or(CertificateError::BadUid),
+        (Some(uid), None) => {
+            text(uid).filter(|uid| !uid.is_empty()).ok_or(CertificateError::BadUid)
+        }
         (Some(_), Some(_)) => Err(CertificateError::BadUid),
     }
 }
 
-fn text<'a>(attribute: &'a AttributeTypeAndValue<'_>) -> Option<&'a str> {
-    attribute.as_str().ok()
+/// The two older encodings count as well: signers read them, so no name may hide in one.
+fn text(attribute: &AttributeTypeAndValue<'_>) -> Option<String> {
+    let value = attribute.attr_value();
+    match value.tag() {
+        Tag::T61String => Some(value.data.iter().copied().map(char::from).collect()),
+        Tag::BmpString => {
+            let (pairs, _) = value.data.as_chunks();
+            let units: Vec<u16> = pairs.iter().copied().map(u16::from_be_bytes).collect();
+            String::from_utf16(units.strip_suffix(&[0]).unwrap_or(&units)).ok()
+        }
+        _ => attribute.as_str().ok().map(str::to_owned),
+    }
 }
 
 fn credential_id(der: &[u8]) -> String {

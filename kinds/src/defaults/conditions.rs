@@ -4,6 +4,17 @@ use serde_json::Value;
 
 use crate::value::Members;
 
+/// Puts back what was said when a request for a certificate was approved or denied.
+pub(super) fn keep_decisions(request: &mut Value, old: &Value) {
+    for kind in ["Approved", "Denied"] {
+        let before = old.member("status").items("conditions").iter();
+        let before = before.filter(|condition| condition.text("type") == kind);
+        let now = request.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
+        let now = now.into_iter().flatten().filter(|condition| condition.text("type") == kind);
+        now.zip(before).for_each(|(now, before)| now.clone_from(before));
+    }
+}
+
 /// Gives each condition of a status that lacks them the time of its last update, and the time since
 /// when it has its state: the one that it had before, if it has the same state now.
 pub(super) fn stamp(object: &mut Value, old: &Value, now: &str) {

@@ -138,6 +138,20 @@ pub(super) fn decisions(errors: &mut ErrorList, request: &Value, old: &Value) {
     }
 }
 
+/// Requests are approved and denied through `approval` alone, which takes a right of its own.
+pub(super) fn no_new_decisions(errors: &mut ErrorList, request: &Value, old: &Value) {
+    for kind in ["Approved", "Denied"] {
+        let count = |request: &Value| {
+            let conditions = request.member("status").items("conditions").iter();
+            conditions.filter(|condition| condition.text("type") == kind).count()
+        };
+        if count(request) > count(old) {
+            let detail = format!("updates may not add a condition of type {kind:?}");
+            errors.push(Error::forbidden(&Path::new("status").child("conditions"), detail));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -109,6 +109,7 @@ pub(super) fn validate(
         ("", "Namespace") => phase(&mut errors, object),
         ("certificates.k8s.io", "CertificateSigningRequest") => {
             signing::decisions(&mut errors, object, old);
+            signing::no_new_decisions(&mut errors, object, old);
         }
         _ => return None,
     }

@@ -15,7 +15,7 @@ use super::super::write::keep_books_of_unstored;
 use super::answer;
 use crate::access::Issued;
 use crate::dynamic::{Objects, Operation as Admitted};
-use crate::objects::metadata;
+use crate::objects::{Object, metadata};
 use crate::reply::Reply;
 use crate::resources::GroupVersionKind;
 
@@ -173,9 +173,26 @@ impl Call<'_> {
         }
         let bound = ObjectRef { name: name.to_owned(), uid };
         Ok(Some(match plural {
-            "pods" => BoundObject::Pod { pod: bound, node: None },
+            "pods" => BoundObject::Pod { pod: bound, node: self.node_of_own(&found.object)? },
             "secrets" => BoundObject::Secret(bound),
             _ => BoundObject::Node(bound),
+        }))
+    }
+
+    /// The node of a pod, which must run as the account. A node that is not there has no uid.
+    fn node_of_own(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
+        let pod: Value = serde_json::from_slice(pod.item_json()).unwrap_or_default();
+        if pod["spec"]["serviceAccountName"] != *self.name {
+            return Err(Status::bad_request(format!(
+                "cannot bind token for serviceaccount {:?} to pod running with different \
+                 serviceaccount name.",
+                self.name
+            )));
+        }
+        Ok(pod["spec"]["nodeName"].as_str().map(|name| {
+            let node = self.server.served().stores.peek("", "nodes", "", name);
+            let uid = node.map(|node| node.object.metadata.uid.clone()).unwrap_or_default();
+            ObjectRef { name: name.to_owned(), uid }
         }))
     }
 }

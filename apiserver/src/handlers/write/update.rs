@@ -159,7 +159,7 @@ impl WriteContext<'_> {
             let also = self.part.metadata(self.resource);
             *object = self.part.put(object, live, also);
             let now = self.server.clock.timestamp().to_string();
-            self.resource.strategy.prepare_part_update(object, live, &now);
+            self.resource.strategy.prepare_part_update(self.part.subresource, object, live, &now);
             return Ok(());
         }
         self.reset_status(object, Some(live));

@@ -236,7 +236,9 @@ fn user(claims: &Claims) -> User {
     }
     if let Some(node) = &kubernetes.node {
         add(NODE_NAME_KEY, &node.name);
-        add(NODE_UID_KEY, &node.uid);
+        if !node.uid.is_empty() {
+            add(NODE_UID_KEY, &node.uid);
+        }
     }
     user
 }

@@ -138,7 +138,7 @@ impl NodeAuthorizer {
             "get" | "update" | "patch" | "delete" => {
                 self.related(node, VertexKind::ResourceSlice, asked)
             }
-            "watch" | "list" | "deletecollection" if asked.selects("nodeName", node) => Ok(()),
+            "watch" | "list" | "deletecollection" if asked.selects("spec.nodeName", node) => Ok(()),
             "watch" | "list" | "deletecollection" => {
                 Err("can only list/watch/deletecollection resourceslices with nodeName field \
                      selector"

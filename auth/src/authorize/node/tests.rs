@@ -193,7 +193,7 @@ fn a_kubelet_looks_after_its_node_and_its_pods() {
         "watch /pods  spec.nodeName==n1",
         "create /pods/eviction ns/p",
         "update coordination.k8s.io/leases kube-node-lease/n1",
-        "list resource.k8s.io/resourceslices  nodeName=n1",
+        "list resource.k8s.io/resourceslices  spec.nodeName=n1",
         "list /services ",
         "create /events ns/",
     ] {

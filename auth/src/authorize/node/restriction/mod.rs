@@ -1,6 +1,8 @@
 //! What kubelets may write, as far as the authorizer cannot tell without the object (upstream: the
 //! admission plugin NodeRestriction).
 
+mod token;
+
 use std::collections::BTreeSet;
 
 use serde_json::Value;
@@ -8,7 +10,9 @@ use validation::text::go_quote;
 
 use super::edges::{MIRROR, needs};
 use super::graph::VertexKind;
-use super::{LEASES, identity};
+use super::{LEASES, NODE_PREFIX, identity};
+use crate::authenticate::requested_subject;
+use crate::authorize::ResourceTarget;
 use crate::user::User;
 
 /// What is done.
@@ -43,8 +47,11 @@ pub struct Write<'a> {
 
 /// Finds what else counts.
 pub trait Lookup {
-    /// A stored object; the namespace is empty for nodes.
-    fn find(&self, plural: &str, namespace: &str, name: &str) -> Option<Value>;
+    /// A stored object; the namespace is empty for those of the whole cluster.
+    fn find(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value>;
+
+    /// Whether the writer has a right.
+    fn may(&self, verb: &str, target: ResourceTarget<'_>) -> bool;
 }
 
 /// Why a kubelet must not write that.
@@ -80,6 +87,9 @@ const KUBELET_LABELS: [&str; 12] = [
 /// Domains in which they may set any.
 const KUBELET_DOMAINS: [&str; 2] = ["kubelet.kubernetes.io", "node.kubernetes.io"];
 const RESTRICTED_DOMAIN: &str = "node-restriction.kubernetes.io";
+/// Who signs the certificates by which kubelets are known.
+const KUBELET_SIGNERS: [&str; 2] =
+    ["kubernetes.io/kube-apiserver-client-kubelet", "kubernetes.io/kubelet-serving"];
 
 /// Checks a write of a user; others than kubelets may write what they like.
 ///
@@ -108,7 +118,9 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
         (("", "nodes"), _) => own_node(node, write),
         (("", "persistentvolumeclaims"), "status") => claim_status(&quoted, write),
         (("", "persistentvolumeclaims"), _) => Err("may only update PVC status".to_owned().into()),
-        (("", "serviceaccounts"), "token") => token(node, write, lookup),
+        (("", "serviceaccounts"), "token") => token::check(node, write, lookup),
+        (("certificates.k8s.io", "certificatesigningrequests"), "") => signing_request(node, write),
+        (("resource.k8s.io", "resourceslices"), _) => resource_slice(node, write),
         (("coordination.k8s.io", "leases"), _) => lease(node, write),
         (("storage.k8s.io", "csinodes"), _) if write.name != node => {
             let why = "can only access CSINode with the same name as the requesting node";
@@ -186,7 +198,7 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
         let why = format!("node {node} must not set blockOwnerDeletion on an owner reference");
         return Err(why.into());
     }
-    let found = lookup.find("nodes", "", node);
+    let found = lookup.find("", "nodes", "", node);
     let found = found.ok_or_else(|| Refusal::NotFound("nodes", node.to_owned()))?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (claimed, actual) = (text(&owner["uid"]), text(&found["metadata"]["uid"]));
@@ -237,6 +249,12 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         Operation::Update => {
             if old["spec"]["taints"] != new["spec"]["taints"] {
                 return Err(format!("node {quoted} is not allowed to modify taints").into());
+            }
+            // With an owner that is not there it would be collected, and could come back untainted.
+            if old["metadata"]["ownerReferences"] != new["metadata"]["ownerReferences"] {
+                return Err(
+                    format!("node {quoted} is not allowed to modify ownerReferences").into()
+                );
             }
             let labels = forbidden();
             if labels.is_empty() {
@@ -298,31 +316,31 @@ fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
     Err(format!("node {quoted} {why}").into())
 }
 
-fn token(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
-    let bound = &write.object["spec"]["boundObjectRef"];
-    let text = |member: &str| bound[member].as_str().unwrap_or_default();
-    if text("apiVersion") != "v1" || text("kind") != "Pod" || text("name").is_empty() {
-        return Err("node requested token not bound to a pod".to_owned().into());
+fn resource_slice(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+    let (verb, slice) = match write.operation {
+        Operation::Create => ("create", write.object),
+        Operation::Delete => ("delete", write.old),
+        // The node of a slice never changes.
+        Operation::Update => return Ok(()),
+    };
+    if slice["spec"]["nodeName"] == node {
+        return Ok(());
     }
-    if text("uid").is_empty() {
-        let why = "node requested token with a pod binding without a uid";
-        return Err(why.to_owned().into());
+    Err(format!("can only {verb} ResourceSlice with the same NodeName as the requesting node")
+        .into())
+}
+
+fn signing_request(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
+    let text = |member: &str| write.object["spec"][member].as_str().unwrap_or_default();
+    if write.operation != Operation::Create || !KUBELET_SIGNERS.contains(&text("signerName")) {
+        return Ok(());
     }
-    let pod = lookup.find("pods", write.namespace, text("name"));
-    let pod = pod.ok_or_else(|| Refusal::NotFound("pods", text("name").to_owned()))?;
-    if pod["metadata"]["uid"] != text("uid") {
-        let why = format!(
-            "the UID in the bound object reference ({}) does not match the UID in record. The \
-             object might have been deleted and then recreated",
-            text("uid")
-        );
-        return Err(why.into());
+    let subject =
+        requested_subject(text("request")).map_err(|why| format!("unable to parse csr: {why}"))?;
+    if subject.name.strip_prefix(NODE_PREFIX) == Some(node) {
+        return Ok(());
     }
-    if pod["spec"]["nodeName"] != node {
-        let why = "node requested token bound to a pod scheduled on a different node";
-        return Err(why.to_owned().into());
-    }
-    Ok(())
+    Err(format!("can only create a node CSR with CN={NODE_PREFIX}{node}").into())
 }
 
 fn lease(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
@@ -338,228 +356,4 @@ fn lease(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
 }
 
 #[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::super::{NODE_PREFIX, NODES_GROUP};
-    use super::*;
-
-    /// Node `n1` with uid `u1`, and pod `p` on it with uid `up`.
-    struct Stored;
-
-    impl Lookup for Stored {
-        fn find(&self, plural: &str, _: &str, name: &str) -> Option<Value> {
-            match (plural, name) {
-                ("nodes", "n1") => Some(json!({ "metadata": { "uid": "u1" } })),
-                ("pods", "p") => {
-                    Some(json!({ "metadata": { "uid": "up" }, "spec": { "nodeName": "n1" } }))
-                }
-                _ => None,
-            }
-        }
-    }
-
-    fn ask(
-        node: &str,
-        resource: &str,
-        name: &str,
-        operation: Operation,
-        old: &Value,
-        object: &Value,
-    ) -> Result<(), String> {
-        let mut parts = resource.split('/');
-        let mut part = || parts.next().unwrap_or_default();
-        let (group, plural, subresource) = (part(), part(), part());
-        let user = User::new(format!("{NODE_PREFIX}{node}")).with_groups([NODES_GROUP]);
-        let write = Write {
-            resource: (group, plural),
-            subresource,
-            namespace: if plural == "leases" { LEASES } else { "ns" },
-            name,
-            operation,
-            object,
-            old,
-        };
-        restrict(&user, &write, &Stored).map_err(|refusal| match refusal {
-            Refusal::Forbidden(why) => why,
-            Refusal::NotFound(plural, name) => format!("{plural} {name} not found"),
-        })
-    }
-
-    fn mirror() -> Value {
-        json!({
-            "metadata": {
-                "annotations": { MIRROR: "x" },
-                "ownerReferences": [{
-                    "apiVersion": "v1", "kind": "Node", "name": "n1", "uid": "u1",
-                    "controller": true,
-                }],
-            },
-            "spec": { "nodeName": "n1" },
-        })
-    }
-
-    #[test]
-    fn kubelets_make_mirror_pods_only() {
-        let create = |pod: &Value| ask("n1", "/pods", "m", Operation::Create, &Value::Null, pod);
-        assert_eq!(create(&mirror()), Ok(()));
-        let changed = |pointer: &str, value: Value| {
-            let mut pod = mirror();
-            *pod.pointer_mut(pointer).unwrap() = value;
-            create(&pod).unwrap_err()
-        };
-        for (pointer, value, why) in [
-            (
-                "/metadata/annotations",
-                json!({}),
-                "pod does not have \"kubernetes.io/config.mirror\" annotation, node \"n1\" can only \
-                 create mirror pods",
-            ),
-            (
-                "/spec/nodeName",
-                json!("n2"),
-                "node \"n1\" can only create pods with spec.nodeName set to itself",
-            ),
-            (
-                "/metadata/ownerReferences",
-                json!([]),
-                "node \"n1\" can only create pods with an owner reference set to itself",
-            ),
-            (
-                "/metadata/ownerReferences/0/controller",
-                Value::Null,
-                "node \"n1\" can only create pods with a controller owner reference set to itself",
-            ),
-            (
-                "/metadata/ownerReferences/0/uid",
-                json!("other"),
-                "node n1 UID mismatch: expected other got u1",
-            ),
-            (
-                "/spec",
-                json!({ "nodeName": "n1", "serviceAccountName": "sa" }),
-                "node \"n1\" can not create pods that reference a service account",
-            ),
-            (
-                "/spec",
-                json!({ "nodeName": "n1", "imagePullSecrets": [{ "name": "s" }] }),
-                "node \"n1\" can not create pods that reference secrets",
-            ),
-        ] {
-            assert_eq!(changed(pointer, value), why);
-        }
-    }
-
-    #[test]
-    fn kubelets_look_after_their_own_pods() {
-        let (here, there) = (json!({ "spec": { "nodeName": "n1" } }), json!({ "spec": {} }));
-        for (resource, operation) in [
-            ("/pods", Operation::Delete),
-            ("/pods/status", Operation::Update),
-            ("/pods/eviction", Operation::Create),
-        ] {
-            assert_eq!(ask("n1", resource, "p", operation, &here, &here), Ok(()), "{resource}");
-            assert!(ask("n1", resource, "p", operation, &there, &there).is_err(), "{resource}");
-        }
-        let labelled =
-            json!({ "metadata": { "labels": { "a": "b" } }, "spec": { "nodeName": "n1" } });
-        assert_eq!(
-            ask("n1", "/pods/status", "p", Operation::Update, &here, &labelled).unwrap_err(),
-            "node \"n1\" cannot update labels through pod status"
-        );
-        assert!(ask("n1", "/pods/exec", "p", Operation::Create, &here, &here).is_err());
-    }
-
-    #[test]
-    fn kubelets_say_of_their_node_what_steers_no_pods() {
-        let node = |labels: Value| json!({ "metadata": { "labels": labels } });
-        let create = |name: &str, labels: Value| {
-            ask("n1", "/nodes", name, Operation::Create, &Value::Null, &node(labels))
-        };
-        let own =
-            json!({ "kubernetes.io/hostname": "n1", "x.node.kubernetes.io/y": "", "own": "" });
-        assert_eq!(create("n1", own), Ok(()));
-        assert_eq!(
-            create("n2", json!({})).unwrap_err(),
-            "node \"n1\" is not allowed to modify node \"n2\""
-        );
-        let steering =
-            json!({ "node-restriction.kubernetes.io/a": "", "node-role.kubernetes.io/b": "" });
-        assert_eq!(
-            create("n1", steering.clone()).unwrap_err(),
-            "node \"n1\" is not allowed to set the following labels: \
-             node-restriction.kubernetes.io/a, node-role.kubernetes.io/b"
-        );
-        let update =
-            |old: &Value, new: &Value| ask("n1", "/nodes", "n1", Operation::Update, old, new);
-        let steered = node(steering);
-        assert_eq!(update(&steered, &steered), Ok(()));
-        assert!(update(&steered, &node(json!({}))).unwrap_err().starts_with("is not allowed to"));
-        let tainted = json!({ "spec": { "taints": [{ "key": "a" }] } });
-        assert_eq!(
-            update(&tainted, &json!({ "spec": {} })).unwrap_err(),
-            "node \"n1\" is not allowed to modify taints"
-        );
-    }
-
-    #[test]
-    fn tokens_are_for_pods_of_the_node() {
-        let ask = |node: &str, bound: Value| {
-            let request = json!({ "spec": { "boundObjectRef": bound } });
-            let resource = "/serviceaccounts/token";
-            ask(node, resource, "sa", Operation::Create, &Value::Null, &request)
-        };
-        let pod = |name: &str, uid: &str| json!({ "apiVersion": "v1", "kind": "Pod", "name": name, "uid": uid });
-        assert_eq!(ask("n1", pod("p", "up")), Ok(()));
-        for (node, bound, why) in [
-            ("n1", Value::Null, "node requested token not bound to a pod"),
-            ("n1", pod("p", ""), "node requested token with a pod binding without a uid"),
-            ("n1", pod("q", "up"), "pods q not found"),
-            (
-                "n2",
-                pod("p", "up"),
-                "node requested token bound to a pod scheduled on a different node",
-            ),
-        ] {
-            assert_eq!(ask(node, bound), Err(why.to_owned()));
-        }
-        assert!(ask("n1", pod("p", "other")).unwrap_err().contains("(other) does not match"));
-    }
-
-    #[test]
-    fn leases_and_storage_nodes_have_the_nodes_name() {
-        for resource in ["coordination.k8s.io/leases", "storage.k8s.io/csinodes"] {
-            let ask =
-                |name: &str| ask("n1", resource, name, Operation::Create, &Value::Null, &json!({}));
-            assert_eq!(ask("n1"), Ok(()), "{resource}");
-            assert!(ask("n2").is_err(), "{resource}");
-        }
-    }
-
-    #[test]
-    fn of_claims_only_what_was_found_out_changes() {
-        let claim = |capacity: &str, phase: &str| json!({ "status": { "capacity": { "storage": capacity }, "phase": phase } });
-        let ask = |new: &Value| {
-            let resource = "/persistentvolumeclaims/status";
-            ask("n1", resource, "c", Operation::Update, &claim("1Gi", "Bound"), new)
-        };
-        assert_eq!(ask(&claim("2Gi", "Bound")), Ok(()));
-        assert!(ask(&claim("1Gi", "Lost")).is_err());
-    }
-
-    #[test]
-    fn others_than_kubelets_are_not_restricted() {
-        let write = Write {
-            resource: ("", "nodes"),
-            subresource: "",
-            namespace: "",
-            name: "n1",
-            operation: Operation::Update,
-            object: &Value::Null,
-            old: &Value::Null,
-        };
-        for user in [User::new("alice"), User::new("system:node:n2")] {
-            assert_eq!(restrict(&user, &write, &Stored), Ok(()));
-        }
-    }
-}
+mod tests;

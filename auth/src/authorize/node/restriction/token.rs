@@ -1,0 +1,98 @@
+//! Kubelets get tokens for their own pods, and for whom those pods want to show them.
+
+use serde_json::Value;
+use validation::text::go_quote;
+
+use super::super::NODE_PREFIX;
+use super::{Lookup, Refusal, Write};
+use crate::authorize::ResourceTarget;
+
+/// The right to tokens for an audience, which stands in the place of the resource.
+const AUDIENCE_VERB: &str = "request-serviceaccounts-token-audience";
+
+pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
+    let bound = &write.object["spec"]["boundObjectRef"];
+    let text = |member: &str| bound[member].as_str().unwrap_or_default();
+    if text("apiVersion") != "v1" || text("kind") != "Pod" || text("name").is_empty() {
+        return Err("node requested token not bound to a pod".to_owned().into());
+    }
+    if text("uid").is_empty() {
+        let why = "node requested token with a pod binding without a uid";
+        return Err(why.to_owned().into());
+    }
+    let pod = lookup.find("", "pods", write.namespace, text("name"));
+    let pod = pod.ok_or_else(|| Refusal::NotFound("pods", text("name").to_owned()))?;
+    if pod["metadata"]["uid"] != text("uid") {
+        let why = format!(
+            "the UID in the bound object reference ({}) does not match the UID in record. The \
+             object might have been deleted and then recreated",
+            text("uid")
+        );
+        return Err(why.into());
+    }
+    if pod["spec"]["nodeName"] != node {
+        let why = "node requested token bound to a pod scheduled on a different node";
+        return Err(why.to_owned().into());
+    }
+    check_audience(node, write, &pod, lookup)
+}
+
+fn check_audience(
+    node: &str,
+    write: &Write<'_>,
+    pod: &Value,
+    lookup: &dyn Lookup,
+) -> Result<(), Refusal> {
+    let audience = match items(&write.object["spec"]["audiences"]) {
+        // The server's own.
+        [] => return Ok(()),
+        [audience] => audience.as_str().unwrap_or_default(),
+        _ => return Err("node may only request 0 or 1 audiences".to_owned().into()),
+    };
+    let wants = |volume: &Value| {
+        let driver = driver(pod, volume, lookup).unwrap_or_default();
+        let sources = items(&volume["projected"]["sources"]).iter();
+        let projected = sources.map(|source| &source["serviceAccountToken"]);
+        projected
+            .chain(items(&driver["spec"]["tokenRequests"]))
+            .any(|token| token["audience"] == audience)
+    };
+    let Write { namespace, name, .. } = *write;
+    let right = ResourceTarget {
+        version: "v1",
+        resource: audience,
+        namespace,
+        name,
+        ..ResourceTarget::default()
+    };
+    if items(&pod["spec"]["volumes"]).iter().any(wants) || lookup.may(AUDIENCE_VERB, right) {
+        return Ok(());
+    }
+    let why = format!(
+        "audience {} not found in pod spec volume, {NODE_PREFIX}{node} is not authorized to \
+         request tokens for this audience",
+        go_quote(audience)
+    );
+    Err(why.into())
+}
+
+/// The CSIDriver of a pod's volume: named there, or by the volume of its claim.
+fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
+    let of = |source: &Value| {
+        lookup.find("storage.k8s.io", "csidrivers", "", source["csi"]["driver"].as_str()?)
+    };
+    let own = |member: &str| pod["metadata"][member].as_str().unwrap_or_default();
+    let claim = match volume["persistentVolumeClaim"]["claimName"].as_str() {
+        Some(claim) => claim.to_owned(),
+        None if volume["ephemeral"].is_object() => {
+            format!("{}-{}", own("name"), volume["name"].as_str()?)
+        }
+        None => return of(volume),
+    };
+    let claim = lookup.find("", "persistentvolumeclaims", own("namespace"), &claim)?;
+    of(&lookup.find("", "persistentvolumes", "", claim["spec"]["volumeName"].as_str()?)?["spec"])
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map(Vec::as_slice).unwrap_or_default()
+}
