@@ -17,6 +17,8 @@ use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::time::Clock;
 use auth::User;
 use auth::request_info::RequestInfo;
+use parking_lot::Mutex;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::metrics::{Counting, Metrics};
 use crate::options::Config;
@@ -41,6 +43,27 @@ pub enum Seats {
     Level(apf::gate::Seats),
     /// A place among the requests in flight, without Priority and Fairness.
     InFlight(Permit),
+}
+
+/// Seats that are held while a client takes its answer. They are free when this is dropped, and at
+/// a deadline: who takes nothing is never heard of again.
+pub(crate) struct Sending {
+    _seats: Arc<Mutex<Seats>>,
+    _deadline: AbortOnDropHandle<()>,
+}
+
+impl Seats {
+    pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> Sending {
+        let seats = Arc::new(Mutex::new(self));
+        let held = Arc::downgrade(&seats);
+        let free = tokio::spawn(async move {
+            tokio::time::sleep_until(deadline).await;
+            if let Some(seats) = held.upgrade() {
+                *seats.lock() = Self::Unlimited;
+            }
+        });
+        Sending { _seats: seats, _deadline: AbortOnDropHandle::new(free) }
+    }
 }
 
 /// What limits requests.

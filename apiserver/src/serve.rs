@@ -1,5 +1,7 @@
 //! The life of a request. Read this first.
 
+mod answered;
+
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,19 +15,19 @@ use auth::user::UNAUTHENTICATED_GROUP;
 use axum::body::Body;
 use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{Request, Response, StatusCode, Version};
-use hyper::body::Body as _;
+use http::{Request, Response, Version};
 use tokio::time::Instant;
 use validation::text::go_quote;
 
+use self::answered::{count, give_seats_back, tell};
 use crate::access::Access;
 use crate::access_log::AccessLog;
-use crate::audit::{Ending, Next, Part, Trail};
+use crate::audit::{Ending, Part, Trail};
 use crate::connection::{Arriving, Connection, ConnectionInfo};
 use crate::draining::Running;
 use crate::flow_control::{Applicant, Seats};
 use crate::handlers::{self, Route, route};
-use crate::metrics::{Answer, Endpoint, Filter};
+use crate::metrics::{Endpoint, Filter};
 use crate::nonresource;
 use crate::options::duration;
 use crate::reply::{self, Failure, Reply};
@@ -72,13 +74,16 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
         Ok(outcome) => Ending::of(outcome, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
     });
+    let is_terminated =
+        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
     let begin = Instant::now();
     let mut response = match outcome {
         Ok(outcome) => reply::write(&record, outcome),
         Err(_panic) => reply::write_panic(&record),
     };
     record.audit.took(Part::SerializeResponseObject, begin.elapsed());
-    count(server, &record, at, &mut response);
+    give_seats_back(record.take_seats(), at + server.request_timeout, &mut response);
+    count(server, &record, at, is_terminated, &mut response);
     if let Some((trail, ending)) = trail.zip(ending) {
         tell(trail, ending, &record, &mut response).await;
     }
@@ -89,19 +94,6 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
         *response.body_mut() = Body::empty();
     }
     response
-}
-
-/// Tells the audit log how the request was answered; that an answer ended, when it does.
-async fn tell(trail: Trail, ending: Ending, record: &Record, response: &mut Response<Body>) {
-    let code = response.status();
-    let Next::Streams(trail) = trail.answered(ending, code.as_u16()).await else { return };
-    if code == StatusCode::SWITCHING_PROTOCOLS {
-        // It goes with whoever took the connection over.
-        *record.trail.lock() = Some(trail);
-        return;
-    }
-    let body = std::mem::take(response.body_mut());
-    *response.body_mut() = reply::with_guard(body, trail);
 }
 
 /// Ends some connections of many streams, so that their clients spread over all servers there are.
@@ -116,30 +108,6 @@ fn end_connection_by_chance(server: &Server, received: &Received) {
 fn fraction() -> f64 {
     let [a, b, c, d, ..] = *uuid::Uuid::new_v4().as_bytes();
     f64::from(u32::from_be_bytes([a, b, c, d])) / (f64::from(u32::MAX) + 1.0)
-}
-
-/// Counts the answer; that to a watch when it ends.
-fn count(server: &Server, record: &Record, since: Instant, response: &mut Response<Body>) {
-    let Some(endpoint) = record.endpoint.get() else { return };
-    let code = response.status().as_u16();
-    let watching = record.watching.lock().take();
-    if let (Some(watching), 200) = (watching, code) {
-        let body = std::mem::take(response.body_mut());
-        *response.body_mut() = reply::with_guard(body, watching.answered(code));
-        return;
-    }
-    if code == StatusCode::SWITCHING_PROTOCOLS {
-        // Whoever took the connection over counts how it ends.
-        return;
-    }
-    let answer = Answer {
-        code,
-        took: Instant::now().saturating_duration_since(since),
-        waited: record.turn.get().map(|turn| turn.waited).unwrap_or_default(),
-        body_bytes: record.body_bytes.get().copied(),
-        bytes: response.body().size_hint().exact(),
-    };
-    server.metrics.requests.answered(endpoint, &answer);
 }
 
 /// From the first to the last phase, in order.
@@ -336,7 +304,9 @@ async fn admit(
     endpoint: &Arc<Endpoint>,
     phases: &mut Stopwatch,
 ) -> Result<Seats, Failure> {
+    let waiting = server.metrics.requests.waiting(endpoint);
     let admitted = server.flow_control.admit(applicant(acting, phases.0)).await;
+    waiting.end();
     let took = phases.lap();
     let record = &acting.bounded.received.record;
     if let Some(turn) = record.turn.get() {

@@ -88,15 +88,6 @@ pub(crate) enum Entered {
     Rejected(RejectReason, u64),
 }
 
-/// What becomes of a request that leaves its queue.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Answered {
-    /// Its client is told to try again.
-    With429,
-    /// There is nobody left to answer.
-    NotAtAll,
-}
-
 /// The level is out of use; the visitor has to be classified anew.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Retired;
@@ -153,7 +144,7 @@ impl Gate {
 
     /// Takes a request out of its queue; `None` if it executes by now. Otherwise its client, if it
     /// is still there, should try again after so many seconds.
-    fn cancel(&self, id: RequestId, answered: Answered) -> Option<u64> {
+    fn cancel(&self, id: RequestId) -> Option<u64> {
         let now = now();
         let mut state = self.state.lock();
         let State { queue_set, effects, .. } = &mut *state;
@@ -168,10 +159,7 @@ impl Gate {
             observer.waited(now.saturating_duration_since(guest.arrived), true);
             self.surroundings.in_flight.leave(now, Phase::Waiting, guest.visitor.kind);
         }
-        let retry_after_seconds = cancelled.map(|_| match answered {
-            Answered::With429 => self.drop_request(&mut state, now),
-            Answered::NotAtAll => 0,
-        });
+        let retry_after_seconds = cancelled.map(|_| self.drop_request(&mut state, now));
         self.settle(state, now);
         retry_after_seconds
     }

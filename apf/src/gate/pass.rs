@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 
-use super::{Answered, Gate, now};
+use super::{Gate, now};
 use crate::queueset::RequestId;
 
 /// Which request of which gate.
@@ -81,7 +81,7 @@ impl Ticket {
         let Some(pass) = self.held.take() else { return Err(0) };
         if !dispatched
             // At the deadline the request may just have been dispatched: then it executes.
-            && let Some(seconds) = pass.gate.cancel(pass.id, Answered::With429)
+            && let Some(seconds) = pass.gate.cancel(pass.id)
         {
             return Err(seconds);
         }
@@ -92,7 +92,7 @@ impl Ticket {
 impl Drop for Ticket {
     fn drop(&mut self) {
         if let Some(pass) = self.held.take()
-            && pass.gate.cancel(pass.id, Answered::NotAtAll).is_none()
+            && pass.gate.cancel(pass.id).is_none()
         {
             drop(Seats::new(pass));
         }

@@ -8,6 +8,7 @@ mod arriving;
 mod listener;
 mod pace;
 mod patient;
+mod pieces;
 mod places;
 mod plain_http;
 mod protocol;
@@ -30,6 +31,7 @@ use pace::Pace;
 
 pub use arriving::Arriving;
 pub use listener::{Listener, Reloader};
+pub(crate) use pieces::in_pieces;
 pub use protocol::{CipherSuites, MinVersion, Protocol};
 pub use serve::Connection;
 pub use tls::{Authorities, Tls, TlsError};

@@ -2,23 +2,18 @@
 //! wants nothing of it holds all of it, while its connection is as lively as any.
 
 use std::collections::BTreeMap;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
 
 use axum::body::Body;
-use bytes::Bytes;
-use hyper::body::{Body as _, Frame, SizeHint};
+use hyper::body::Body as _;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use super::{ConnectionInfo, limits};
+use super::{ConnectionInfo, in_pieces, limits};
 
 /// What is smaller is not looked after: with all the streams of a connection it is a megabyte.
 const SMALL_BYTES: usize = 4 * 1024;
-/// The pieces in which answers are handed on. HTTP/2 keeps a piece of which one byte is wanted.
-const PIECE_BYTES: usize = 32 * 1024;
 
 /// When something of each of a connection's large answers was last taken.
 #[derive(Debug, Default)]
@@ -72,52 +67,19 @@ pub(super) fn paced(body: Body, connection: &Arc<ConnectionInfo>) -> Body {
     if !is_large {
         return body;
     }
-    let number = connection.pace.begin();
-    Body::new(Paced { body, left: Bytes::new(), number, connection: Arc::clone(connection) })
+    let paced = Paced { number: connection.pace.begin(), connection: Arc::clone(connection) };
+    in_pieces(body, move || paced.taken())
 }
 
+/// An answer that is looked after until this is dropped.
 struct Paced {
-    body: Body,
-    /// What is left of a piece that was too large.
-    left: Bytes,
     number: u64,
     connection: Arc<ConnectionInfo>,
 }
 
-impl hyper::body::Body for Paced {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.left.is_empty() {
-            match std::task::ready!(Pin::new(&mut self.body).poll_frame(context)) {
-                Some(Ok(frame)) => match frame.into_data() {
-                    Ok(data) => self.left = data,
-                    Err(other) => return Poll::Ready(Some(Ok(other))),
-                },
-                end => return Poll::Ready(end),
-            }
-        }
-        let piece_bytes = self.left.len().min(PIECE_BYTES);
-        let piece = self.left.split_to(piece_bytes);
-        let number = self.number;
-        self.connection.pace.answers.lock().taken_at.insert(number, Instant::now());
-        Poll::Ready(Some(Ok(Frame::data(piece))))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.left.is_empty() && self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        let left = u64::try_from(self.left.len()).unwrap_or(u64::MAX);
-        match self.body.size_hint().exact() {
-            Some(rest) => SizeHint::with_exact(rest.saturating_add(left)),
-            None => SizeHint::new(),
-        }
+impl Paced {
+    fn taken(&self) {
+        self.connection.pace.answers.lock().taken_at.insert(self.number, Instant::now());
     }
 }
 

@@ -14,7 +14,7 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::writer::Kind;
-use crate::handlers::{Part, Proposal};
+use crate::handlers::{DeleteOptions, Deletion, Part, Proposal};
 use crate::objects::metadata;
 use crate::server::Server;
 
@@ -174,11 +174,14 @@ async fn remove_obsolete<T: Kept>(kind: &Kind) -> Result<(), String> {
         if !T::is_obsolete(object.metadata()) {
             continue;
         }
-        let key = kind.store.resource.key("", &object.metadata().name);
-        let version = object.metadata().resource_version.parse().unwrap_or(0);
-        match kind.store.delete(&key, storage::Revision(version)).await {
-            Ok(_) | Err(storage::Error::KeyNotFound | storage::Error::Conflict(_)) => {}
-            Err(error) => return Err(error.to_string()),
+        let ObjectMeta { name, resource_version, .. } = object.metadata();
+        let resource = &kind.store.resource;
+        let resource_version = Some(resource_version.clone());
+        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+        let deletion = Deletion { server: &kind.server, resource, store: &kind.store };
+        match deletion.delete(&resource.key("", name), name, &options).await {
+            Ok(_) | Err(Status { code: 404 | 409, .. }) => {}
+            Err(status) => return Err(status.message),
         }
     }
     Ok(())

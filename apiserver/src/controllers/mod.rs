@@ -37,10 +37,6 @@ pub(crate) async fn start(
     config: &Config,
     known: &Known<'_>,
 ) -> Result<(), String> {
-    let counted = Arc::clone(server);
-    until_stopped(server, async move {
-        counted.object_counts.keep_counting(&counted.metrics).await;
-    });
     let noted = Arc::clone(server);
     until_stopped(server, async move {
         noted.flow_control.keep_noting_watermarks(&noted.metrics).await;
@@ -52,6 +48,11 @@ pub(crate) async fn start(
         policy::start(server).await
     })?;
     definitions::start(server).await?;
+    // The first count is of custom resources, too: after a start everybody lists them.
+    let counted = Arc::clone(server);
+    until_stopped(server, async move {
+        counted.object_counts.keep_counting(&counted.metrics).await;
+    });
     dynamic_admission::start(server)?;
     availability::start(server)?;
     start_switchable(server, config, known).await?;

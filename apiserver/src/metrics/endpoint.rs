@@ -1,5 +1,7 @@
 //! What a request counts as.
 
+use std::borrow::Cow;
+
 use auth::request_info::RequestInfo;
 
 use super::families::{Labels, labels};
@@ -79,6 +81,15 @@ impl Endpoint {
             resource: resource.to_owned(),
             subresource: String::new(),
             served: true,
+        }
+    }
+
+    /// The same without the path of a document, which stands in the place of a subresource.
+    pub(super) fn without_path(&self) -> Cow<'_, Self> {
+        if self.resource.is_empty() {
+            Cow::Owned(Self { subresource: String::new(), ..self.clone() })
+        } else {
+            Cow::Borrowed(self)
         }
     }
 

@@ -11,8 +11,7 @@ use super::endpoint::Endpoint;
 use super::families::{Families, Series, labels};
 use super::instruments::{Counter, Gauge, Histogram};
 
-/// Codes that stand for requests the server ended in self-defence.
-const TERMINATIONS: [u16; 2] = [429, 504];
+const REJECTED: u16 = 429;
 /// The users whose names are counted; others might be anybody.
 const KNOWN_USERS: [&str; 5] =
     ["admin", "client", "kube_proxy", "kubelet", "system:serviceaccount:kube-system:default"];
@@ -22,6 +21,8 @@ const KNOWN_USERS: [&str; 5] =
 pub struct Answer {
     /// The status.
     pub code: u16,
+    /// The server ended it in self-defence: for lack of seats, or of time.
+    pub is_terminated: bool,
     /// How long it took.
     pub took: Duration,
     /// How much of that it waited for seats.
@@ -157,7 +158,10 @@ impl RequestMetrics {
 
     /// A request was answered.
     pub fn answered(&self, endpoint: &Endpoint, answer: &Answer) {
-        let ended = TERMINATIONS.contains(&answer.code);
+        let ended = answer.is_terminated;
+        if ended && answer.code == REJECTED {
+            return self.rejected(endpoint);
+        }
         if !(endpoint.is_served() || ended) {
             return;
         }
@@ -166,10 +170,6 @@ impl RequestMetrics {
         codes.total.get().inc();
         if ended {
             codes.terminations.get().inc();
-        }
-        if answer.code == 429 {
-            // It was never served.
-            return;
         }
         series.durations.get().observe(answer.took.as_secs_f64());
         if !endpoint.is_watch() {
@@ -182,6 +182,19 @@ impl RequestMetrics {
         if let Some(bytes) = answer.body_bytes {
             series.body_sizes.get().observe(float(bytes as u64));
         }
+    }
+
+    /// A request was never served (spec: apf 8.6).
+    fn rejected(&self, endpoint: &Endpoint) {
+        let codes =
+            |endpoint: &Endpoint| self.endpoint(endpoint).codes(&self.families, endpoint, REJECTED);
+        codes(endpoint).terminations.get().inc();
+        codes(&endpoint.without_path()).total.get().inc();
+    }
+
+    /// A request asks for seats.
+    pub(crate) fn waiting<'a>(&'a self, endpoint: &'a Endpoint) -> Waiting<'a> {
+        Waiting { metrics: self, endpoint: Some(endpoint) }
     }
 
     /// A watch began; dropping what this gives ends it.
@@ -245,7 +258,30 @@ impl Drop for Watching {
         let Some(code) = self.answered else { return };
         let took = Instant::now().saturating_duration_since(self.since);
         let waited = Duration::ZERO;
-        let answer = Answer { code, took, waited, body_bytes: None, bytes: None };
+        let answer =
+            Answer { code, is_terminated: false, took, waited, body_bytes: None, bytes: None };
         self.metrics.answered(&self.endpoint, &answer);
+    }
+}
+
+/// A request that waits for seats. If this is dropped, its client went away meanwhile, which counts
+/// as a rejection (spec: apf 7.10).
+pub(crate) struct Waiting<'a> {
+    metrics: &'a RequestMetrics,
+    endpoint: Option<&'a Endpoint>,
+}
+
+impl Waiting<'_> {
+    /// It will be answered, and counted then.
+    pub(crate) fn end(mut self) {
+        self.endpoint = None;
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        if let Some(endpoint) = self.endpoint {
+            self.metrics.rejected(endpoint);
+        }
     }
 }

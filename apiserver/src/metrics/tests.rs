@@ -33,6 +33,7 @@ fn endpoint(path: &str, query: &str) -> Endpoint {
 fn answer(code: u16) -> Answer {
     Answer {
         code,
+        is_terminated: matches!(code, 429 | 504),
         took: Duration::from_millis(300),
         waited: Duration::from_millis(280),
         body_bytes: None,

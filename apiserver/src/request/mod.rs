@@ -76,8 +76,6 @@ pub struct Authorized {
     pub info: Arc<RequestInfo>,
     /// Who asks.
     pub user: Arc<User>,
-    /// The seats it holds until it is answered.
-    pub seats: Seats,
     pub(crate) body: RequestBody,
     pub(crate) deadline: Option<Instant>,
     pub(crate) connection: Arc<ConnectionInfo>,
@@ -88,7 +86,8 @@ impl Authorized {
         let Acting { bounded, user } = acting;
         let Bounded { received, info, deadline } = bounded;
         let Received { record, connection, parts, query, body, .. } = received;
-        Self { record, parts, query, info, user, seats, body, deadline, connection }
+        *record.seats.lock() = seats;
+        Self { record, parts, query, info, user, body, deadline, connection }
     }
 
     /// A header as text; empty if it is absent or no text.

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
 use crate::codec::accept::{self, Accepted};
+use crate::flow_control::Seats;
 use crate::metrics::{Endpoint, Watching};
 use crate::request::query::Query;
 
@@ -38,6 +39,8 @@ pub struct Record {
     pub audit_id: String,
     /// How it got its turn, once it was classified.
     pub turn: OnceLock<Turn>,
+    /// What it holds until it is answered.
+    pub seats: Mutex<Seats>,
     /// On whose behalf it acts, once that is known.
     pub user: OnceLock<Arc<User>>,
     /// How large its body is, once it was read.
@@ -72,6 +75,7 @@ impl Record {
         Self {
             audit_id,
             turn: OnceLock::new(),
+            seats: Mutex::default(),
             user: OnceLock::new(),
             body_bytes: OnceLock::new(),
             endpoint: OnceLock::new(),
@@ -83,6 +87,11 @@ impl Record {
             accept_encoding: header_text(&parts.headers, &http::header::ACCEPT_ENCODING).to_owned(),
             pretty,
         }
+    }
+
+    /// The seats, for whoever knows best when they are to be free.
+    pub(crate) fn take_seats(&self) -> Seats {
+        std::mem::take(&mut self.seats.lock())
     }
 
     /// Adds a warning to the answer; the same text is added once.

@@ -44,6 +44,11 @@ fn a_client_that_goes_away_gives_back_its_place_and_its_seat_at_once() {
     let rejected =
         loaded.metrics().sum("apiserver_flowcontrol_rejected_requests_total", &timed_out);
     assert_eq!(rejected, WAITING as f64);
+    let counted = poll(AT_ONCE, Duration::from_millis(10), || {
+        (loaded.metrics().sum("apiserver_request_total", &[("code", "429")]) == rejected)
+            .then_some(())
+    });
+    assert!(counted.is_some(), "those who left do not count as 429");
 
     drop(holders.pop());
     becomes("current_executing_seats", seats - 1.0);

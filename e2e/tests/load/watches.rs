@@ -1,4 +1,4 @@
-//! What watches cost: seats at their start, and work for those who write.
+//! What watches and long lists cost: seats until they are taken, and work for those who write.
 
 use std::io::Read as _;
 use std::time::Duration;
@@ -49,10 +49,7 @@ fn watches_that_are_not_read_hold_no_copies_of_all_objects() {
 
 #[test]
 fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
-    let mut loaded = Loaded::start(&[]);
-    create_large_objects(&loaded);
-    loaded.create(LEVELS, "watching", &level(1, 64));
-    loaded.lead("watcher", &["watcher"], "watching", 600);
+    let mut loaded = with_level_of_watcher();
     let path = format!(
         "{LEVELS}?watch=1&allowWatchBookmarks=true&sendInitialEvents=true\
          &resourceVersionMatch=NotOlderThan"
@@ -73,10 +70,7 @@ fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
         // The end may lie across two pieces.
         seen = [&seen[seen.len().saturating_sub(64)..], &piece[..count]].concat();
     }
-    let freed = poll(Duration::from_secs(10), Duration::from_millis(10), || {
-        (executing(&loaded) == 0.0).then_some(())
-    });
-    assert!(freed.is_some(), "the seat is still taken");
+    assert_freed(&loaded);
     let watches = [("priority_level", "watching"), ("type", "watch")];
     let executed = "apiserver_flowcontrol_request_execution_seconds_count";
     assert_eq!(loaded.metrics().sum(executed, &watches), 1.0);
@@ -89,6 +83,40 @@ fn a_watch_holds_its_seat_until_its_initial_events_were_taken() {
     });
     assert!(ended.is_some(), "the watch still counts as running");
     loaded.assert_at_rest();
+}
+
+/// A server with large objects, whose user `watcher` has a level to itself.
+fn with_level_of_watcher() -> Loaded {
+    let loaded = Loaded::start(&[]);
+    create_large_objects(&loaded);
+    loaded.create(LEVELS, "watching", &level(1, 64));
+    loaded.lead("watcher", &["watcher"], "watching", 600);
+    loaded
+}
+
+fn assert_freed(loaded: &Loaded) {
+    let freed = poll(Duration::from_secs(20), Duration::from_millis(10), || {
+        (executing(loaded) == 0.0).then_some(())
+    });
+    assert!(freed.is_some(), "the seat is still taken");
+}
+
+#[test]
+fn a_watch_that_is_not_read_loses_its_seat_when_its_time_is_up() {
+    let loaded = with_level_of_watcher();
+    let watch = as_user(Call::of("GET", format!("{LEVELS}?watch=1&timeoutSeconds=1")), "watcher");
+    let _unread = loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
+    assert_freed(&loaded);
+}
+
+#[test]
+fn a_long_list_holds_its_seats_until_it_was_taken() {
+    let loaded = with_level_of_watcher();
+    let list = as_user(Call::of("GET", LEVELS), "watcher");
+    let (_, mut body) = loaded.server.target().open(&list, Timeouts::of_seconds(60)).unwrap();
+    assert_eq!(executing(&loaded), 1.0);
+    body.read_to_end(&mut Vec::new()).unwrap();
+    assert_freed(&loaded);
 }
 
 #[test]

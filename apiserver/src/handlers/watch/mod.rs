@@ -75,7 +75,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     } else {
         Framing::Stream
     };
-    let seats = std::mem::take(&mut call.request.seats);
+    let seats = call.request.record.take_seats();
     let form = Form { accepted, include_object, framing };
     let watcher = Watcher::new(&call, options, form);
     let events = watcher.start(start, seats).await?;

@@ -11,7 +11,7 @@ use storage::cache::Event;
 use tokio::time::Instant;
 
 use super::{Pending, Watcher};
-use crate::flow_control::Seats;
+use crate::flow_control::{Seats, Sending};
 use crate::objects::Object;
 
 /// A bookmark that came at a bad moment is tried again after this.
@@ -29,17 +29,13 @@ pub(super) struct Live {
 /// The events that a watch begins with, and the seats it holds until the connection took them all
 /// (spec: apf 8.4). What comes later costs nobody a seat.
 struct Initial {
-    _seats: Seats,
+    _seats: Sending,
     left: usize,
 }
 
 impl Initial {
-    fn unless_over(self) -> Option<Self> {
-        (self.left > 0).then_some(self)
-    }
-
     fn after_one(self) -> Option<Self> {
-        Self { left: self.left.saturating_sub(1), ..self }.unless_over()
+        (self.left > 1).then(|| Self { left: self.left - 1, ..self })
     }
 }
 
@@ -61,7 +57,9 @@ impl Stream {
         live: Option<Live>,
     ) -> Self {
         watcher.metrics.begins_with(pending.len());
-        let initial = Initial { _seats: seats, left: pending.len() }.unless_over();
+        let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
+        let left = pending.len();
+        let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
         Self { watcher, pending, initial, live }
     }
 
