@@ -380,3 +380,12 @@ fn no_definition_takes_the_place_of_reviews() {
     let (_, review) = send(&server, "bob", "POST", REVIEWS, json!({}));
     assert_eq!(review["status"]["userInfo"]["username"], "bob", "{review}");
 }
+
+#[test]
+fn other_users_of_the_machine_cannot_read_the_objects() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let folder = folder();
+    let _server = start(&Launch::new(&binary::server().unwrap(), folder.path(), Backend::Sled));
+    let objects = std::fs::metadata(folder.path().join("data/objects")).unwrap();
+    assert_eq!(objects.permissions().mode() & 0o777, 0o700);
+}

@@ -71,6 +71,17 @@ fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
     })
 }
 
+/// Levels of JSON in a value; readers of JSON refuse more than they have room for.
+pub(crate) fn levels(value: &serde_json::Value) -> usize {
+    match value {
+        serde_json::Value::Array(items) => 1 + items.iter().map(levels).max().unwrap_or_default(),
+        serde_json::Value::Object(members) => {
+            1 + members.values().map(levels).max().unwrap_or_default()
+        }
+        _ => 0,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -1,6 +1,6 @@
 //! Creating (spec: apimachinery 2.4, 2.5).
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::status::Status;
@@ -80,20 +80,19 @@ impl Call<'_> {
 /// Drops owners that are named twice, with a warning. `when` says at which step, if not at the first.
 pub(super) fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
     let owners = object["metadata"]["ownerReferences"].as_array()?;
-    let mut seen: Vec<Value> = Vec::new();
-    let mut repeated = BTreeMap::new();
+    let (mut seen, mut repeated, mut kept) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
     for owner in owners {
-        if seen.contains(owner) {
-            repeated.insert(owner["uid"].as_str().unwrap_or_default().to_owned(), ());
+        if seen.insert(owner.to_string()) {
+            kept.push(owner.clone());
         } else {
-            seen.push(owner.clone());
+            repeated.insert(owner["uid"].as_str().unwrap_or_default().to_owned());
         }
     }
     if repeated.is_empty() {
         return None;
     }
-    metadata::set(object, "ownerReferences", Value::Array(seen));
-    let uids: Vec<String> = repeated.into_keys().collect();
+    metadata::set(object, "ownerReferences", Value::Array(kept));
+    let uids: Vec<String> = repeated.into_iter().collect();
     Some(format!(
         ".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references \
          in 1.20+, and may reject such requests as early as 1.24; please fix your requests; \

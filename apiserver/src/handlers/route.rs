@@ -34,6 +34,13 @@ pub(crate) enum Place {
     Components { name: String },
 }
 
+impl Place {
+    /// Whether the subresource is one that there is not.
+    pub(crate) fn is_made_up(&self) -> bool {
+        matches!(self, Self::Stored { kind: Kind::Unknown, .. })
+    }
+}
+
 /// What a path leads to, of stored objects.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {

@@ -52,11 +52,13 @@ impl Endpoint {
             served: true,
         };
         match route {
-            Route::Objects(_) => {
+            Route::Objects(place) => {
                 endpoint.group.clone_from(&info.api_group);
                 endpoint.version.clone_from(&info.api_version);
                 endpoint.resource.clone_from(&info.resource);
-                endpoint.subresource.clone_from(&info.subresource);
+                if !place.is_made_up() {
+                    endpoint.subresource.clone_from(&info.subresource);
+                }
             }
             Route::Group(_) | Route::GroupVersion { .. } => {}
             Route::UnknownInGroup => endpoint.served = false,

@@ -6,6 +6,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
 mod admission;
+mod bounds;
 mod conversion;
 mod definitions;
 mod documents;

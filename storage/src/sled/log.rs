@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io;
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::time::Duration;
 
@@ -51,7 +52,9 @@ impl Log {
 
     /// Opens the log in a directory; of what it holds only the format is known.
     pub(super) fn open_unread(directory: &Path) -> Result<Self, Error> {
-        std::fs::create_dir_all(directory).map_err(|error| unusable(directory, &error))?;
+        // What is stored may be secret.
+        let made = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
+        made.map_err(|error| unusable(directory, &error))?;
         let db = open_db(directory)?;
         let records = db.open_tree(RECORDS_TREE).map_err(|error| unusable(directory, &error))?;
         let meta = db.open_tree(META_TREE).map_err(|error| unusable(directory, &error))?;

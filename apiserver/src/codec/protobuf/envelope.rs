@@ -1,6 +1,5 @@
 //! What is around an object: the prefix, its kind, and for watches a frame.
 
-use serde_json::Value;
 use validation::text::go_quote as quote;
 
 use super::wire::{BYTES, Cursor, put_bytes, put_message};
@@ -151,13 +150,4 @@ pub fn with_length(message: &[u8]) -> Option<Vec<u8>> {
     frame.extend_from_slice(&length.to_be_bytes());
     frame.extend_from_slice(message);
     Some(frame)
-}
-
-/// Levels of JSON in a value; readers of JSON refuse more than they have room for.
-pub(super) fn levels(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => 1 + items.iter().map(levels).max().unwrap_or_default(),
-        Value::Object(members) => 1 + members.values().map(levels).max().unwrap_or_default(),
-        _ => 0,
-    }
 }

@@ -157,7 +157,7 @@ pub fn decode(
     let kind = envelope.kind(default)?;
     let type_def = lookup(&kind).ok_or_else(|| DecodeError::NoKind(kind.clone()))?;
     let mut object = read::Reader::new(lookup).message(&type_def, &envelope.raw)?;
-    if envelope::levels(&object) > LEVELS_MAX {
+    if super::json::levels(&object) > LEVELS_MAX {
         return Err(DecodeError::TooDeep);
     }
     super::body::set_type_meta(&mut object, &kind);

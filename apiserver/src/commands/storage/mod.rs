@@ -4,6 +4,7 @@ mod lines;
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::PathBuf;
 
 use clap::{Arg, ArgMatches, Command};
@@ -155,7 +156,9 @@ fn write(file: &str, content: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> 
         let mut to = BufWriter::new(io::stdout().lock());
         return content(&mut to).and_then(|()| to.flush());
     }
-    let mut to = BufWriter::new(File::create(file)?);
+    // Secrets are among the objects.
+    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(file)?;
+    let mut to = BufWriter::new(file);
     content(&mut to)?;
     to.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
 }

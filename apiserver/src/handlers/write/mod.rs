@@ -19,6 +19,7 @@ use storage::cache::Freshness;
 
 use super::part::Part;
 use super::{failure, versions};
+use crate::codec::json::levels;
 use crate::codec::raw::RawTexts;
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::request::Record;
@@ -29,6 +30,10 @@ pub(super) use books::keep_books_of_unstored;
 pub(crate) use names::generated_start;
 pub(super) use names::random_suffix;
 pub(crate) use raw::Spelling;
+
+/// How deep an object may be, its managed fields included. It is read again, also inside of lists,
+/// Tables and reviews, by a reader that takes 127 levels.
+const LEVELS_MAX: usize = 120;
 
 /// Who writes.
 #[derive(Debug, Clone)]
@@ -164,6 +169,11 @@ impl<'c> WriteContext<'c> {
     /// and must be of the right type to become a member.
     async fn stored(&self, object: Value) -> Result<Value, Status> {
         let stored = versions::as_stored(self.server, self.resource, object).await?;
+        if levels(&stored) > LEVELS_MAX {
+            return Err(Status::bad_request(format!(
+                "exceeded max depth: the object has more than {LEVELS_MAX} levels, its managedFields included"
+            )));
+        }
         if self.resource.is_stored_as_served() {
             return Ok(stored);
         }
