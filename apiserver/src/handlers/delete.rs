@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::status::{Details, GroupResource, Status};
 use api::time::Timestamp;
 use auth::authorize::node::restriction::Operation;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::Error;
 
@@ -269,7 +270,12 @@ impl Deletion<'_> {
             return;
         }
         let now = self.server.clock.timestamp();
-        let at = Timestamp::from_unix_seconds(now.unix_seconds() + grace).unwrap_or(now);
+        // A shorter period counts from when the first began, and ends no sooner than now.
+        let due = Timestamp::deserialize(&object["metadata"]["deletionTimestamp"]).ok().zip(was);
+        let since =
+            due.map_or(now.unix_seconds(), |(due, was)| due.unix_seconds().saturating_sub(was));
+        let at = since.saturating_add(grace).max(now.unix_seconds());
+        let at = Timestamp::from_unix_seconds(at).unwrap_or(now);
         metadata::set(object, "deletionTimestamp", json!(at.to_string()));
         // What the kind itself holds has as long as that takes, and is as wanted as before.
         let strategy = &self.resource.strategy;

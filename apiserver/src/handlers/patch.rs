@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::create::drop_repeated_owners;
 use super::options::{Write, WriteOptions};
+use super::update::update_or_create;
 use super::write::{Proposal, Spelling, WriteContext};
 use super::{Call, failure, unknown_format};
 use crate::codec::body::{FieldValidation, no_kind, not_text};
@@ -263,21 +264,22 @@ async fn apply(
         check_repeated(repeated_keys, options, &call.request)?;
         Ok(proposal)
     };
-    if context.live().await?.is_some() || !call.part.is_whole() {
-        let written = context.update(|live| apply(Some(live))).await?;
-        return call.presenter(accepted)?.object(200, &written);
-    }
-    context.check_may_create()?;
-    let object = apply(None)?.object;
-    let uid = metadata::text(applied, "uid");
-    if !uid.is_empty() {
-        let why = format!(
-            "uid mismatch: the provided object specified uid {uid}, and no existing object was found"
-        );
-        return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
-    }
-    let written = context.create_applied(object).await?;
-    call.presenter(accepted)?.object(201, &written)
+    let create = || async {
+        context.check_may_create()?;
+        let object = apply(None)?.object;
+        let uid = metadata::text(applied, "uid");
+        if !uid.is_empty() {
+            let why = format!(
+                "uid mismatch: the provided object specified uid {uid}, and no existing object was \
+                 found"
+            );
+            return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
+        }
+        context.create_applied(object).await
+    };
+    let create = call.part.is_whole().then_some(create);
+    let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
+    call.presenter(accepted)?.object(code, &written)
 }
 
 /// Refuses keys that stand twice, or warns of them.
@@ -314,6 +316,10 @@ impl WriteContext<'_> {
         if self.resource.is_typed() {
             (object, _) = self.decode(object).map_err(Status::other)?;
         } else {
+            // Metadata has a type, whatever the rest has.
+            let only = serde_json::json!({ "metadata": object["metadata"].take() });
+            let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
+            object["metadata"] = decoded.value["metadata"].take();
             self.resource.strategy.fill_defaults(&mut object);
         }
         // The stored version is a condition only if the body names one: that of the object as it

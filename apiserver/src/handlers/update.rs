@@ -28,30 +28,43 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     call.presenter(accepted)?.object(code, &written)
 }
 
-/// Changes the object, or makes it where updates do that. If somebody else makes or deletes it
-/// meanwhile, it is looked at again.
+/// Changes the object, or makes it where updates do that.
 async fn put(context: &WriteContext<'_>, object: &Value) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
+    let propose =
+        |_live: &Value| Ok(Proposal { object: object.clone(), applied: false, uid: uid.clone() });
+    let create = || async {
+        context.check_uid(&Value::Null, uid.as_deref())?;
+        context.check_may_create()?;
+        let mut new = object.clone();
+        metadata::set(&mut new, "resourceVersion", Value::Null);
+        context.create(new).await
+    };
     let creates = context.part.is_whole() && context.resource.strategy.allows_create_on_update();
+    update_or_create(context, propose, creates.then_some(create)).await
+}
+
+/// Changes the object, or makes it if there is a way to; gives the code of the answer, too. If
+/// somebody else makes or deletes it meanwhile, it is looked at again.
+pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>>(
+    context: &WriteContext<'_>,
+    propose: impl Fn(&Value) -> Result<Proposal, Status>,
+    create: Option<impl Fn() -> F>,
+) -> Result<(u16, Written), Status> {
     for _ in 0..TRIES {
-        if creates && context.live().await?.is_none() {
-            context.check_uid(&Value::Null, uid.as_deref())?;
-            context.check_may_create()?;
-            let mut new = object.clone();
-            metadata::set(&mut new, "resourceVersion", Value::Null);
-            match context.create(new).await {
+        if let Some(create) = &create
+            && context.live().await?.is_none()
+        {
+            match create().await {
                 Err(Status { reason: Some(Reason::AlreadyExists), .. }) => continue,
                 created => return Ok((201, created?)),
             }
         }
-        let updated = context
-            .update(|_live| {
-                Ok(Proposal { object: object.clone(), applied: false, uid: uid.clone() })
-            })
-            .await;
-        match updated {
-            Err(Status { reason: Some(Reason::NotFound), .. }) if creates => {}
-            updated => return Ok((200, updated?)),
+        let updated = context.update(&propose).await;
+        // What is not found may also be something that the object refers to.
+        let is_missed = matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }));
+        if !is_missed || create.is_none() || context.live().await?.is_some() {
+            return Ok((200, updated?));
         }
     }
     let resource = context.resource.group_resource();

@@ -81,7 +81,8 @@ impl ObjectStore {
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
         let layout = self.resource.layout;
-        let object = Object::with_raw(object.clone(), Some(modified.0), layout, raw);
+        let object = self.resource.read_stored(object.clone());
+        let object = Object::with_raw(object, Some(modified.0), layout, raw);
         let bytes = object.item_json().len();
         Ok(Arc::new(Entry { key, modified, bytes, object }))
     }

@@ -75,3 +75,20 @@ fn a_definition_that_waits_for_a_name_gets_it_when_it_is_free() {
     running.established("gadgets.example.com");
     assert_eq!(running.get("/apis/example.com/v1/gadgets").0, 200);
 }
+
+#[test]
+fn of_several_who_apply_a_new_object_at_once_one_creates_it() {
+    let running = Running::on(Backend::Sled);
+    running.define(&widgets());
+    for round in 0..10 {
+        let object = widget(&format!("w{round}"));
+        let mut codes = std::thread::scope(|scope| {
+            let (running, object) = (&running, &object);
+            ["a", "b", "c", "d"]
+                .map(|manager| scope.spawn(move || running.apply(WIDGETS, manager, object).0))
+                .map(|applying| applying.join().unwrap())
+        });
+        codes.sort_unstable();
+        assert_eq!(codes, [200, 200, 200, 201]);
+    }
+}

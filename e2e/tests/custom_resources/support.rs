@@ -68,6 +68,14 @@ impl Running {
         (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
     }
 
+    /// Applies an object of a collection.
+    pub(crate) fn apply(&self, collection: &str, manager: &str, object: &Value) -> (u16, String) {
+        let name = object["metadata"]["name"].as_str().unwrap();
+        let call = Call::of("PATCH", format!("{collection}/{name}?fieldManager={manager}"))
+            .with_header("Content-Type", "application/apply-patch+yaml");
+        self.send(&call.with_body(Body::Json(object.clone())))
+    }
+
     /// Sends a request that must succeed.
     pub(crate) fn done(&self, method: &str, path: &str, body: Value) -> Value {
         let (status, answer) = self.call(method, path, Some(body));

@@ -21,8 +21,8 @@ pub(super) use self::dynamic::Deleter;
 use self::plugins::PLUGINS;
 pub(super) use self::quota::Charged;
 pub(crate) use self::quota::QuotaLocks;
-use super::failure;
 use super::write::WriteContext;
+use super::{Part, failure};
 use crate::objects::metadata;
 use crate::options::AdmissionPlugins;
 
@@ -47,6 +47,13 @@ struct Plugin {
     /// By group and kind.
     kinds: &'static [(&'static str, &'static str)],
     admit: fn(&mut Review<'_, '_>) -> Result<(), Refusal>,
+}
+
+impl Plugin {
+    fn looks_at(&self, kind: (&str, &str), part: Part) -> bool {
+        let limits_resize = part == Part::RESIZE && self.name == "LimitRanger";
+        self.kinds.contains(&kind) && (part.is_whole() || limits_resize)
+    }
 }
 
 /// A write that plugins look at. All they read was stored before it began.
@@ -82,13 +89,13 @@ impl Review<'_, '_> {
 }
 
 impl WriteContext<'_> {
-    /// Has the plugins look at a write of a whole object; `old` is the stored one.
+    /// Has the plugins look at a write; `old` is the stored one.
     async fn ask_plugins(&self, object: &mut Value, old: Option<&Value>) -> Result<(), Status> {
         let kind = (self.resource.kind.group.as_str(), self.resource.kind.kind.as_str());
         let on = &self.server.admission.plugins;
-        let asked = |plugin: &&Plugin| plugin.kinds.contains(&kind) && on.has(plugin.name);
+        let asked = |plugin: &&Plugin| plugin.looks_at(kind, self.part) && on.has(plugin.name);
         let mut asked = PLUGINS.iter().filter(asked).peekable();
-        if !self.part.is_whole() || asked.peek().is_none() {
+        if asked.peek().is_none() {
             return Ok(());
         }
         let seen = self.store.cache.wait_until(Freshness::Consistent).await;

@@ -47,8 +47,8 @@ pub(super) static PLUGINS: [Plugin; 9] = [
 
 fn limit_ranger(review: &mut Review<'_, '_>) -> Result<(), Refusal> {
     let is_pod = review.kind() == "Pod";
-    // What containers ask for does not change.
-    if is_pod && review.old.is_some() {
+    // What containers ask for changes by a resize only.
+    if is_pod && review.old.is_some() && review.context.part.is_whole() {
         return Ok(());
     }
     let ranges = review.list("", "limitranges", review.context.namespace);

@@ -54,7 +54,8 @@ impl<'c> WriteContext<'c> {
         let nothing = Charged { quotas: Vec::new(), _alone: None };
         let counted =
             Counted { group: &self.resource.kind.group, plural: &self.resource.described.plural };
-        let may_grow = old.is_none() || (self.part.is_whole() && counted.is_measured());
+        let may_grow = old.is_none()
+            || (matches!(self.part, Part::WHOLE | Part::RESIZE) && counted.is_measured());
         let on = self.server.admission.plugins.has("ResourceQuota");
         if !on || !self.resource.described.namespaced || !may_grow {
             return Ok(nothing);

@@ -115,6 +115,8 @@ impl WriteContext<'_> {
         let key = self.resource.key(self.namespace, &name);
         let sent = self.kept_as_sent(&object);
         let mut stored = self.stored(object).await?;
+        // Webhooks take time, in which the namespace may have been emptied for good.
+        self.check_namespace(&stored).await?;
         let held = self.take(&mut stored, None).await?;
         let created = self.store.create(&key, &stored, raw).await;
         if created.is_err() {

@@ -106,6 +106,7 @@ impl WriteContext<'_> {
             return Ok(Written::Stored(Arc::clone(existing)));
         }
         if self.origin.dry_run {
+            self.charge(&object, Some(live)).await?;
             return Ok(self.unstored(object, raw));
         }
         let sent = self.kept_as_sent(&object);
