@@ -1,7 +1,7 @@
 //! The Status object: what a request ends with when it does not end with an object
 //! (spec: apimachinery 1.9).
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::quote::go_quote;
 
@@ -61,8 +61,8 @@ pub struct ListMeta {
 }
 
 /// What a Status is about.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Details {
     /// The object's name.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -85,7 +85,8 @@ pub struct Details {
 }
 
 /// One cause of a failure.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Cause {
     /// The kind of cause, such as `FieldValueInvalid`.
     #[serde(skip_serializing_if = "String::is_empty")]

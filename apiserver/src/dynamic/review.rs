@@ -136,7 +136,9 @@ pub fn refusal(webhook: &str, result: &Value) -> Status {
         ("", why) | (why, _) => format!("{denied}: {why}"),
     };
     let reason = REASONS.into_iter().find(|(_, name)| *name == text("reason"));
-    Status::failure(code, reason.map(|(reason, _)| reason), message)
+    let mut status = Status::failure(code, reason.map(|(reason, _)| reason), message);
+    status.details = serde_json::from_value(result["details"].clone()).unwrap_or_default();
+    status
 }
 
 /// The reasons that a refusal may give.
@@ -258,5 +260,12 @@ mod tests {
         }
         let forbidden = refusal("w", &json!({ "code": 403, "reason": "Forbidden" }));
         assert_eq!(forbidden.reason, Some(Reason::Forbidden));
+    }
+
+    #[test]
+    fn a_refusal_keeps_its_causes() {
+        let details = json!({ "name": "a", "causes": [{ "field": "spec.size" }] });
+        let status = refusal("hook", &json!({ "code": 422, "details": details }));
+        assert_eq!(json!(status.details), details);
     }
 }

@@ -184,7 +184,7 @@ impl Deletion<'_> {
             }
             self.check_preconditions(&entry, name, options)?;
             if let Some(deleter) = deleter {
-                self.admit(deleter, &entry, options.dry_run).await?;
+                self.admit(deleter, &entry, options).await?;
             }
             match self.try_delete(key, &entry, options).await {
                 Ok(deleted) => return Ok(deleted),

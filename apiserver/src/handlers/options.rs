@@ -113,7 +113,7 @@ fn invalid(kind: &'static str, errors: &ErrorList) -> Result<(), Status> {
 }
 
 /// How finalizers change when deletion is asked for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub(crate) enum Propagation {
     /// Dependents go afterwards.
     Background,

@@ -7,7 +7,7 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{DigitallySignedStruct, Error, SignatureScheme};
 
 #[derive(Debug)]
 pub(super) struct Trust {
@@ -25,17 +25,11 @@ impl ServerCertVerifier for Trust {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        let vouched = self.authorities.verify_server_cert(shown, intermediates, name, ocsp, now);
-        match vouched {
-            // Its times and its purpose are looked at before its issuer is: these are right.
-            Err(Error::InvalidCertificate(CertificateError::UnknownIssuer))
-                if self.named.iter().any(|named| named == shown) =>
-            {
-                verify_server_name(&ParsedCertificate::try_from(shown)?, name)?;
-                Ok(ServerCertVerified::assertion())
-            }
-            other => other,
+        if self.named.iter().any(|named| named == shown) && may_serve(shown, now) {
+            verify_server_name(&ParsedCertificate::try_from(shown)?, name)?;
+            return Ok(ServerCertVerified::assertion());
         }
+        self.authorities.verify_server_cert(shown, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
@@ -59,6 +53,17 @@ impl ServerCertVerifier for Trust {
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         self.authorities.supported_verify_schemes()
     }
+}
+
+/// Whether its times and its purpose let a certificate serve. It may be an authority's as well:
+/// `openssl req -x509` makes such ones.
+fn may_serve(der: &[u8], now: UnixTime) -> bool {
+    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(der) else { return false };
+    let Ok(purposes) = certificate.extended_key_usage() else { return false };
+    let validity = certificate.validity();
+    let seconds = validity.not_before.timestamp()..=validity.not_after.timestamp();
+    seconds.contains(&now.as_secs().cast_signed())
+        && purposes.is_none_or(|purposes| purposes.value.any || purposes.value.server_auth)
 }
 
 #[cfg(test)]
@@ -93,5 +98,21 @@ mod tests {
         assert!(verify(&named, &named, "127.0.0.1"));
         assert!(!verify(&named, &named, "127.0.0.2"));
         assert!(!verify(&named, &issued(), "127.0.0.1"));
+    }
+
+    #[test]
+    fn an_authority_that_is_named_may_serve_within_its_times_and_purposes() {
+        let trusted = |change: fn(&mut CertificateParams)| {
+            let mut params = CertificateParams::new(vec!["127.0.0.1".to_owned()]).unwrap();
+            params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+            change(&mut params);
+            let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+            verify(own.der(), own.der(), "127.0.0.1")
+        };
+        assert!(trusted(|_| ()));
+        assert!(!trusted(|params| params.not_after = rcgen::date_time_ymd(2001, 1, 1)));
+        assert!(!trusted(|params| {
+            params.extended_key_usages = vec![rcgen::ExtendedKeyUsagePurpose::ClientAuth];
+        }));
     }
 }

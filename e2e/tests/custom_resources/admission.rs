@@ -47,6 +47,7 @@ fn start(running: &Running) -> Webhook {
                 json!([{ "op": "add", "path": "/data/third", "value": "3" }])
             }
             "/second" => json!([{ "op": "add", "path": "/data/second", "value": "2" }]),
+            "/halve" => json!([{ "op": "replace", "path": "/spec/replicas", "value": 2 }]),
             "/container" => json!([{ "op": "add", "path": "/spec/initContainers",
                 "value": [{ "name": "init", "image": "i" }] }]),
             "/widget" => json!([
@@ -336,4 +337,35 @@ fn webhooks_are_asked_only_if_their_plugins_are_on() {
     crate::policies::deny_marked(&running);
     running.done("POST", MAPS, map("a", "deny"));
     assert_eq!(asked.load(Ordering::Relaxed), 0);
+}
+
+#[test]
+fn what_a_webhook_makes_of_a_scale_counts() {
+    let running = Running::new();
+    let webhook = start(&running);
+    let mut scalable = version("v1", &json!({ "size": { "type": "integer" } }));
+    scalable["subresources"]["scale"] =
+        json!({ "specReplicasPath": ".spec.size", "statusReplicasPath": ".status.size" });
+    running.define(&definition("widgets", "Widget", &[scalable]));
+    running.done("POST", WIDGETS, widget("a"));
+    let scales = json!({ "objectSelector": {}, "rules": [{ "operations": ["*"], "apiGroups": ["*"],
+        "apiVersions": ["*"], "resources": ["widgets/scale"] }] });
+    configure(&running, "Mutating", &[hook(&webhook, "/halve", &scales)]);
+    let scale = json!({ "metadata": { "name": "a" }, "spec": { "replicas": 4 } });
+    let path = format!("{WIDGETS}/a/scale");
+    soon(&running, ("PUT", &path, scale), |_, scale| scale["spec"]["replicas"] == 2);
+}
+
+#[test]
+fn webhooks_see_the_options_of_a_deletion() {
+    let running = Running::new();
+    let webhook = start(&running);
+    running.done("POST", MAPS, map("a", "deny"));
+    let expression = "request.options.propagationPolicy == 'Orphan'";
+    let orphans = json!({ "matchConditions": [{ "name": "orphans", "expression": expression }] });
+    configure(&running, "Validating", &[hook(&webhook, "/deny", &orphans)]);
+    let options = json!({ "propagationPolicy": "Orphan", "dryRun": ["All"] });
+    soon(&running, ("DELETE", &format!("{MAPS}/a"), options), |_, status| {
+        status["message"].as_str().is_some_and(|message| message.ends_with("DELETE a by admin"))
+    });
 }

@@ -26,15 +26,15 @@ pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
     if !call.name.is_empty() && call.name != named {
         return Err(Status::bad_request("name in URL does not match name in Binding object"));
     }
-    if let Some(errors) = errors(&binding).aggregate() {
-        return Err(Status::other(errors));
-    }
+    check(&binding)?;
     if named.is_empty() {
         return Err(Status::bad_request("Name parameter required."));
     }
     named.clone_into(&mut call.name);
     let objects = Objects::new(&binding);
-    call.admit_action(Operation::Create, "binding", kind, objects, options.dry_run).await?;
+    let admitted = call.admit_action(Operation::Create, "binding", kind, objects, options.dry_run);
+    let binding = admitted.await?.unwrap_or(binding);
+    check(&binding)?;
     let mut context = call.context(&options, &call.name);
     context.part = Part::BINDING;
     context.origin.is_admitted = true;
@@ -53,6 +53,10 @@ pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
     };
     context.update(propose).await?;
     Ok(done(accepted))
+}
+
+fn check(binding: &Value) -> Result<(), Status> {
+    errors(binding).aggregate().map_or(Ok(()), |errors| Err(Status::other(errors)))
 }
 
 fn errors(binding: &Value) -> ErrorList {

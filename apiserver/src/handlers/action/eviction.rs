@@ -36,7 +36,13 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     let mut options = DeleteOptions::read(asked.object["deleteOptions"].clone())?;
     options.dry_run |= asked.options.dry_run;
     let objects = Objects::new(&asked.object);
-    call.admit_action(Admitted::Create, "eviction", kind, objects, options.dry_run).await?;
+    let dry_run = options.dry_run;
+    if let Some(changed) =
+        call.admit_action(Admitted::Create, "eviction", kind, objects, dry_run).await?
+    {
+        options = DeleteOptions::read(changed["deleteOptions"].clone())?;
+        options.dry_run |= dry_run;
+    }
     let has_conditions = options.uid.is_some() || options.resource_version.is_some();
     for _ in 0..CONFLICT_TRIES {
         let entry = call.entry(Freshness::Consistent).await?;

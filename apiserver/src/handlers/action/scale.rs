@@ -45,10 +45,11 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let mut context = call.context(&asked.options, &call.name);
     context.check_name(&asked.object)?;
     let live = current(&call).await?;
-    admit(&call, &asked.object, &live, &asked.options).await?;
+    let decided = admit(&call, &asked.object, &live, &asked.options).await?;
+    let scale = with_replicas(asked.object, decided);
     context.origin.is_admitted = true;
     let books = books(&call, &asked.options);
-    let written = context.update(|live| Ok(scaled(&books, live, &asked.object))).await?;
+    let written = context.update(|live| Ok(scaled(&books, live, &scale))).await?;
     Ok(answer(200, &scale_of(&call.resource, &written.value(&call.resource)), asked.accepted))
 }
 
@@ -69,13 +70,13 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     let scale = patched(live.clone(), patch_type, patch.clone())?;
     let unknown = check_members(&scale, options.field_validation)?;
     unknown.into_iter().for_each(|warning| call.request.record.warn(warning));
-    admit(&call, &scale, &live, &options).await?;
+    let decided = admit(&call, &scale, &live, &options).await?;
     context.origin.is_admitted = true;
     let books = books(&call, &options);
     let propose = |live: &Value| {
         let scale = patched(scale_of(&call.resource, live), patch_type, patch.clone())?;
         context.check_name(&scale)?;
-        Ok(scaled(&books, live, &scale))
+        Ok(scaled(&books, live, &with_replicas(scale, decided)))
     };
     let written = context.update(propose).await?;
     Ok(answer(200, &scale_of(&call.resource, &written.value(&call.resource)), accepted))
@@ -94,7 +95,7 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
     }
     let live = current(call).await?;
     let wished = patched(live.clone(), PatchType::Merge, Tree::from(scale.clone()))?;
-    admit(call, &wished, &live, &options).await?;
+    let scale = with_replicas(scale, admit(call, &wished, &live, &options).await?);
     context.origin.is_admitted = true;
     let applied = applied(&call.resource, &scale);
     let books = books(call, &options);
@@ -141,15 +142,28 @@ async fn current(call: &Call<'_>) -> Result<Value, Status> {
     Ok(scale_of(&call.resource, &entry.object.value(&call.resource)))
 }
 
-/// Webhooks and policies see the Scale, not what it is of.
+/// Webhooks and policies see the Scale, not what it is of. Gives the count, if they changed it.
 async fn admit(
     call: &Call<'_>,
     scale: &Value,
     live: &Value,
     options: &WriteOptions,
-) -> Result<(), Status> {
+) -> Result<Option<i64>, Status> {
     let objects = Objects { object: Some(scale), old: Some(live) };
-    call.admit_action(Operation::Update, "scale", kind(), objects, options.dry_run).await
+    let changed =
+        call.admit_action(Operation::Update, "scale", kind(), objects, options.dry_run).await?;
+    Ok(changed.as_ref().map(replicas).filter(|decided| *decided != replicas(scale)))
+}
+
+fn replicas(scale: &Value) -> i64 {
+    scale["spec"]["replicas"].as_i64().unwrap_or(0)
+}
+
+fn with_replicas(mut scale: Value, replicas: Option<i64>) -> Value {
+    if let (Some(replicas), Some(members)) = (replicas, scale.as_object_mut()) {
+        members.insert("spec".to_owned(), json!({ "replicas": replicas }));
+    }
+    scale
 }
 
 /// A Scale has no lists that could be merged: a strategic merge is a plain one.
@@ -181,8 +195,7 @@ fn check_members(scale: &Value, validation: FieldValidation) -> Result<Vec<Strin
 /// The object with as many replicas as the Scale says.
 fn scaled(books: &WriteContext<'_>, live: &Value, scale: &Value) -> Proposal {
     let mut object = live.clone();
-    let replicas = json!(scale["spec"]["replicas"].as_i64().unwrap_or(0));
-    set_replicas(books.resource, &mut object, replicas);
+    set_replicas(books.resource, &mut object, json!(replicas(scale)));
     let mut object = books.keep_books(Some(live), object);
     settle_entries(&mut object, live, &replicas_path(books.resource));
     let version = &scale["metadata"]["resourceVersion"];

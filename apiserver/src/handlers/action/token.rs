@@ -33,15 +33,16 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let asked = call.asked(&kind, Write::Create).await?;
     let account = call.entry(Freshness::Consistent).await?;
     call.check_node("token", Operation::Create, &asked.object)?;
-    let spec = &asked.object["spec"];
     check_given(&call, &asked.object)?;
     let uid = account.object.metadata.uid.clone();
     check_given_uid(&call, &asked.object, &uid)?;
-    let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
-    check_seconds(seconds)?;
     let dry_run = asked.options.dry_run;
     let objects = Objects::new(&asked.object);
-    call.admit_action(Admitted::Create, "token", kind.clone(), objects, dry_run).await?;
+    let changed =
+        call.admit_action(Admitted::Create, "token", kind.clone(), objects, dry_run).await?;
+    let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
+    let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
+    check_seconds(seconds)?;
     let audiences = audiences(&call, spec);
     let name = &account.object.metadata.name;
     let token = TokenSpec {

@@ -2,17 +2,20 @@
 
 use std::sync::Arc;
 
+use api::decode::{Tree, decode};
 use api::status::Status;
 use auth::User;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+use crate::codec::body::set_type_meta;
+use crate::codec::protobuf::known;
 use crate::dynamic::{
     Compiled, HookRound, Mutated, MutationRound, Objects, Operation, Request, Sender,
     apply_policies, check_policies, mutate, options, validate,
 };
 use crate::handlers::delete::Deletion;
 use crate::handlers::write::WriteContext;
-use crate::handlers::{Call, versions};
+use crate::handlers::{Call, DeleteOptions, versions};
 use crate::objects::{ObjectEntry, metadata};
 use crate::request::Record;
 use crate::resources::GroupVersionKind;
@@ -161,20 +164,53 @@ impl Server {
         Ok(())
     }
 
-    /// Has webhooks look at a request of which they can change nothing, and then all that validates.
-    pub(in crate::handlers) async fn admit_whole(
+    /// Has everybody look at a request whose object is not stored, if it has one. Gives the object
+    /// if somebody changed it.
+    async fn admit_whole(
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
-    ) -> Result<(), Status> {
-        let compiled = self.dynamic.now();
-        if self.is_mutating(&compiled) {
-            let mut object = objects.object.cloned();
-            let mut rounds = Rounds::default();
+    ) -> Result<Option<Value>, Status> {
+        let (compiled, mut object, mut rounds) =
+            (self.dynamic.now(), objects.object.cloned(), Rounds::default());
+        let mutated =
             self.change(&compiled, request, &mut object, objects.old, &mut rounds).await?;
-        }
-        self.admit_valid(request, objects).await
+        let changed = object.filter(|_| mutated == Mutated::Changed);
+        let changed = changed.map(|object| read_as(&request.kind, object)).transpose()?;
+        let objects = Objects { object: changed.as_ref().or(objects.object), ..objects };
+        self.admit_valid(request, objects).await?;
+        Ok(changed)
     }
+}
+
+/// What a patch made of an object, which may be anything.
+fn read_as(kind: &GroupVersionKind, document: Value) -> Result<Value, Status> {
+    let Some(type_def) = known::type_of(kind) else { return Ok(document) };
+    let decoded = decode(&type_def, Tree::from(document));
+    let mut object = decoded.map_err(|why| Status::internal_error(&why.to_string()))?.value;
+    set_type_meta(&mut object, kind);
+    Ok(object)
+}
+
+/// The options of a deletion as webhooks and policies see them.
+fn delete_options(asked: &DeleteOptions) -> Value {
+    let propagation = asked.propagation.filter(|_| asked.orphans_asked.is_none());
+    let mut shown = options("DeleteOptions", None, asked.dry_run);
+    for (member, value) in [("uid", &asked.uid), ("resourceVersion", &asked.resource_version)] {
+        if let Some(value) = value {
+            shown["preconditions"][member] = json!(value);
+        }
+    }
+    for (member, value) in [
+        ("gracePeriodSeconds", json!(asked.grace_period_seconds)),
+        ("orphanDependents", json!(asked.orphans_asked)),
+        ("propagationPolicy", json!(propagation)),
+    ] {
+        if !value.is_null() {
+            shown[member] = value;
+        }
+    }
+    shown
 }
 
 /// Who deletes, for those who have to be asked.
@@ -190,7 +226,7 @@ impl Deletion<'_> {
         &self,
         deleter: Deleter<'_>,
         entry: &ObjectEntry,
-        dry_run: bool,
+        asked: &DeleteOptions,
     ) -> Result<(), Status> {
         if self.server.dynamic.is_idle() {
             return Ok(());
@@ -207,17 +243,18 @@ impl Deletion<'_> {
             namespace: metadata::text(&old, "namespace"),
             name: metadata::text(&old, "name"),
             sender: self.server.sender(deleter.user),
-            dry_run,
+            dry_run: asked.dry_run,
             record: Some(deleter.record),
-            options: options("DeleteOptions", None, dry_run),
+            options: delete_options(asked),
         };
         let objects = Objects { object: None, old: Some(&old) };
-        Box::pin(self.server.admit_whole(&request, objects)).await
+        Box::pin(self.server.admit_whole(&request, objects)).await.map(drop)
     }
 }
 
 impl Call<'_> {
     /// Has everybody look at a request for a subresource whose objects are of a kind of their own.
+    /// Gives the object if somebody changed it.
     pub(in crate::handlers) async fn admit_action(
         &self,
         operation: Operation,
@@ -225,9 +262,9 @@ impl Call<'_> {
         kind: GroupVersionKind,
         objects: Objects<'_>,
         dry_run: bool,
-    ) -> Result<(), Status> {
+    ) -> Result<Option<Value>, Status> {
         if self.server.dynamic.is_idle() {
-            return Ok(());
+            return Ok(None);
         }
         let request = Request {
             catalog: &self.server.catalog,

@@ -175,17 +175,10 @@ impl WriteContext<'_> {
         // leaves the object without any.
         let mut kept = self.keep_books(None, object.clone());
         metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
-        self.reset_status(object, None);
         Ok(())
     }
 
     /// Takes from a new object what is not for clients to say, nor for webhooks.
-    pub(super) fn clear(&self, object: &mut Value) -> Result<(), Status> {
-        self.clear_metadata(object)?;
-        self.reset_status(object, None);
-        Ok(())
-    }
-
     fn clear_metadata(&self, object: &mut Value) -> Result<(), Status> {
         for member in [
             "creationTimestamp",
@@ -209,8 +202,9 @@ impl WriteContext<'_> {
         self.check_namespace(object).await?;
         if self.admit(object, None).await? == Mutated::Changed {
             raw = raw.compacted();
-            self.clear(object)?;
+            self.clear_metadata(object)?;
         }
+        self.reset_status(object, None);
         metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));
         let now = self.server.clock.timestamp().to_string();
         metadata::set(object, "creationTimestamp", json!(now));
