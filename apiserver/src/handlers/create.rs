@@ -7,6 +7,7 @@ use api::status::Status;
 use serde_json::Value;
 
 use super::options::{Write, WriteOptions};
+use super::write::Conversions;
 use super::{Call, Origin, Spelling, WriteContext, body_type};
 use crate::codec::raw::RawTexts;
 use crate::codec::{accept, body};
@@ -42,6 +43,7 @@ impl Call<'_> {
                 record: Some(Arc::clone(&self.request.record)),
                 is_admitted: false,
                 spelling: Spelling::Stored,
+                conversions: Conversions::default(),
             },
         }
     }

@@ -24,6 +24,8 @@ pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 pub struct Object {
     /// What identifies and selects it.
     pub metadata: ObjectMeta,
+    /// It was stored when another version of its definition was the stored one.
+    pub is_of_former_version: bool,
     layout: Layout,
     /// Its JSON as it stands in lists, resource version inside.
     json: Bytes,
@@ -73,7 +75,7 @@ impl Object {
         };
         // A copy: the room that was left for the text to grow in would be kept as long as it is.
         let json = Bytes::copy_from_slice(&json);
-        Self { metadata, layout, json, raw, message: OnceLock::new() }
+        Self { metadata, is_of_former_version: false, layout, json, raw, message: OnceLock::new() }
     }
 
     /// Its raw JSON, where its value does not tell how that was sent.
@@ -168,7 +170,10 @@ impl Decoder for ObjectDecoder {
     type Object = Object;
 
     fn decode(&self, stored: &KeyValue) -> Object {
-        let value = match serde_json::from_slice(&stored.value) {
+        let read = serde_json::from_slice::<Value>(&stored.value);
+        let is_of_former_version = !self.resource.is_typed()
+            && read.as_ref().is_ok_and(|value| value["apiVersion"] != self.resource.api_version());
+        let value = match read {
             Ok(value) => self.resource.read_stored(value),
             Err(error) => {
                 // Listed without content, so that it can be seen and deleted.
@@ -177,6 +182,7 @@ impl Decoder for ObjectDecoder {
             }
         };
         let raw = RawTexts::of_json(self.resource.raw, &stored.value);
-        Object::with_raw(value, Some(stored.modified.0), self.resource.layout, raw)
+        let object = Object::with_raw(value, Some(stored.modified.0), self.resource.layout, raw);
+        Object { is_of_former_version, ..object }
     }
 }

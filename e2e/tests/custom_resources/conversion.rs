@@ -26,6 +26,9 @@ fn converted(review: &Value) -> Value {
     let objects = request["objects"].as_array().unwrap().iter().map(|object| {
         let mut object = object.clone();
         object["apiVersion"] = json!(wanted);
+        if object["spec"].as_object().is_none_or(serde_json::Map::is_empty) {
+            return object;
+        }
         object["spec"] = if wanted.ends_with("v2") {
             json!({ "words": format!("size {}", object["spec"]["size"]) })
         } else {
@@ -113,4 +116,41 @@ fn a_webhook_that_does_not_answer_is_no_reason_to_guess() {
     let path = format!("{DEFINITIONS}/widgets.example.com");
     assert_eq!(running.call("DELETE", &path, None).0, 200);
     running.until(&path, |status, _| status == 404);
+}
+
+#[test]
+fn a_field_has_its_manager_under_whatever_name_a_version_gives_it() {
+    let running = Running::new();
+    let webhook = start(&running.folder().join("data/pki"));
+    define(&running, &conversion(&webhook));
+    assert_eq!(running.apply(WIDGETS, "first", &widget("a")).0, 201);
+    let bare =
+        json!({ "apiVersion": "example.com/v2", "kind": "Widget", "metadata": { "name": "a" } });
+    let mut in_words = bare.clone();
+    in_words["spec"] = json!({ "words": "size 2" });
+    let (code, answer) = running.apply(NEWER, "second", &in_words);
+    assert_eq!(code, 409, "{answer}");
+    let (code, answer) = running.apply(NEWER, "first", &bare);
+    assert_eq!(code, 200, "{answer}");
+    assert_eq!(running.get(&format!("{WIDGETS}/a")).1["spec"]["size"], Value::Null);
+}
+
+#[test]
+fn an_object_that_is_written_as_it_is_moves_to_the_stored_version_once() {
+    let running = Running::new();
+    let webhook = start(&running.folder().join("data/pki"));
+    define(&running, &conversion(&webhook));
+    let made = running.done("POST", WIDGETS, widget("a"));
+    let definition = format!("{DEFINITIONS}/widgets.example.com");
+    let mut versions = running.get(&definition).1["spec"]["versions"].take();
+    (versions[0]["storage"], versions[1]["storage"]) = (json!(false), json!(true));
+    assert_eq!(running.merge(&definition, json!({ "spec": { "versions": versions } })).0, 200);
+    let path = format!("{NEWER}/a");
+    let version = |object: &Value| object["metadata"]["resourceVersion"].clone();
+    let rewritten = |object: &Value| version(&running.done("PUT", &path, object.clone()));
+    running.until(&path, |_, object| rewritten(object) != version(&made));
+    drop(webhook);
+    let (_, moved) = running.get(&path);
+    assert_eq!(moved["spec"]["words"], "size 1", "it needs no webhook any more");
+    assert_eq!(rewritten(&moved), version(&moved));
 }

@@ -7,7 +7,7 @@ use patch::fieldset::FieldSet;
 use patch::managed::{Endpoint, OneVersion, Versions, Writer};
 use serde_json::{Value, json};
 
-use super::WriteContext;
+use super::{Conversions, WriteContext};
 use crate::codec::protobuf::known;
 use crate::objects::metadata;
 use crate::resources::{GroupVersionKind, Resource, Resources};
@@ -30,7 +30,11 @@ impl WriteContext<'_> {
     /// Calls with what managed fields need to know about the place that is written to.
     pub(crate) fn with_endpoint<T>(&self, f: impl FnOnce(&Endpoint<'_>, Writer<'_>) -> T) -> T {
         let served = self.server.catalog.peek();
-        let versions = ServedVersions(&served.resources, self.resource);
+        let versions = ServedVersions {
+            resources: &served.resources,
+            written: self.resource,
+            conversions: &self.origin.conversions,
+        };
         let reset_fields = self.part.reset_fields(self.resource);
         let endpoint = Endpoint {
             group_version: self.resource.api_version(),
@@ -65,11 +69,15 @@ pub(crate) fn keep_books_of_unstored(
 }
 
 /// The versions in which a resource is served, for managed fields.
-struct ServedVersions<'a>(&'a Resources, &'a Resource);
+struct ServedVersions<'a> {
+    resources: &'a Resources,
+    written: &'a Resource,
+    conversions: &'a Conversions,
+}
 
 impl ServedVersions<'_> {
     fn find(&self, group_version: &str) -> Option<&Arc<Resource>> {
-        self.0.versions_of(self.1).find(|other| other.api_version() == group_version)
+        self.resources.versions_of(self.written).find(|other| other.api_version() == group_version)
     }
 }
 
@@ -79,11 +87,14 @@ impl Versions for ServedVersions<'_> {
     }
 
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value> {
-        let stored = self.find(from)?.to_stored(object.clone());
-        Some(self.find(to)?.to_served(stored))
+        let (given, wanted) = (self.find(from)?, self.find(to)?);
+        if wanted.reviewed.is_some() {
+            return Some(self.conversions.get(object, &wanted.kind.kind, from, to));
+        }
+        Some(wanted.to_served(given.to_stored(object.clone())))
     }
 
     fn is_typed(&self) -> bool {
-        self.1.is_typed()
+        self.written.is_typed()
     }
 }

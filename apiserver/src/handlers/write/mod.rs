@@ -2,6 +2,7 @@
 //! (spec: apimachinery 2.4, 2.7, 2.8; validation 3.1, 3.2).
 
 mod books;
+mod conversions;
 mod create;
 mod names;
 mod preconditions;
@@ -27,6 +28,7 @@ use crate::resources::Resource;
 use crate::server::Server;
 
 pub(super) use books::keep_books_of_unstored;
+pub(super) use conversions::Conversions;
 pub(crate) use names::generated_start;
 pub(super) use names::random_suffix;
 pub(crate) use raw::Spelling;
@@ -36,7 +38,7 @@ pub(crate) use raw::Spelling;
 const LEVELS_MAX: usize = 120;
 
 /// Who writes.
-#[derive(Debug, Clone)]
+#[derive(Debug)]
 pub(crate) struct Origin {
     /// The field manager.
     pub(crate) manager: String,
@@ -50,6 +52,8 @@ pub(crate) struct Origin {
     pub(crate) is_admitted: bool,
     /// How raw JSON is spelled.
     pub(crate) spelling: Spelling,
+    /// What a conversion webhook said for the books.
+    pub(crate) conversions: Conversions,
 }
 
 impl Origin {
@@ -62,6 +66,7 @@ impl Origin {
             record: None,
             is_admitted: false,
             spelling: Spelling::Stored,
+            conversions: Conversions::default(),
         }
     }
 }

@@ -32,7 +32,7 @@ impl WriteContext<'_> {
                 return Err(Status::not_found(self.resource.group_resource(), self.name));
             };
             let live = existing.object.value(self.resource);
-            let proposal = propose(&live)?;
+            let proposal = self.converting(|| propose(&live)).await??;
             match self.store_changed(&key, &existing, &live, proposal).await {
                 Ok(written) => return Ok(written),
                 // If the client named a version, the next look at it refuses.
@@ -57,11 +57,11 @@ impl WriteContext<'_> {
         // A resize is noted as it was asked for, all others as they come out.
         let noted_as_asked = self.part == Part::RESIZE;
         if !applied && noted_as_asked {
-            self.note_managers(&mut object, live);
+            self.note_managers(&mut object, live).await;
         }
         self.prepare_update(&mut object, live)?;
         if !applied && !noted_as_asked {
-            self.note_managers(&mut object, live);
+            self.note_managers(&mut object, live).await;
         }
         if self.part.is_whole() {
             self.resource.drop_empty(&mut object);
@@ -102,7 +102,7 @@ impl WriteContext<'_> {
         if self.may_go(&object) {
             return self.remove(key, existing.modified, object, raw).await;
         }
-        if changed_raw.is_empty() && object == *live {
+        if changed_raw.is_empty() && object == *live && !self.is_of_former_version(key) {
             return Ok(Written::Stored(Arc::clone(existing)));
         }
         if self.origin.dry_run {
@@ -124,8 +124,15 @@ impl WriteContext<'_> {
         }
     }
 
-    fn note_managers(&self, object: &mut Value, live: &Value) {
-        let mut kept = self.keep_books(Some(live), object.clone());
+    /// Writing such an object as it is, is how it is brought into the version that is stored now.
+    fn is_of_former_version(&self, key: &str) -> bool {
+        self.store.cache.peek(key).is_some_and(|entry| entry.object.is_of_former_version)
+    }
+
+    async fn note_managers(&self, object: &mut Value, live: &Value) {
+        let keep = || self.keep_books(Some(live), object.clone());
+        // An update does not fail for its books.
+        let mut kept = self.converting(keep).await.unwrap_or_else(|_| keep());
         metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
     }
 

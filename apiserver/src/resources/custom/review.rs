@@ -75,9 +75,29 @@ impl Reviewed {
     pub async fn to_served(
         &self,
         services: &dyn Services,
-        objects: Vec<Value>,
+        mut objects: Vec<Value>,
     ) -> Result<Vec<Value>, ReviewError> {
+        // Defaults are those of the version in which an object lies, not in which it is read.
+        for object in &mut objects {
+            let mut sides = [&self.stored, &self.served].into_iter();
+            if let Some(own) = sides.find(|side| object["apiVersion"] == *side.api_version) {
+                own.schema.apply_defaults(object);
+            }
+        }
         self.convert(services, objects, &self.served).await
+    }
+
+    /// An object, or a part of one, in the version that is served, with nothing filled in.
+    ///
+    /// # Errors
+    ///
+    /// [`ReviewError`]
+    pub async fn only_converted(
+        &self,
+        services: &dyn Services,
+        object: Value,
+    ) -> Result<Value, ReviewError> {
+        Ok(self.convert(services, vec![object], &self.served).await?.pop().unwrap_or_default())
     }
 
     /// An object in the version that is stored.
@@ -118,7 +138,6 @@ impl Reviewed {
         }
         for object in &mut objects {
             wanted.schema.prune(object);
-            wanted.schema.apply_defaults(object);
         }
         Ok(objects)
     }
@@ -247,7 +266,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn objects_of_other_versions_are_converted_and_all_are_as_the_schema_says() {
+    async fn objects_of_other_versions_are_converted_and_pruned_but_get_no_defaults() {
         let webhook = Answering::start(|asked| convert(&asked)).await;
         let reviewed = reviewed(&webhook.client_config());
         let stored = vec![widget("v1beta1", "a"), widget("v1", "b"), widget("v1alpha1", "c")];
@@ -258,7 +277,12 @@ mod tests {
             assert_eq!(object["apiVersion"], "example.com/v1");
             assert_eq!(object["metadata"]["finalizers"], json!(["a/b"]));
             assert_eq!(object["metadata"]["labels"]["from"].as_str().unwrap_or_default(), label);
-            assert_eq!(object["spec"], json!({ "size": 1, "color": "blue" }));
+            let spec = if label.is_empty() {
+                json!({ "size": 1, "color": "blue" })
+            } else {
+                json!({ "size": 1 })
+            };
+            assert_eq!(object["spec"], spec);
         }
     }
 
