@@ -2,12 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use storage::cache::{Event, List, Subscription};
 
+use crate::catalog::Served;
 use crate::objects::{Object, ObjectStore};
 use crate::server::Server;
 
@@ -21,11 +22,13 @@ pub(super) enum Sight {
     Unserved(Arc<str>),
 }
 
-type Recv = (Arc<str>, Subscription<Object>, Option<Arc<Event<Object>>>);
+type Recv = (Weak<ObjectStore>, Subscription<Object>, Option<Arc<Event<Object>>>);
 
 /// The kinds that are followed.
 pub(super) struct Followed {
     server: Arc<Server>,
+    /// What was served when it was last looked.
+    served: Weak<Served>,
     /// Whether a kind is one of them.
     wanted: fn(&ObjectStore) -> bool,
     stores: BTreeMap<Arc<str>, Arc<ObjectStore>>,
@@ -36,6 +39,7 @@ impl Followed {
     pub(super) fn new(server: &Arc<Server>, wanted: fn(&ObjectStore) -> bool) -> Self {
         Self {
             server: Arc::clone(server),
+            served: Weak::new(),
             wanted,
             stores: BTreeMap::new(),
             next: FuturesUnordered::new(),
@@ -48,9 +52,12 @@ impl Followed {
 
     /// Begins to follow kinds that came since the last call, and forgets those that went.
     pub(super) fn catch_up(&mut self) -> Vec<Sight> {
-        let current: BTreeMap<Arc<str>, Arc<ObjectStore>> = self
-            .server
-            .served()
+        let served = self.server.served();
+        if self.served.as_ptr() == Arc::as_ptr(&served) {
+            return Vec::new();
+        }
+        self.served = Arc::downgrade(&served);
+        let current: BTreeMap<Arc<str>, Arc<ObjectStore>> = served
             .stores
             .iter()
             .filter(|store| (self.wanted)(store))
@@ -65,9 +72,8 @@ impl Followed {
         self.stores = kept;
         let mut sights: Vec<Sight> = gone.into_keys().map(Sight::Unserved).collect();
         for (prefix, store) in current {
-            if !self.stores.contains_key(&prefix) {
-                self.stores.insert(Arc::clone(&prefix), store);
-                sights.extend(self.follow(prefix));
+            if self.stores.insert(prefix, Arc::clone(&store)).is_none() {
+                sights.extend(self.follow(store));
             }
         }
         sights
@@ -76,10 +82,10 @@ impl Followed {
     /// What is seen next.
     pub(super) async fn next(&mut self) -> Sight {
         loop {
-            let Some((prefix, watch, event)) = self.next.next().await else {
+            let Some(received) = self.next.next().await else {
                 return std::future::pending().await;
             };
-            if let Some(sight) = self.take(prefix, watch, event) {
+            if let Some(sight) = self.take(received) {
                 return sight;
             }
         }
@@ -88,41 +94,37 @@ impl Followed {
     /// What was seen already, if anything.
     pub(super) fn next_ready(&mut self) -> Option<Sight> {
         loop {
-            let (prefix, watch, event) =
-                tokio::task::unconstrained(self.next.next()).now_or_never()??;
-            if let Some(sight) = self.take(prefix, watch, event) {
+            let received = tokio::task::unconstrained(self.next.next()).now_or_never()??;
+            if let Some(sight) = self.take(received) {
                 return Some(sight);
             }
         }
     }
 
-    fn take(
-        &mut self,
-        prefix: Arc<str>,
-        watch: Subscription<Object>,
-        event: Option<Arc<Event<Object>>>,
-    ) -> Option<Sight> {
-        let store = Arc::clone(self.stores.get(&prefix)?);
+    fn take(&self, (store, watch, event): Recv) -> Option<Sight> {
+        // A kind that was made anew has another store, with a watch of its own.
+        let store = store.upgrade()?;
+        self.store(store.resource.key_prefix()).filter(|now| Arc::ptr_eq(now, &store))?;
         let Some(event) = event else {
-            // The watch did not keep up, or the kind was made anew.
-            return self.follow(prefix);
+            // The watch did not keep up.
+            return self.follow(store);
         };
-        self.wait(prefix, watch);
+        self.wait(&store, watch);
         Some(Sight::Changed(store, event))
     }
 
-    fn follow(&mut self, prefix: Arc<str>) -> Option<Sight> {
-        let store = Arc::clone(self.stores.get(&prefix)?);
+    fn follow(&self, store: Arc<ObjectStore>) -> Option<Sight> {
         let mut watch = store.cache.subscribe_with_state();
         let initial = watch.initial.take()?;
-        self.wait(prefix, watch);
+        self.wait(&store, watch);
         Some(Sight::All(store, initial))
     }
 
-    fn wait(&self, prefix: Arc<str>, mut watch: Subscription<Object>) {
+    fn wait(&self, store: &Arc<ObjectStore>, mut watch: Subscription<Object>) {
+        let store = Arc::downgrade(store);
         self.next.push(Box::pin(async move {
             let event = watch.events.recv().await;
-            (prefix, watch, event)
+            (store, watch, event)
         }));
     }
 }

@@ -11,6 +11,7 @@ use openapi::resource::Verb;
 use serde_json::Value;
 use storage::EventKind;
 use storage::cache::{Event, Freshness};
+use tokio::time::Instant;
 
 use super::follow::{Followed, Sight};
 use super::until_stopped;
@@ -55,19 +56,19 @@ impl Counter {
         let mut followed = Followed::new(&self.quotas.server, is_counted);
         let (mut catch_up, mut resync) =
             (tokio::time::interval(CATCH_UP), tokio::time::interval(RESYNC));
+        let mut due = Instant::now();
         loop {
-            let count = async {
-                if self.waiting.is_empty() {
-                    std::future::pending::<()>().await;
-                }
-                tokio::time::sleep(TOGETHER).await;
-            };
+            if self.waiting.is_empty() {
+                // From the first change on it stays, however many follow.
+                due = Instant::now() + TOGETHER;
+            }
             tokio::select! {
-                () = count => {
+                () = tokio::time::sleep_until(due), if !self.waiting.is_empty() => {
                     while let Some(sight) = followed.next_ready() {
                         self.see(&sight);
                     }
                     self.count_waiting().await;
+                    due = Instant::now() + TOGETHER;
                 }
                 sight = followed.next() => self.see(&sight),
                 _ = catch_up.tick() => drop(followed.catch_up()),

@@ -218,3 +218,27 @@ fn an_api_service_says_what_its_server_lacks_and_requests_for_it_are_put_off() {
     server.create("/api/v1/namespaces/default/services", service);
     told("ServicePortError");
 }
+
+#[test]
+fn an_empty_namespace_waits_for_the_finalizers_of_others() {
+    let server = Running::with(&[]);
+    let spec = json!({ "finalizers": ["example.com/x"] });
+    server.create(NAMESPACES, json!({ "metadata": { "name": "n" }, "spec": spec }));
+    let path = format!("{NAMESPACES}/n");
+    server.delete(&path, "Background");
+    server.wait_for("its emptying", || server.get(&path).filter(|left| left["spec"] == spec));
+}
+
+#[test]
+fn a_quota_is_counted_while_others_write_without_a_pause() {
+    let server = Running::with(&["--controllers=*"]);
+    let quotas = format!("{NAMESPACES}/kube-public/resourcequotas");
+    server.create(
+        &quotas,
+        json!({ "metadata": { "name": "q" }, "spec": { "hard": { "pods": "1" } } }),
+    );
+    server.wait_for("the count", || {
+        server.create(CONFIG_MAPS, json!({ "metadata": { "generateName": "noise-" } }));
+        server.get(&format!("{quotas}/q")).filter(|quota| quota["status"]["used"]["pods"] == "0")
+    });
+}

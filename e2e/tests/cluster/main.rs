@@ -4,6 +4,7 @@
 
 mod admission;
 mod controllers;
+mod definitions;
 mod parts;
 mod services;
 mod support;

@@ -76,8 +76,8 @@ impl Running {
 
 pub(crate) fn reference(owner: &Value) -> Value {
     json!({
-        "apiVersion": "v1",
-        "kind": "ConfigMap",
+        "apiVersion": owner["apiVersion"],
+        "kind": owner["kind"],
         "name": owner["metadata"]["name"],
         "uid": owner["metadata"]["uid"],
         "blockOwnerDeletion": true,

@@ -24,6 +24,8 @@ const TOGETHER: usize = 64;
 pub(super) struct Cleanup {
     kind: Arc<Kind>,
     name: String,
+    /// Its finalizer can be taken off by force, and another definition be made under its name.
+    uid: String,
     /// Where its objects are; `None` if there are none of its own.
     store: Option<Arc<ObjectStore>>,
     nothing: Progress,
@@ -39,16 +41,22 @@ impl Cleanup {
         } else {
             Progress::NeverEstablished
         };
-        Self { kind: Arc::clone(kind), name: name.to_owned(), store, nothing }
+        Self {
+            kind: Arc::clone(kind),
+            name: name.to_owned(),
+            uid: known.uid().to_owned(),
+            store,
+            nothing,
+        }
     }
 
-    /// Runs until nothing is left; ends with the definition's name.
+    /// Runs until nothing is left; ends with the definition's uid.
     pub(super) async fn run(self) -> String {
         while let Err(error) = self.try_run().await {
             tracing::error!(%error, name = self.name, "objects could not be deleted");
             tokio::time::sleep(RETRY).await;
         }
-        self.name
+        self.uid
     }
 
     async fn try_run(&self) -> Result<(), String> {
@@ -65,7 +73,7 @@ impl Cleanup {
         let change = |live: &Value, now: &str| {
             let mut noted = live.clone();
             definition::set_condition(&mut noted, &condition, now);
-            (noted != *live).then_some(noted)
+            (noted != *live && metadata::text(live, "uid") == self.uid).then_some(noted)
         };
         write_status(&self.kind, &self.name, change).await.map(drop)
     }
@@ -73,9 +81,19 @@ impl Cleanup {
     /// Deletes what there is; whether nothing is left.
     async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<bool, String> {
         let entries = list(store).await?.entries.to_vec();
+        // Asked after the list was made, so that nothing in it is a successor's.
+        if !self.is_defined().await? {
+            return Ok(true);
+        }
         let deletions = stream::iter(entries).map(|entry| self.delete(store, entry));
         deletions.buffer_unordered(TOGETHER).try_collect::<()>().await?;
         Ok(list(store).await?.entries.is_empty())
+    }
+
+    async fn is_defined(&self) -> Result<bool, String> {
+        let live = self.kind.context(FIELD_MANAGER, "", &self.name, Part::WHOLE).live().await;
+        let live = live.map_err(|status| status.message)?;
+        Ok(live.is_some_and(|live| live.object.metadata.uid == self.uid))
     }
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), String> {

@@ -43,6 +43,10 @@ impl Known {
         Self { value, modified, compiled: None, served: None, changed: true, is_empty: false }
     }
 
+    pub(super) fn uid(&self) -> &str {
+        metadata::text(&self.value, "uid")
+    }
+
     pub(super) fn group(&self) -> &str {
         self.value["spec"]["group"].as_str().unwrap_or_default()
     }
@@ -59,7 +63,7 @@ impl Known {
 
     fn basis(&self) -> Basis {
         Basis {
-            uid: metadata::text(&self.value, "uid").to_owned(),
+            uid: self.uid().to_owned(),
             spec: self.value["spec"].clone(),
             accepted_names: definition::accepted_names(&self.value).clone(),
         }
@@ -67,7 +71,7 @@ impl Known {
 
     fn is_compiled(&self) -> bool {
         self.compiled.as_ref().is_some_and(|(basis, _)| {
-            basis.uid == metadata::text(&self.value, "uid")
+            basis.uid == self.uid()
                 && basis.spec == self.value["spec"]
                 && basis.accepted_names == *definition::accepted_names(&self.value)
         })

@@ -51,7 +51,7 @@ pub(super) async fn start(server: &Arc<Server>) -> Result<(), String> {
 struct Controller {
     kind: Arc<Kind>,
     known: KnownDefinitions,
-    /// What takes objects of definitions away, each ending with the definition's name.
+    /// What takes objects of definitions away, each ending with the definition's uid.
     cleanups: FuturesUnordered<BoxFuture<'static, String>>,
     cleaning: BTreeSet<String>,
     retry: bool,
@@ -81,9 +81,11 @@ impl Controller {
                 // One look at all is enough for those that wait behind it.
                 while watch.events.try_recv().is_ok() {}
             }
-            Some(name) = self.cleanups.next() => {
-                self.cleaning.remove(&name);
-                self.known.set_empty(&name);
+            Some(uid) = self.cleanups.next() => {
+                self.cleaning.remove(&uid);
+                for name in self.known.names(|known| known.uid() == uid) {
+                    self.known.set_empty(&name);
+                }
             }
             () = again => {}
         }
@@ -146,7 +148,7 @@ impl Controller {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
                 cleanup::let_go(&self.kind, &name).await?;
-            } else if self.cleaning.insert(name.clone()) {
+            } else if self.cleaning.insert(known.uid().to_owned()) {
                 let cleanup = cleanup::Cleanup::new(&self.kind, &name, known);
                 self.cleanups.push(Box::pin(cleanup.run()));
             }

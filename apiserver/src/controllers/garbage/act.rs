@@ -67,7 +67,9 @@ impl Actor {
         let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
         let kind = self.kind(store);
         let done = match job {
-            Job::Check { place, dependents } => self.check(&kind, uid, place, *dependents).await,
+            Job::Check { place, dependents, deleted_owners } => {
+                self.check(&kind, uid, place, *dependents, deleted_owners).await
+            }
             Job::Finish { place } => {
                 self.take_off(&kind, uid, place, FOREGROUND).await.map(|()| Outcome::Done)
             }
@@ -88,6 +90,7 @@ impl Actor {
         uid: &Uid,
         place: &Place,
         dependents: Dependents,
+        deleted_owners: &[Uid],
     ) -> Result<Outcome, Status> {
         let Some(live) = live(&kind.store, place).await? else { return Ok(Outcome::Done) };
         let found = &live.object.metadata;
@@ -96,7 +99,12 @@ impl Actor {
         }
         let mut owners = Vec::new();
         for owner in &found.owner_references {
-            owners.push((Uid::from(owner.uid.as_str()), self.look_up(owner, place).await?));
+            let uid = Uid::from(owner.uid.as_str());
+            let state = match self.look_up(owner, place).await? {
+                OwnerState::Unknown if deleted_owners.contains(&uid) => OwnerState::Absent,
+                state => state,
+            };
+            owners.push((uid, state));
         }
         let defendant = Defendant {
             is_going: found.deletion_timestamp.is_some(),
@@ -130,13 +138,8 @@ impl Actor {
 
     /// Looks an owner up where the dependent's reference says it is.
     async fn look_up(&self, owner: &OwnerReference, at: &Place) -> Result<OwnerState, Status> {
-        let (group, version) =
-            owner.api_version.split_once('/').unwrap_or(("", &owner.api_version));
         let served = self.server.served();
-        let resource = served.resources.iter().find(|resource| {
-            let kind = &resource.kind;
-            kind.group == group && kind.version == version && kind.kind == owner.kind
-        });
+        let resource = served.resources.of_kind(&owner.api_version, &owner.kind);
         let Some(resource) = resource else { return Ok(OwnerState::Unknown) };
         let Some(store) = served.stores.of(resource) else { return Ok(OwnerState::Unknown) };
         if resource.described.namespaced && at.namespace.is_empty() {

@@ -66,7 +66,7 @@ const CIRCLE_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Job {
     /// See whether the owners are still there, and judge by [`super::verdict::judge`].
-    Check { place: Place, dependents: Dependents },
+    Check { place: Place, dependents: Dependents, deleted_owners: Vec<Uid> },
     /// Nothing is waited for any more: take off the finalizer.
     Finish { place: Place },
     /// Take the owner off each dependent, then take off the finalizer.
@@ -88,6 +88,8 @@ pub(super) struct Graph {
     nodes: BTreeMap<Uid, Node>,
     /// By the owner's uid, be it there or not.
     dependents: BTreeMap<Uid, BTreeSet<Uid>>,
+    /// Owners whose deletion was seen, for as long as they have dependents.
+    deleted: BTreeSet<Uid>,
     tasks: BTreeSet<Task>,
 }
 
@@ -114,7 +116,15 @@ impl Graph {
         owners.iter().for_each(|owner| self.look_at_owner(owner));
     }
 
-    /// An object is gone.
+    /// An object was deleted. That stays known when its kind is no longer there to be asked.
+    pub(super) fn delete(&mut self, uid: &Uid) {
+        self.forget(uid);
+        if self.dependents.contains_key(uid) {
+            self.deleted.insert(Arc::clone(uid));
+        }
+    }
+
+    /// An object is gone, or out of sight.
     pub(super) fn forget(&mut self, uid: &Uid) {
         let Some(node) = self.nodes.remove(uid) else { return };
         self.unlink(uid, &node.owners);
@@ -162,8 +172,10 @@ impl Graph {
     fn job(&mut self, task: &Task) -> Option<Job> {
         match task {
             Task::Check(uid) => {
-                let place = self.nodes.get(uid)?.place.clone();
-                Some(Job::Check { place, dependents: self.below(uid) })
+                let Node { place, owners, .. } = self.nodes.get(uid)?;
+                let deleted = owners.iter().filter_map(|owner| self.deleted.get(&owner.uid));
+                let (place, deleted_owners) = (place.clone(), deleted.cloned().collect());
+                Some(Job::Check { place, dependents: self.below(uid), deleted_owners })
             }
             Task::Finish(uid) => self.finish(uid),
             Task::Orphan(uid) => {
@@ -268,6 +280,7 @@ impl Graph {
             dependents.remove(uid);
             if dependents.is_empty() {
                 self.dependents.remove(&owner.uid);
+                self.deleted.remove(&owner.uid);
             }
         }
     }

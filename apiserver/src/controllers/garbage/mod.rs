@@ -28,7 +28,7 @@ use crate::server::Server;
 
 /// So many jobs are under way together.
 const TOGETHER: usize = 32;
-/// How often new kinds are looked for, and failed jobs are tried again.
+/// How often failed jobs are tried again.
 const RETRY: Duration = Duration::from_secs(1);
 /// How often owners are looked for again whose kind is not served or not followed.
 const LOOK_AGAIN: Duration = Duration::from_secs(30);
@@ -74,14 +74,10 @@ impl Collector {
                 sight = self.followed.next() => self.see(sight),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
                 _ = ticks.tick() => {
-                    let came = self.followed.catch_up();
-                    let again = !came.is_empty() || looked.elapsed() >= LOOK_AGAIN;
-                    came.into_iter().for_each(|sight| self.see(sight));
                     std::mem::take(&mut self.failed).into_iter().for_each(|t| self.graph.put_back(t));
-                    if again {
+                    if looked.elapsed() >= LOOK_AGAIN {
                         looked = Instant::now();
-                        let undecided = std::mem::take(&mut self.undecided);
-                        undecided.into_iter().for_each(|task| self.graph.put_back(task));
+                        self.look_again();
                     }
                 }
             }
@@ -95,9 +91,18 @@ impl Collector {
             while let Some(sight) = self.followed.next_ready() {
                 self.see(sight);
             }
+            let came = self.followed.catch_up();
+            if !came.is_empty() {
+                came.into_iter().for_each(|sight| self.see(sight));
+                self.look_again();
+            }
             let Some((task, job)) = self.graph.next(&self.under_way) else { break };
             self.begin(task, job);
         }
+    }
+
+    fn look_again(&mut self) {
+        std::mem::take(&mut self.undecided).into_iter().for_each(|task| self.graph.put_back(task));
     }
 
     fn begin(&mut self, task: Task, job: Job) {

@@ -26,7 +26,7 @@ pub(super) fn see(graph: &mut Graph, sight: Sight) {
                 graph.observe(&uid, node);
             }
             storage::EventKind::Delete => {
-                graph.forget(&event.current.object.metadata.uid.as_str().into());
+                graph.delete(&event.current.object.metadata.uid.as_str().into());
             }
         },
         Sight::Unserved(prefix) => graph.replace(&prefix, Vec::new()),
@@ -36,7 +36,8 @@ pub(super) fn see(graph: &mut Graph, sight: Sight) {
 /// Events are about objects and belong to none; what clients cannot delete is not deleted.
 pub(super) fn is_collectable(store: &ObjectStore) -> bool {
     let described = &store.resource.described;
-    store.resource.kind.kind != "Event"
+    let is_event = store.resource.is_typed() && store.resource.kind.kind == "Event";
+    !is_event
         && [Verb::List, Verb::Watch, Verb::Delete].into_iter().all(|verb| described.offers(verb))
 }
 

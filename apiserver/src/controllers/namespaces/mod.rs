@@ -17,6 +17,9 @@ use crate::server::Server;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
 
+/// Stands for what is in a namespace; other finalizers are for others to take off.
+const FINALIZER: &str = "kubernetes";
+
 /// How often a namespace is looked at again that something is left in.
 const RETRY: Duration = Duration::from_secs(1);
 
@@ -76,7 +79,8 @@ async fn empty_and_let_go(kind: &Kind, name: &str) -> Result<bool, String> {
 /// Deletes what is in a namespace; gives what is left. Pods go before everything else, for they
 /// may need the rest to end well.
 async fn empty(server: &Arc<Server>, namespace: &str) -> Result<Remains, String> {
-    let is_pods = |store: &&Arc<ObjectStore>| store.resource.kind.kind == "Pod";
+    let is_pods =
+        |store: &&Arc<ObjectStore>| store.resource.is_typed() && store.resource.kind.kind == "Pod";
     let served = server.served();
     let namespaced = || served.stores.iter().filter(|store| store.resource.described.namespaced);
     let mut remains = Remains::default();
@@ -140,7 +144,9 @@ async fn finalize(kind: &Kind, name: &str) -> Result<(), String> {
     let context = kind.context(FIELD_MANAGER, "", name, Part::FINALIZE);
     let propose = |live: &Value| {
         let mut object = live.clone();
-        object["spec"]["finalizers"] = Value::Null;
+        if let Some(finalizers) = object["spec"]["finalizers"].as_array_mut() {
+            finalizers.retain(|finalizer| finalizer != FINALIZER);
+        }
         Ok(Proposal { object, applied: false, uid: None })
     };
     match context.update(propose).await {

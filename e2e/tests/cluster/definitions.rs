@@ -1,0 +1,73 @@
+//! Controllers and kinds that come and go.
+
+use e2e::case::{Body, Call};
+use serde_json::{Value, json};
+
+use super::support::{CONFIG_MAPS, Running, reference};
+
+const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const NAME: &str = "events.example.com";
+const OBJECTS: &str = "/apis/example.com/v1/namespaces/default/events";
+
+/// A kind with the name of a built-in one that is never collected.
+fn define(server: &Running) {
+    let spec = json!({
+        "group": "example.com",
+        "scope": "Namespaced",
+        "names": { "plural": "events", "kind": "Event" },
+        "versions": [{ "name": "v1", "served": true, "storage": true,
+            "schema": { "openAPIV3Schema": { "type": "object" } } }],
+    });
+    server.create(DEFINITIONS, json!({ "metadata": { "name": NAME }, "spec": spec }));
+    let tried = Body::Json(object(&json!({ "name": "tried" })));
+    let tried = Call::of("POST", format!("{OBJECTS}?dryRun=All")).with_body(tried);
+    server.wait_for("the kind", || (server.call(&tried).0 == 201).then_some(()));
+}
+
+fn object(metadata: &Value) -> Value {
+    json!({ "apiVersion": "example.com/v1", "kind": "Event", "metadata": metadata })
+}
+
+#[test]
+fn dependents_of_a_kind_that_is_new_are_orphaned_like_all_others() {
+    let server = Running::with(&["--controllers=*"]);
+    let owner = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "owner" } }));
+    define(&server);
+    let owned = json!({ "name": "child", "ownerReferences": [reference(&owner)] });
+    server.create(OBJECTS, object(&owned));
+    server.delete(&format!("{CONFIG_MAPS}/owner"), "Orphan");
+    server.wait_until_gone("owner");
+    let child = server.get(&format!("{OBJECTS}/child")).unwrap();
+    assert_eq!(child["metadata"]["ownerReferences"], Value::Null);
+}
+
+#[test]
+fn what_belongs_to_objects_of_a_definition_goes_with_it() {
+    let server = Running::with(&["--controllers=*"]);
+    define(&server);
+    let owner = server.create(OBJECTS, object(&json!({ "name": "owner" })));
+    let names: Vec<String> = (0..150).map(|number| format!("child-{number}")).collect();
+    for name in &names {
+        server.dependent(name, &[&owner]);
+    }
+    server.delete(&format!("{DEFINITIONS}/{NAME}"), "Background");
+    names.iter().for_each(|name| server.wait_until_gone(name));
+}
+
+#[test]
+fn the_end_of_a_definition_takes_nothing_of_its_successor() {
+    let server = Running::with(&[]);
+    define(&server);
+    server.create(OBJECTS, object(&json!({ "name": "held", "finalizers": ["example.com/x"] })));
+    let definition = format!("{DEFINITIONS}/{NAME}");
+    server.delete(&definition, "Background");
+    server.wait_for("the cleanup", || {
+        server.get(&format!("{OBJECTS}/held"))?["metadata"].get("deletionTimestamp").map(drop)
+    });
+    assert_eq!(server.patch(&definition, json!({ "metadata": { "finalizers": null } })).0, 200);
+    define(&server);
+    server.create(OBJECTS, object(&json!({ "name": "new" })));
+    // Longer than a cleanup pauses.
+    server.call(&Call::of("GET", format!("{OBJECTS}?watch=1&timeoutSeconds=2")));
+    assert!(server.get(&format!("{OBJECTS}/new")).is_some());
+}
