@@ -122,6 +122,6 @@ mod tests {
         there.sort();
         known.sort();
         assert_eq!(there, known);
-        assert_eq!(there.len(), 20);
+        assert_eq!(there.len(), 25);
     }
 }
