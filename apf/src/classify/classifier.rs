@@ -6,21 +6,29 @@ use std::sync::Arc;
 
 use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects};
 
-use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, target_matches};
-use crate::digest::RequestDigest;
+use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
+use crate::digest::{RequestDigest, Target};
 
 /// FlowSchemas in matching order.
 #[derive(Debug, Default)]
 pub struct Classifier {
     schemas: Vec<Arc<FlowSchema>>,
-    /// The rules of all of them, in matching order: the position of the FlowSchema, and the rule's
-    /// within it.
-    rules: Vec<(usize, usize)>,
     subjects: Subjects,
 }
 
-/// Ascending positions in [`Classifier::rules`].
-type Rules = Vec<usize>;
+/// Rules in matching order.
+type Rules = Vec<Rule>;
+
+/// Where a rule is.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+struct Rule {
+    /// The position of its FlowSchema, and its own within that.
+    schema: usize,
+    number: usize,
+    /// What it says of every request for resources, if that is the same for all. So it is with most
+    /// rules, and to read one takes ten steps through memory.
+    of_resources: Option<bool>,
+}
 
 /// The rules by whose requests they are about.
 #[derive(Debug, Default)]
@@ -36,41 +44,52 @@ impl Classifier {
     /// Prepares FlowSchemas that are in matching order.
     #[must_use]
     pub fn new(schemas: Vec<Arc<FlowSchema>>) -> Self {
-        let (mut rules, mut subjects) = (Vec::new(), Subjects::default());
+        let mut subjects = Subjects::default();
         for (position, schema) in schemas.iter().enumerate() {
             for (number, rule) in schema.spec.rules.iter().enumerate() {
+                let noted = Rule { schema: position, number, of_resources: of_resources(rule) };
                 for subject in &rule.subjects {
-                    subjects.add(SubjectMatcher::new(subject), rules.len());
+                    subjects.add(SubjectMatcher::new(subject), noted);
                 }
-                rules.push((position, number));
             }
         }
-        Self { schemas, rules, subjects }
+        Self { schemas, subjects }
     }
 
     /// The position of the first FlowSchema that claims a request: one of its rules has to match.
     /// Without rules it claims none.
     #[must_use]
     pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<usize> {
-        let mut first = usize::MAX;
+        let mut first = None;
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
-            let earlier = rules.iter().copied().take_while(|rule| *rule < first);
-            let matches = |rule: &usize| {
-                self.rule(*rule).is_some_and(|rule| target_matches(rule, &digest.target))
-            };
-            first = earlier.into_iter().find(matches).unwrap_or(first);
+            let mut earlier =
+                rules.iter().take_while(|rule| first.is_none_or(|first| rule.schema < first));
+            let found = earlier.find(|rule| self.matches(rule, &digest.target));
+            first = found.map(|rule| rule.schema).or(first);
         }
-        self.rules.get(first).map(|(position, _)| *position)
+        first
     }
 
-    fn rule(&self, rule: usize) -> Option<&PolicyRulesWithSubjects> {
-        let (position, number) = *self.rules.get(rule)?;
-        self.schemas.get(position)?.spec.rules.get(number)
+    fn matches(&self, rule: &Rule, target: &Target<'_>) -> bool {
+        if let (Target::Resource(_), Some(matches)) = (target, rule.of_resources) {
+            return matches;
+        }
+        let rule =
+            self.schemas.get(rule.schema).and_then(|schema| schema.spec.rules.get(rule.number));
+        rule.is_some_and(|rule| target_matches(rule, target))
     }
 }
 
+fn of_resources(rule: &PolicyRulesWithSubjects) -> Option<bool> {
+    let takes_all = rule.resource_rules.iter().any(|rule| {
+        let lists = [&rule.verbs, &rule.api_groups, &rule.resources, &rule.namespaces];
+        rule.cluster_scope && lists.into_iter().all(|list| is_all(list))
+    });
+    (takes_all || rule.resource_rules.is_empty()).then_some(takes_all)
+}
+
 impl Subjects {
-    fn add(&mut self, subject: SubjectMatcher, rule: usize) {
+    fn add(&mut self, subject: SubjectMatcher, rule: Rule) {
         let rules = match subject {
             SubjectMatcher::Nobody => return,
             SubjectMatcher::Everybody => &mut self.everybody,
@@ -114,7 +133,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::digest::Target;
 
     fn subject(kind: usize, name: usize) -> serde_json::Value {
         let name = ["*", "a", "b", "c"][name % 4];

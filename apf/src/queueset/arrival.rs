@@ -102,7 +102,11 @@ impl<T> QueueSet<T> {
         let offset = (self.enqueues % cards.len() as u64) as usize;
         self.enqueues += 1;
         let (before, after) = cards.split_at(offset);
-        let rotated = after.iter().chain(before).map(|card| *card as usize);
+        let mut rotated = after.iter().chain(before).map(|card| *card as usize);
+        if self.totals.waiting == 0 {
+            // All are equal, and need not be fetched from the processor that saw them last.
+            return rotated.next().unwrap_or_default();
+        }
         let work = |index: &usize| self.queues.get(*index).map(|queue| queue.sums.total_work);
         rotated.min_by_key(work).unwrap_or_default()
     }

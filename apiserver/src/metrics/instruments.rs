@@ -123,6 +123,9 @@ impl Histogram {
         let part = observed.here(|| Observed::nothing(bounds));
         let bucket = bounds.iter().take_while(|bound| **bound < value).count();
         part.counts[bucket].fetch_add(1, Ordering::Relaxed);
+        if value == 0.0 {
+            return;
+        }
         let add = |sum: u64| Some((f64::from_bits(sum) + value).to_bits());
         // It always has something to add.
         let _before = part.sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);

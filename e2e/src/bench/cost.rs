@@ -10,10 +10,11 @@ use super::{Plan, load};
 use crate::error::Error;
 use crate::server::{Backend, Launch, Server};
 
-/// How often both have their turn; odd, so that there is one in the middle.
-const ROUNDS: u32 = 9;
+/// How often both have their turn; odd, so that there is one in the middle. Many short turns: the speed
+/// of a shared machine changes within seconds by more than what is measured here.
+const ROUNDS: u32 = 101;
 /// The part of the time for one kind of request that a turn takes.
-const PART: u32 = 3;
+const PART: u32 = 20;
 
 /// GETs per second with Priority and Fairness and without.
 #[derive(Debug, Clone)]

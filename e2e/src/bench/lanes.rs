@@ -27,7 +27,7 @@ pub(super) trait Source {
 }
 
 /// One connection, and what is under way on it.
-struct Lane {
+pub(super) struct Lane {
     connection: Connection,
     request: Vec<u8>,
     begin: Instant,
@@ -35,21 +35,24 @@ struct Lane {
     active: bool,
 }
 
-/// Sends what there is to send on so many connections, and returns how long each answer took.
+/// Connects so many times; handshakes are no part of what is measured.
+pub(super) fn open(target: &Target, connections: usize) -> Result<Vec<Lane>, Error> {
+    (0..connections).map(|_| Lane::open(target)).collect()
+}
+
+/// Sends what there is to send on these connections, and returns how long each answer took.
 /// All of them must have the status that is expected.
 pub(super) fn run(
-    target: &Target,
-    connections: usize,
+    mut lanes: Vec<Lane>,
     expected: u16,
     source: &mut impl Source,
 ) -> Result<Vec<Duration>, Error> {
-    let mut lanes = Vec::with_capacity(connections);
-    let mut sockets: Vec<TcpStream> = Vec::with_capacity(connections);
-    for _ in 0..connections {
-        let lane = Lane::open(target, source)?;
+    let mut sockets: Vec<TcpStream> = Vec::with_capacity(lanes.len());
+    for lane in &mut lanes {
+        lane.send(source)?;
+        lane.connection.socket().set_nonblocking(true).map_err(Error::io("polling"))?;
         let socket = lane.connection.socket().try_clone();
         sockets.push(socket.map_err(Error::io("polling"))?);
-        lanes.push(lane);
     }
     let mut watched: Vec<_> = sockets.iter().map(|s| PollFd::new(s, PollFlags::IN)).collect();
     let patience = Timespec { tv_sec: PATIENCE_SECONDS.cast_signed(), tv_nsec: 0 };
@@ -70,17 +73,13 @@ pub(super) fn run(
 }
 
 impl Lane {
-    /// Connects, and sends the first request.
-    fn open(target: &Target, source: &mut impl Source) -> Result<Self, Error> {
+    fn open(target: &Target) -> Result<Self, Error> {
         let each = Duration::from_secs(PATIENCE_SECONDS);
         let mut connection = target.address.connect(Timeouts { each, whole: None })?;
         // The handshake is made here, while reads and writes still wait.
         connection.flush().map_err(Error::io("connecting"))?;
         let (request, received) = (Vec::new(), Vec::new());
-        let mut lane = Self { connection, request, begin: now(), received, active: true };
-        lane.send(source)?;
-        lane.connection.socket().set_nonblocking(true).map_err(Error::io("connecting"))?;
-        Ok(lane)
+        Ok(Self { connection, request, begin: now(), received, active: true })
     }
 
     fn send(&mut self, source: &mut impl Source) -> Result<(), Error> {

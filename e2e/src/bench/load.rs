@@ -176,9 +176,10 @@ pub(super) fn run_to(
 }
 
 fn send_until(target: &Target, kind: Kind, connections: usize, end: End) -> Result<Load, Error> {
+    let lanes = lanes::open(target, connections)?;
     let begin = now();
     let mut requests = Requests { target, kind, number: 0, begin, end };
-    let mut latencies = lanes::run(target, connections, kind.expected(), &mut requests)?;
+    let mut latencies = lanes::run(lanes, kind.expected(), &mut requests)?;
     let seconds = begin.elapsed().as_secs_f64();
     latencies.sort_unstable();
     let count = f64::from(u32::try_from(latencies.len()).unwrap_or(u32::MAX));
