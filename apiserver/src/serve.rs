@@ -3,6 +3,7 @@
 mod answered;
 
 use std::panic::AssertUnwindSafe;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -69,7 +70,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     let log = AccessLog::of(&received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
     end_connection_by_chance(server, &received);
-    let outcome = AssertUnwindSafe(process(server, received)).catch_unwind().await;
+    let outcome = AssertUnwindSafe(pin!(process(server, received))).catch_unwind().await;
     let ending = trail.is_some().then(|| match &outcome {
         Ok(outcome) => Ending::of(outcome, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
@@ -85,7 +86,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     give_seats_back(record.take_seats(), at + server.request_timeout, &mut response);
     count(server, &record, at, is_terminated, &mut response);
     if let Some((trail, ending)) = trail.zip(ending) {
-        tell(trail, ending, &record, &mut response).await;
+        Box::pin(tell(trail, ending, &record, &mut response)).await;
     }
     if let Some(log) = log {
         log.write(&record, &response);
@@ -115,14 +116,14 @@ async fn process(server: &Arc<Server>, received: Received) -> Result<Reply, Fail
     let (bounded, _running) = bound(server, received)?;
     let (deadline, record) = (bounded.deadline, Arc::clone(&bounded.received.record));
     let (route, endpoint) = destination(server, &bounded);
-    let rest = async {
+    let rest = pin!(async {
         let mut phases = Stopwatch::start();
         let acting = authenticate(server, bounded, &mut phases).await?;
         let acting = act_as(server, acting, &mut phases)?;
         let seats = admit(server, &acting, &endpoint, &mut phases).await?;
         let authorized = authorize(server, Authorized::new(acting, seats), &mut phases)?;
         dispatch(server, authorized, route, &endpoint).await
-    };
+    });
     let late = || {
         answered_as(&record, &endpoint);
         Err(Failure::TimedOut)
@@ -267,7 +268,7 @@ async fn authenticate(
         connection.close();
     }
     if let Some(audit) = &server.audit {
-        audit.begin(&bounded.received, &bounded.info, &user).await?;
+        Box::pin(audit.begin(&bounded.received, &bounded.info, &user)).await?;
     }
     Ok(Acting { bounded, user })
 }
@@ -375,6 +376,6 @@ async fn dispatch(
             nonresource::group_version(server, &request, &group, &version)
         }
         Route::Group(group) => nonresource::group(server, &request, &group),
-        Route::Other => nonresource::serve(server, request, &info.path).await,
+        Route::Other => Box::pin(nonresource::serve(server, request, &info.path)).await,
     }
 }

@@ -89,6 +89,8 @@ impl Protocol {
     pub(super) fn provider(&self) -> CryptoProvider {
         let mut provider = aws_lc_rs::default_provider();
         provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));
+        // What the reference chooses, and the quickest.
+        provider.cipher_suites.sort_by_key(|suite| !name(suite).contains("AES_128"));
         provider
     }
 }

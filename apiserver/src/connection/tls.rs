@@ -95,6 +95,7 @@ impl Tls {
             .with_single_cert(chain, key)
             .map_err(unusable)?;
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        config.ignore_client_order = true;
         Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), clients })
     }
 

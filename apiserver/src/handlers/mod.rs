@@ -76,7 +76,8 @@ const LIST_TYPES: [&str; 5] = [
     "application/vnd.kubernetes.protobuf;stream=watch",
 ];
 
-/// Answers a request for objects.
+/// Answers a request for objects. All but reads are boxed: a future is as large as its largest
+/// branch, and is copied several times on its way to the connection.
 pub(crate) async fn serve(
     server: &Arc<Server>,
     request: Authorized,
@@ -84,7 +85,7 @@ pub(crate) async fn serve(
 ) -> Result<Reply, Failure> {
     if let Place::Review(review) = place {
         check_accept(&request, &OBJECT_TYPES)?;
-        return Ok(review::serve(server, request, review).await?);
+        return Ok(Box::pin(review::serve(server, request, review)).await?);
     }
     if let Place::Components { name } = place {
         return Ok(components::serve(server, &request, &name)?);
@@ -104,17 +105,17 @@ pub(crate) async fn serve(
         (route::Kind::Collection | route::Kind::Everywhere, &Method::GET) => {
             call.check_accept(&LIST_TYPES)?;
             if call.request.info.verb == "watch" {
-                return Ok(watch::serve(call).await?);
+                return Ok(Box::pin(watch::serve(call)).await?);
             }
             Ok(read::list(call).await?)
         }
         (route::Kind::Collection, &Method::POST) => {
             call.check_accept(&OBJECT_TYPES)?;
-            Ok(create::create(call).await?)
+            Ok(Box::pin(create::create(call)).await?)
         }
         (route::Kind::Collection, &Method::DELETE) => {
             call.check_accept(&OBJECT_TYPES)?;
-            Ok(delete::delete_collection(call).await?)
+            Ok(Box::pin(delete::delete_collection(call)).await?)
         }
         (route::Kind::Object | route::Kind::Part(_), &Method::GET) => {
             call.check_accept(&OBJECT_TYPES)?;
@@ -124,28 +125,28 @@ pub(crate) async fn serve(
         (route::Kind::Object | route::Kind::Part(_), &Method::PUT) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_named()?;
-            Ok(update::update(call).await?)
+            Ok(Box::pin(update::update(call)).await?)
         }
         (route::Kind::Object | route::Kind::Part(_), &Method::PATCH) => {
             let patch_type = patch::PatchType::of(&call.request, &call.resource)?;
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
-            Ok(patch::patch(call, patch_type).await?)
+            Ok(Box::pin(patch::patch(call, patch_type)).await?)
         }
         (route::Kind::Object, &Method::DELETE) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
-            Ok(delete::delete(call).await?)
+            Ok(Box::pin(delete::delete(call)).await?)
         }
         (route::Kind::Action(action), _) => {
             if let Some(produces) = action.produces() {
                 call.check_accept(produces)?;
             }
-            Ok(action::serve(call, action).await?)
+            Ok(Box::pin(action::serve(call, action)).await?)
         }
         (route::Kind::Watch, &Method::GET) => {
             call.check_accept(&LIST_TYPES)?;
-            Ok(watch::serve(call).await?)
+            Ok(Box::pin(watch::serve(call)).await?)
         }
         (route::Kind::Unknown, _) => {
             let resource = call.resource.group_resource();

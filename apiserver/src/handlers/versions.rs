@@ -21,7 +21,7 @@ pub(super) async fn as_served(
         return Ok(entries);
     };
     let stored = entries.iter().map(|entry| entry.object.value(resource)).collect();
-    let served = reviewed.to_served(&*server.catalog, stored).await;
+    let served = Box::pin(reviewed.to_served(&*server.catalog, stored)).await;
     let served = served.map_err(|error| Status::other(error.to_string()))?;
     let converted = entries.iter().zip(served).map(|(entry, value)| {
         let object = Object::unstored(value, resource.layout);
@@ -39,7 +39,7 @@ pub(super) async fn one_as_served(
 ) -> Result<Box<Object>, Status> {
     let Some(reviewed) = &resource.reviewed else { return Ok(object) };
     let stored = vec![object.value(resource)];
-    let served = reviewed.to_served(&*server.catalog, stored).await;
+    let served = Box::pin(reviewed.to_served(&*server.catalog, stored)).await;
     let mut served = served.map_err(|error| Status::other(error.to_string()))?;
     let value = served.pop().unwrap_or_default();
     Ok(Box::new(Object::unstored(value, resource.layout)))
@@ -69,7 +69,7 @@ pub(super) async fn as_stored(
     match &resource.reviewed {
         None => Ok(resource.to_stored(object)),
         Some(reviewed) => {
-            let stored = reviewed.to_stored(&*server.catalog, object).await;
+            let stored = Box::pin(reviewed.to_stored(&*server.catalog, object)).await;
             stored.map_err(|error| Status::other(error.to_string()))
         }
     }
