@@ -12,7 +12,8 @@ use auth::authenticate::{
     StoredSecret, TokenAuthenticator, TokenFile,
 };
 use auth::authorize::node::NodeAuthorizer;
-use auth::authorize::rbac::{RbacAuthorizer, bootstrap};
+use auth::authorize::rbac::RbacAuthorizer;
+use auth::authorize::rbac::bootstrap::{self, BootstrapError};
 use auth::authorize::{
     Attributes, AuthorizationMode, Authorizer as _, ResourceTarget, Target, Union,
 };
@@ -298,10 +299,8 @@ impl SecretLookup for StoredObjects {
 /// # Errors
 ///
 /// If the default ones cannot be read.
-pub fn default_policy() -> Result<Vec<Value>, String> {
-    let mut objects = bootstrap::objects().map_err(|error| error.to_string())?;
-    objects.extend(made_objects());
-    Ok(objects)
+pub fn default_policy() -> impl Iterator<Item = Result<Value, BootstrapError>> {
+    bootstrap::objects().chain(made_objects().map(Ok))
 }
 
 /// No default role but the great ones lets anybody look at flow control, so readers have their own.
@@ -343,7 +342,7 @@ mod tests {
         let target = ResourceTarget { group: api_group, resource, namespace, ..Default::default() };
         let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
         let mut policy = PolicyObjects::default();
-        default_policy().unwrap().iter().for_each(|object| policy.add(object).unwrap());
+        default_policy().for_each(|object| policy.add(&object.unwrap()).unwrap());
         RbacIndex::build(&policy).authorize(&attributes).is_allowed()
     }
 

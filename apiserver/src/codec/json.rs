@@ -66,6 +66,10 @@ impl<F: Formatter> Formatter for Escaping<F> {
 
 /// The first character to escape: its place, what stands for it, and its length in bytes.
 fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
+    // Most texts have none, which their bytes tell: 0xE2 begins the two separators.
+    if !text.bytes().any(|byte| matches!(byte, b'<' | b'>' | b'&' | 0xE2)) {
+        return None;
+    }
     text.char_indices().find_map(|(at, character)| {
         Some((at, json_escape(character)?.as_bytes(), character.len_utf8()))
     })

@@ -7,6 +7,7 @@ use std::time::Duration;
 use apf::config::ConditionUpdate;
 use apf::status_writes::{FIELD_MANAGER, JITTER_SECONDS, StatusWriteLimiter};
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use futures_util::future::join_all;
 use serde_json::json;
 use storage::cache::Event;
 use tokio::time::Instant;
@@ -125,8 +126,11 @@ impl Consumer {
         for updates in updates.chunks(WRITES_AT_A_TIME) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
             again_after = again_after.or(writes.again_after);
-            for update in writes.now {
-                if let Err(error) = self.write_condition(&update).await {
+            // Together, so that they share what it takes to make them last.
+            let written =
+                join_all(writes.now.iter().map(|update| self.write_condition(update))).await;
+            for (update, written) in writes.now.iter().zip(written) {
+                if let Err(error) = written {
                     let name = &update.flow_schema_name;
                     errors.push(format!(
                         "failed to set a status.condition for FlowSchema {name}: {error}"

@@ -41,12 +41,12 @@ pub(crate) async fn start(
     until_stopped(server, async move {
         noted.flow_control.keep_noting_watermarks(&noted.metrics).await;
     });
-    // What is written together is made to last together.
-    tokio::try_join!(config_producer::start(server), async {
-        // Some of the policy is in namespaces, which are made first.
-        system_objects::start(server, config, known).await?;
-        policy::start(server).await
-    })?;
+    // On another core, if there is one.
+    let flow_control = tokio::spawn(start_flow_control(Arc::clone(server)));
+    // Some of the policy is in namespaces, which are made first.
+    system_objects::start(server, config, known).await?;
+    policy::start(server).await?;
+    flow_control.await.map_err(|error| error.to_string())??;
     definitions::start(server).await?;
     // The first count is of custom resources, too: after a start everybody lists them.
     let counted = Arc::clone(server);
@@ -61,13 +61,6 @@ pub(crate) async fn start(
         let issuers = Arc::clone(&server.access.issuers);
         until_stopped(server, async move { issuers.keep_reloading(reload).await });
     }
-    if config.priority_and_fairness {
-        config_consumer::start(server).await?;
-        let adjusted = Arc::clone(server);
-        until_stopped(server, async move { adjusted.flow_control.keep_adjusting().await });
-    } else {
-        server.health.set_consumer_synced();
-    }
     if config.feature_gates.enabled("APIServerIdentity") {
         let address = system_objects::advertised_address(config);
         identity::start(server, address.map(|address| SocketAddr::new(address, known.port)))?;
@@ -75,6 +68,19 @@ pub(crate) async fn start(
     if !config.compaction_interval.is_zero() {
         until_stopped(server, server.keep_compacting(config.compaction_interval));
     }
+    Ok(())
+}
+
+/// Makes the objects of flow control, and takes them into use if Priority and Fairness is on.
+async fn start_flow_control(server: Arc<Server>) -> Result<(), String> {
+    config_producer::start(&server).await?;
+    if server.flow_control.controller().is_none() {
+        server.health.set_consumer_synced();
+        return Ok(());
+    }
+    config_consumer::start(&server).await?;
+    let adjusted = Arc::clone(&server);
+    until_stopped(&server, async move { adjusted.flow_control.keep_adjusting().await });
     Ok(())
 }
 

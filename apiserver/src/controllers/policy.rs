@@ -47,8 +47,9 @@ pub(super) async fn start(server: &Arc<Server>) -> Result<(), String> {
 }
 
 async fn ensure_all(kinds: &[Kind]) -> Result<(), String> {
-    let policy = access::default_policy()?;
-    let writes = policy.iter().map(|object| ensure(kinds, object));
+    let writes = access::default_policy().map(|object| async move {
+        ensure(kinds, &object.map_err(|error| error.to_string())?).await
+    });
     stream::iter(writes).buffer_unordered(TOGETHER).try_collect::<()>().await
 }
 

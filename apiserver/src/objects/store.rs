@@ -80,6 +80,12 @@ impl ObjectStore {
         let committed = self.backend.commit(change).await?;
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
+        // Unless somebody has written again, the cache has made the same of it already.
+        if let Some(entry) =
+            self.cache.peek(key.as_str()).filter(|entry| entry.modified == modified)
+        {
+            return Ok(entry);
+        }
         let layout = self.resource.layout;
         let object = self.resource.read_stored(object.clone());
         let object = Object::with_raw(object, Some(modified.0), layout, raw);

@@ -37,7 +37,7 @@ impl NodeAuthorizer {
     /// # Errors
     /// [`bootstrap::BootstrapError`] if the default policy cannot be read.
     pub fn try_new() -> Result<Self, bootstrap::BootstrapError> {
-        let policy = bootstrap::policy()?;
+        let policy = bootstrap::policy_mentioning(ROLE)?;
         let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == ROLE);
         let rules = role.map(|role| role.rules).unwrap_or_default();
         Ok(Self { graph: RwLock::default(), rules })

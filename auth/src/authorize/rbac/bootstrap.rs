@@ -21,16 +21,16 @@ pub struct BootstrapError {
 }
 
 /// The default roles and bindings as objects to store: cluster roles, cluster role bindings, roles
-/// and role bindings, each with `apiVersion`, `kind` and the marks of default policy.
+/// and role bindings, each with `apiVersion`, `kind` and the marks of default policy. One at
+/// a time: all of them as values would be the most memory that a start takes.
 ///
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
-pub fn objects() -> Result<Vec<Value>, BootstrapError> {
+pub fn objects() -> impl Iterator<Item = Result<Value, BootstrapError>> {
     POLICY
         .lines()
         .enumerate()
         .map(|(index, line)| object(line).map_err(|error| at(index, error.into())))
-        .collect()
 }
 
 /// The same as policy to decide by.
@@ -38,9 +38,15 @@ pub fn objects() -> Result<Vec<Value>, BootstrapError> {
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
 pub fn policy() -> Result<PolicyObjects, BootstrapError> {
+    policy_mentioning("")
+}
+
+/// The part of it in whose objects a text stands.
+pub(crate) fn policy_mentioning(text: &str) -> Result<PolicyObjects, BootstrapError> {
     let mut policy = PolicyObjects::default();
-    for (index, object) in objects()?.iter().enumerate() {
-        policy.add(object).map_err(|error| at(index, error))?;
+    for (index, line) in POLICY.lines().enumerate().filter(|(_, line)| line.contains(text)) {
+        let object = object(line).map_err(|error| at(index, error.into()))?;
+        policy.add(&object).map_err(|error| at(index, error))?;
     }
     Ok(policy)
 }

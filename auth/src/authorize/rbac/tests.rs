@@ -120,7 +120,7 @@ fn default_policy_is_whole() {
 
 #[test]
 fn default_objects_carry_their_marks() {
-    let objects = bootstrap::objects().unwrap();
+    let objects: Vec<_> = bootstrap::objects().map(Result::unwrap).collect();
     let edit = objects.iter().find(|object| object["metadata"]["name"] == "edit").unwrap();
     assert_eq!(edit["kind"], "ClusterRole");
     assert_eq!(edit["apiVersion"], "rbac.authorization.k8s.io/v1");
