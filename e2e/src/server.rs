@@ -55,7 +55,8 @@ impl Launch {
             Backend::Memory => "memory",
         };
         let launch = Self {
-            binary: binary.into(),
+            // It is started in the folder.
+            binary: std::path::absolute(binary).unwrap_or_else(|_| binary.into()),
             folder: folder.into(),
             flags: Vec::new(),
             variables: Vec::new(),
