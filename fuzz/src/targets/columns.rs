@@ -15,7 +15,8 @@ pub(super) fn run(data: &[u8]) {
     let Some(object) = json(object) else { return };
     bounded(|| {
         for column_type in TYPES {
-            let Cell::Value(cell) = cell(path, column_type, &object) else {
+            let Some(cell) = cell(path, column_type, &object) else { return };
+            let Cell::Value(cell) = cell else {
                 assert_eq!(column_type, "date");
                 continue;
             };
@@ -30,11 +31,12 @@ pub(super) fn run(data: &[u8]) {
     });
 }
 
-fn cell(path: &str, column_type: &str, object: &Value) -> Cell {
+/// `None` for a path that cannot be read: it gives no column.
+fn cell(path: &str, column_type: &str, object: &Value) -> Option<Cell> {
     let mut definition = definition(&json!({"type": "object"}));
     definition["spec"]["versions"][0]["additionalPrinterColumns"] =
         json!([{"name": "x", "type": column_type, "jsonPath": path}]);
     let definition =
         Definition::parse(&definition).expect("columns do not keep it from being read");
-    definition.versions[0].columns[0].cell(object)
+    definition.versions[0].columns.first().map(|column| column.cell(object))
 }
