@@ -25,6 +25,12 @@ const BACKOFF_MAX: Duration = Duration::from_secs(8 * 3600);
 /// So many conditions are written before it is seen whether the configuration changed meanwhile.
 const WRITES_AT_A_TIME: usize = 16;
 
+/// Each change is digested with all FlowSchemas. With thousands that would keep a processor busy, so
+/// changes then gather for this long for each of them: a few times what it takes.
+const REST_PER_SCHEMA: Duration = Duration::from_micros(10);
+/// Up to so many there is no rest.
+const FEW_SCHEMAS: u32 = 500;
+
 /// Takes the configuration into use, and from then on every change of it.
 pub(super) async fn start(server: &Arc<Server>) -> Result<(), String> {
     let mut consumer = Consumer {
@@ -47,6 +53,7 @@ pub(super) async fn start(server: &Arc<Server>) -> Result<(), String> {
                 () = server.stop.cancelled() => break,
             }
             retry = consumer.run(&server).await;
+            consumer.rest().await;
         }
     });
     Ok(())
@@ -107,6 +114,14 @@ impl Consumer {
                 self.failures = self.failures.saturating_add(1);
                 Some(backoff.min(BACKOFF_MAX))
             }
+        }
+    }
+
+    async fn rest(&self) {
+        let (schemas, _bytes) = self.schemas.kind.store.cache.size();
+        let schemas = u32::try_from(schemas).unwrap_or(u32::MAX);
+        if schemas > FEW_SCHEMAS {
+            tokio::time::sleep(REST_PER_SCHEMA * schemas).await;
         }
     }
 
