@@ -17,7 +17,7 @@ impl Lookup for Stored {
             ("pods", "p") => {
                 let token = json!({ "serviceAccountToken": { "audience": "projected" } });
                 let volumes = json!([
-                    { "projected": { "sources": [token] } },
+                    { "projected": { "sources": [token, { "serviceAccountToken": {} }] } },
                     { "persistentVolumeClaim": { "claimName": "c" } },
                 ]);
                 let spec = json!({ "nodeName": "n1", "volumes": volumes });

@@ -45,7 +45,7 @@ fn check_audience(
 ) -> Result<(), Refusal> {
     let audience = match items(&write.object["spec"]["audiences"]) {
         // The server's own.
-        [] => return Ok(()),
+        [] => "",
         [audience] => audience.as_str().unwrap_or_default(),
         _ => return Err("node may only request 0 or 1 audiences".to_owned().into()),
     };
@@ -53,9 +53,9 @@ fn check_audience(
         let driver = driver(pod, volume, lookup).unwrap_or_default();
         let sources = items(&volume["projected"]["sources"]).iter();
         let projected = sources.map(|source| &source["serviceAccountToken"]);
-        projected
-            .chain(items(&driver["spec"]["tokenRequests"]))
-            .any(|token| token["audience"] == audience)
+        projected.chain(items(&driver["spec"]["tokenRequests"])).any(|token| {
+            token.is_object() && token["audience"].as_str().unwrap_or_default() == audience
+        })
     };
     let Write { namespace, name, .. } = *write;
     let right = ResourceTarget {
