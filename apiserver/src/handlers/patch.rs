@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::create::drop_repeated_owners;
 use super::options::{Write, WriteOptions};
 use super::update::update_or_create;
-use super::write::{Proposal, Spelling, WriteContext};
+use super::write::{Proposal, Spelling, WriteContext, asked_for};
 use super::{Call, failure, unknown_format};
 use crate::codec::body::{FieldValidation, no_kind, not_text};
 use crate::codec::yaml::{self, RepeatedKeys};
@@ -320,7 +320,10 @@ impl WriteContext<'_> {
             let only = serde_json::json!({ "metadata": object["metadata"].take() });
             let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
             object["metadata"] = decoded.value["metadata"].take();
-            self.resource.strategy.fill_defaults(&mut object);
+            // Defaults that only this version has are never stored, and would be new each time.
+            if live.is_none_or(|live| asked_for(live, false) != asked_for(&object, false)) {
+                self.resource.strategy.fill_defaults(&mut object);
+            }
         }
         // The stored version is a condition only if the body names one: that of the object as it
         // was found always holds.

@@ -154,3 +154,22 @@ fn an_object_that_is_written_as_it_is_moves_to_the_stored_version_once() {
     assert_eq!(moved["spec"]["words"], "size 1", "it needs no webhook any more");
     assert_eq!(rewritten(&moved), version(&moved));
 }
+
+#[test]
+fn a_default_that_is_never_stored_is_no_change_and_in_no_answer() {
+    let running = Running::new();
+    let webhook = start(&running.folder().join("data/pki"));
+    let newer =
+        json!({ "words": { "type": "string" }, "tone": { "type": "string", "default": "x" } });
+    let versions =
+        [version("v1", &json!({ "size": { "type": "integer" } })), version("v2", &newer)];
+    let mut widgets = definition("widgets", "Widget", &versions);
+    widgets["spec"]["conversion"] = conversion(&webhook);
+    running.define(&widgets);
+    let mut object = widget("a");
+    object["apiVersion"] = json!("example.com/v2");
+    object["spec"] = json!({ "words": "size 2" });
+    let (_, made) = running.apply(NEWER, "m", &object);
+    assert!(!made.contains("tone"), "{made}");
+    assert_eq!(running.apply(NEWER, "m", &object), (200, made));
+}

@@ -113,7 +113,6 @@ impl WriteContext<'_> {
             ));
         }
         let key = self.resource.key(self.namespace, &name);
-        let sent = self.kept_as_sent(&object);
         let mut stored = self.stored(object).await?;
         // Webhooks take time, in which the namespace may have been emptied for good.
         self.check_namespace(&stored).await?;
@@ -123,7 +122,7 @@ impl WriteContext<'_> {
             self.put_back(held, &stored).await;
         }
         match created {
-            Ok(entry) => Ok(Ok(self.written(entry, sent))),
+            Ok(entry) => Ok(Ok(self.written(entry).await?)),
             Err(storage::Error::KeyExists(_)) => {
                 let existing = self.existing(&key).await?;
                 let object = existing.as_ref().map(|entry| &entry.object);

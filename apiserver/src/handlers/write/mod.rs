@@ -32,6 +32,7 @@ pub(super) use conversions::Conversions;
 pub(crate) use names::generated_start;
 pub(super) use names::random_suffix;
 pub(crate) use raw::Spelling;
+pub(super) use update::asked_for;
 
 /// How deep an object may be, its managed fields included. It is read again, also inside of lists,
 /// Tables and reviews, by a reader that takes 127 levels.
@@ -190,17 +191,11 @@ impl<'c> WriteContext<'c> {
         Ok(stored)
     }
 
-    /// A copy for the answer, where others would have to be asked how what is stored looks in the
-    /// version of the request.
-    fn kept_as_sent(&self, object: &Value) -> Option<Value> {
-        self.resource.reviewed.as_ref().map(|_| object.clone())
-    }
-
-    /// What was stored, as it was sent if that was kept.
-    fn written(&self, entry: ObjectEntry, sent: Option<Value>) -> Written {
-        let Some(object) = sent else { return Written::Stored(entry) };
-        let object = Object::new(object, entry.modified.0, self.resource.layout);
-        Written::Unstored(Box::new(object))
+    /// What was stored, as the version of the request has it.
+    async fn written(&self, entry: ObjectEntry) -> Result<Written, Status> {
+        let mut served =
+            versions::as_served(self.server, self.resource, vec![Arc::clone(&entry)]).await?;
+        Ok(Written::Stored(served.pop().unwrap_or(entry)))
     }
 
     fn unstored(&self, object: Value, raw: RawTexts) -> Written {

@@ -109,13 +109,12 @@ impl WriteContext<'_> {
             self.charge(&object, Some(live)).await?;
             return Ok(self.unstored(object, raw));
         }
-        let sent = self.kept_as_sent(&object);
         let mut stored = self.stored(object).await?;
         let held = self.take(&mut stored, Some(live)).await?;
         match self.store.update(key, &stored, raw, existing.modified).await {
             Ok(entry) => {
                 self.release_former(live, &stored).await;
-                Ok(self.written(entry, sent))
+                Ok(self.written(entry).await?)
             }
             Err(error) => {
                 self.put_back(held, &stored).await;
@@ -202,7 +201,7 @@ impl WriteContext<'_> {
 }
 
 /// What users ask for: all members but metadata, and the status where it is a part of its own.
-fn asked_for(object: &Value, has_status: bool) -> BTreeMap<&str, &Value> {
+pub(in crate::handlers) fn asked_for(object: &Value, has_status: bool) -> BTreeMap<&str, &Value> {
     let members = object.as_object().into_iter().flatten();
     let members = members.map(|(name, value)| (name.as_str(), value));
     members.filter(|(name, _)| *name != "metadata" && !(has_status && *name == "status")).collect()

@@ -226,7 +226,8 @@ impl Maker<'_> {
     fn reviewed(&self, version: &Version) -> Option<Arc<Reviewed>> {
         let Conversion::Webhook(config) = &self.definition.conversion else { return None };
         let (served, stored) = (self.side(version), self.side(self.storage));
-        Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored)))
+        let all = self.definition.versions.iter().map(|version| self.side(version)).collect();
+        Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored, all)))
     }
 
     fn described(&self, version: &Version) -> Described {

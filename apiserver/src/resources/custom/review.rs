@@ -31,6 +31,8 @@ pub struct Reviewed {
     review_version: String,
     pub(super) served: Side,
     pub(super) stored: Side,
+    /// Every version of the definition: objects may lie in any.
+    all: Vec<Side>,
 }
 
 /// A version, and what objects of it look like.
@@ -53,6 +55,7 @@ impl Reviewed {
         config: &definition::Webhook,
         served: Side,
         stored: Side,
+        all: Vec<Side>,
     ) -> Self {
         // Both known versions of reviews look alike.
         let known = ["v1", "v1beta1"];
@@ -64,6 +67,7 @@ impl Reviewed {
             review_version: format!("apiextensions.k8s.io/{version}"),
             served,
             stored,
+            all,
         }
     }
 
@@ -79,7 +83,7 @@ impl Reviewed {
     ) -> Result<Vec<Value>, ReviewError> {
         // Defaults are those of the version in which an object lies, not in which it is read.
         for object in &mut objects {
-            let mut sides = [&self.stored, &self.served].into_iter();
+            let mut sides = self.all.iter();
             if let Some(own) = sides.find(|side| object["apiVersion"] == *side.api_version) {
                 own.schema.apply_defaults(object);
             }
