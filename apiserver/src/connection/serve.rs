@@ -138,13 +138,14 @@ async fn requests<IO>(
     loop {
         tokio::select! {
             biased;
-            // How a connection ends is the client's business.
-            _ended = &mut serving => return,
-            () = &mut given_up => return,
+            // First, so that an answer that is ready says that it is the last.
             () = &mut end, if !ending => {
                 serving.as_mut().graceful_shutdown();
                 ending = true;
             }
+            // How a connection ends is the client's business.
+            _ended = &mut serving => return,
+            () = &mut given_up => return,
         }
     }
 }

@@ -249,7 +249,20 @@ impl Connection {
     fn receive(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match &mut self.kind {
             Kind::Plain(socket) => socket.read(buffer),
-            Kind::Tls(stream) => stream.read(buffer),
+            Kind::Tls(stream) => stream.read(buffer).or_else(|why| {
+                let is_gone = matches!(
+                    why.kind(),
+                    io::ErrorKind::BrokenPipe | io::ErrorKind::ConnectionReset
+                );
+                if !is_gone || !stream.conn.wants_write() {
+                    return Err(why);
+                }
+                // What can no longer be sent must not hide an answer that came before.
+                while stream.conn.wants_write() {
+                    stream.conn.write_tls(&mut io::sink())?;
+                }
+                stream.read(buffer)
+            }),
         };
         match read {
             // A server that goes without saying goodbye is still gone.

@@ -4,9 +4,11 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
+use e2e::clock::Pace;
 use e2e::server::{Backend, Launch, Server};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
@@ -110,7 +112,10 @@ fn endless_overwrites_of_a_large_object_take_no_more_and_more_room() {
     let launch = launch(folder.path()).flag("--etcd-compaction-interval=100ms");
     let server = start(&launch);
     assert_eq!(create(&server, "large", 200_000).0, 201);
+    // What is kept between two compactions must not grow with the speed of the machine.
+    let mut pace = Pace::new(Duration::from_millis(25));
     for round in 0..150_u8 {
+        pace.wait();
         let filling = char::from(b'a' + round % 26).to_string().repeat(200_000);
         let object = json!({ "metadata": { "name": "large" }, "data": { "filling": filling } });
         let put = Call::of("PUT", format!("{CONFIG_MAPS}/large")).with_body(Body::Json(object));
