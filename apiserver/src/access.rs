@@ -175,6 +175,8 @@ pub struct TokenKeys {
     issuer: TokenIssuer,
     /// Those that tokens are checked with, the signing key's first.
     pub verifying: Vec<PublicKey>,
+    /// How long a requested token lasts at most.
+    pub seconds_max: Option<i64>,
 }
 
 impl TokenKeys {
@@ -198,7 +200,11 @@ impl TokenKeys {
             }
         }
         let issuer = config.service_account_issuers.first().cloned().unwrap_or_default();
-        Ok(Self { issuer: TokenIssuer { issuer, key }, verifying })
+        Ok(Self {
+            issuer: TokenIssuer { issuer, key },
+            verifying,
+            seconds_max: config.token_seconds_max,
+        })
     }
 
     /// Who signs.

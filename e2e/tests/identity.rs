@@ -389,3 +389,15 @@ fn other_users_of_the_machine_cannot_read_the_objects() {
     let objects = std::fs::metadata(folder.path().join("data/objects")).unwrap();
     assert_eq!(objects.permissions().mode() & 0o777, 0o700);
 }
+
+#[test]
+fn tokens_last_no_longer_than_the_operator_allows() {
+    let folder = folder();
+    let server = start(&launch(&folder).flag("--service-account-max-token-expiration=2h"));
+    let path = "/api/v1/namespaces/default/serviceaccounts/default/token";
+    let granted = [600, 1_000_000].map(|seconds| {
+        let request = json!({ "spec": { "expirationSeconds": seconds } });
+        send(&server, "admin", "POST", path, request).1["spec"]["expirationSeconds"].take()
+    });
+    assert_eq!(granted, [600, 7200]);
+}

@@ -89,6 +89,8 @@ pub struct Config {
     pub service_account_signing_key_file: Option<PathBuf>,
     /// The issuers of service account tokens; the first signs.
     pub service_account_issuers: Vec<String>,
+    /// How long a requested token lasts at most.
+    pub token_seconds_max: Option<i64>,
     /// The audiences of tokens.
     pub api_audiences: Vec<String>,
     /// Who decides what a user may do, in order.

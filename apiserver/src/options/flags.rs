@@ -269,6 +269,13 @@ static FLAGS: &[Flag] = &[
     ),
     flag(
         AUTHENTICATION,
+        "service-account-max-token-expiration",
+        Kind::Duration,
+        "0s",
+        "How long a requested token lasts at most; 0 for as long as is asked",
+    ),
+    flag(
+        AUTHENTICATION,
         "api-audiences",
         Kind::List,
         "",

@@ -88,6 +88,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         service_account_signing_key_file: reader.path("service-account-signing-key-file"),
         api_audiences: or(audiences, issuers.first().map_or(ISSUER, String::as_str)),
         service_account_issuers: issuers,
+        token_seconds_max: token_seconds_max(reader),
         authorization_modes: modes,
         controllers: controllers(reader, bare),
         restricts_nodes: admission.plugins.has("NodeRestriction"),
@@ -109,6 +110,15 @@ fn config(reader: &mut Reader<'_>) -> Config {
 }
 
 /// A test that starts the server by another's name expects nothing in its own folder.
+fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
+    let name = "service-account-max-token-expiration";
+    let given = Some(reader.duration(name)).filter(|given| !given.is_zero())?;
+    if !(3600..=1 << 32).contains(&given.as_secs()) {
+        reader.refuse(format!("the {name} must be between 1 hour and 2^32 seconds"));
+    }
+    Some(given.as_secs().cast_signed())
+}
+
 fn data_dir(reader: &Reader<'_>) -> PathBuf {
     let certificates = reader.path("cert-dir").filter(|_| {
         reader.persona == Persona::KubeApiserver && reader.given("data-dir").is_empty()

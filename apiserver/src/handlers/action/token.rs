@@ -43,6 +43,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
     let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
     check_seconds(seconds)?;
+    let seconds = shortened(&call, seconds);
     let audiences = audiences(&call, spec);
     let name = &account.object.metadata.name;
     let token = TokenSpec {
@@ -127,6 +128,16 @@ fn check_seconds(seconds: i64) -> Result<(), Status> {
     let errors: ErrorList = [Error::invalid(&path, seconds, why)].into_iter().collect();
     let aggregate = errors.aggregate().unwrap_or_default();
     Err(Status::invalid(KIND, "", &aggregate, errors.causes()))
+}
+
+/// No longer than the operator allows.
+fn shortened(call: &Call<'_>, asked: i64) -> i64 {
+    let Some(most) = call.server.keys.seconds_max.filter(|most| *most < asked) else {
+        return asked;
+    };
+    let warning = format!("requested expiration of {asked} seconds shortened to {most} seconds");
+    call.request.record.warn(warning);
+    most
 }
 
 fn audiences(call: &Call<'_>, spec: &Value) -> Vec<String> {
