@@ -15,6 +15,7 @@ pub mod v3;
 mod definitions;
 mod document;
 mod fixed_paths;
+mod message;
 mod naming;
 mod operation;
 mod parameter;

@@ -1,6 +1,8 @@
 //! OpenAPI v3: one document for each group version and each path beside them (spec: apimachinery
 //! 1.7).
 
+mod protobuf;
+
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value, json};
@@ -12,6 +14,8 @@ use crate::operation::{Body, Operation, PathItem};
 use crate::parameter::Parameter;
 use crate::paths;
 use crate::resource::{Group, GroupVersion, Version};
+
+pub use protobuf::encode;
 
 /// A document, by what it is about.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

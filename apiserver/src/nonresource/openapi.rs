@@ -29,6 +29,11 @@ const V2_PROTOBUF: [&str; 2] = [
     "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
     "application/com.github.proto-openapi.spec.v2@v1.0+protobuf",
 ];
+/// The same of OpenAPI v3.
+const V3_PROTOBUF: [&str; 2] = [
+    "application/com.github.proto-openapi.spec.v3.v1.0+protobuf",
+    "application/com.github.proto-openapi.spec.v3@v1.0+protobuf",
+];
 
 /// A document and its hash.
 #[derive(Debug, Clone)]
@@ -60,6 +65,9 @@ impl Made {
     }
 }
 
+/// Writes a document in one of its forms.
+type Write = fn(&serde_json::Value) -> Vec<u8>;
+
 /// Says by what the answer differs from others.
 fn vary(mut response: Response<Body>, by: &[&'static str]) -> Reply {
     let headers = response.headers_mut();
@@ -76,6 +84,7 @@ struct Document {
     key: v3::Key,
     hash: OnceCell<String>,
     made: OnceCell<Made>,
+    protobuf: OnceCell<Made>,
 }
 
 /// All documents about the groups that are served.
@@ -94,7 +103,12 @@ impl OpenApi {
         let made = before.map(|before| before.unchanged(groups)).unwrap_or_default();
         let document = |key: v3::Key| match made.get(&key) {
             Some(made) => Arc::clone(made),
-            None => Arc::new(Document { key, hash: OnceCell::new(), made: OnceCell::new() }),
+            None => Arc::new(Document {
+                key,
+                hash: OnceCell::new(),
+                made: OnceCell::new(),
+                protobuf: OnceCell::new(),
+            }),
         };
         Self {
             groups: Arc::clone(groups),
@@ -161,9 +175,13 @@ impl OpenApi {
         let Some(document) = found else {
             return Ok(Reply::Raw(Box::new(nothing(StatusCode::NOT_FOUND))));
         };
-        if accept::choose(&request.record.accept, &[JSON]).is_none() {
-            return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
-        }
+        let [protobuf, older] = V3_PROTOBUF;
+        let (content_type, made, write): (_, _, Write) =
+            match accept::choose(&request.record.accept, &[JSON, protobuf, older]) {
+                Some(JSON) => (JSON, &document.made, json::to_vec),
+                Some(_) => (protobuf, &document.protobuf, v3::encode),
+                None => return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &["Accept"])),
+            };
         let asked = request.query.first("hash");
         if let Some(asked) = asked {
             let hash = self.hash(document, now).await?;
@@ -175,8 +193,8 @@ impl OpenApi {
                 return Ok(vary(response, &["Accept"]));
             }
         }
-        let made = document.made.get_or_try_init(|| self.make_v3(&document.key, now)).await?;
-        let mut response = made.file.answer(&request.parts.headers, JSON);
+        let made = made.get_or_try_init(|| self.make_v3(&document.key, write, now)).await?;
+        let mut response = made.file.answer(&request.parts.headers, content_type);
         if asked.is_some() {
             insert(response.headers_mut(), CACHE_CONTROL, "public, immutable");
         }
@@ -184,14 +202,13 @@ impl OpenApi {
     }
 
     async fn hash<'a>(&'a self, document: &'a Document, now: Timestamp) -> Result<&'a str, Status> {
-        let hash = || async { Ok(self.make_v3(&document.key, now).await?.hash) };
+        let hash = || async { Ok(self.make_v3(&document.key, json::to_vec, now).await?.hash) };
         document.hash.get_or_try_init(hash).await.map(String::as_str)
     }
 
-    async fn make_v3(&self, key: &v3::Key, now: Timestamp) -> Result<Made, Status> {
+    async fn make_v3(&self, key: &v3::Key, write: Write, now: Timestamp) -> Result<Made, Status> {
         let key = key.clone();
-        let write =
-            move |groups: &[Group]| json::to_vec(&v3::document(groups, &key).unwrap_or_default());
+        let write = move |groups: &[Group]| write(&v3::document(groups, &key).unwrap_or_default());
         self.make(write, now).await
     }
 

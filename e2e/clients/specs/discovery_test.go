@@ -5,12 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	openapiv3 "github.com/google/gnostic-models/openapiv3"
+	"google.golang.org/protobuf/proto"
 	apidiscovery "k8s.io/api/apidiscovery/v2"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
+	"sigs.k8s.io/yaml"
 )
 
 // required are the resources that the discovery specs look for.
@@ -147,8 +150,21 @@ func TestOpenAPIV3RoundTripsForAllBuiltInGroupVersions(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", path, err)
 		}
-		equal(t, path+" has a protobuf form", len(asProtobuf) > 0, true)
+		parsed, err := openapiv3.ParseDocument(asJSON)
+		must(t, err)
+		decoded := &openapiv3.Document{}
+		must(t, proto.Unmarshal(asProtobuf, decoded))
+		equal(t, path+" says the same in both forms", meaning(t, decoded) == meaning(t, parsed), true)
 	}
+}
+
+// meaning is a document in one spelling: its extensions are YAML texts, of which there are many.
+func meaning(t *testing.T, document *openapiv3.Document) string {
+	text, err := document.YAMLValue("")
+	must(t, err)
+	text, err = yaml.YAMLToJSON(text)
+	must(t, err)
+	return string(text)
 }
 
 func TestOpenAPIV3PublishesACustomResourceDefinition(t *testing.T) {

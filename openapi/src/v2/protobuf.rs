@@ -1,7 +1,9 @@
 //! The protobuf form of the document, the only one that client-go asks for (spec: apimachinery
 //! 1.7). Numbers are those of the messages in package `openapi.v2`.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
+
+use crate::message::Message;
 
 /// Writes a document of [`document`](super::document) in protobuf. The bytes stand for themselves,
 /// without the envelope that objects have.
@@ -130,101 +132,6 @@ fn schema(message: &mut Message, value: &Value) {
         properties.named(1, value, schema);
     });
     message.extensions(31, value);
-}
-
-/// How a field's value is framed.
-#[derive(Clone, Copy)]
-enum WireType {
-    Varint = 0,
-    Bytes = 2,
-}
-
-/// A message being written. Members that are not there are not written.
-#[derive(Default)]
-struct Message(Vec<u8>);
-
-impl Message {
-    fn text(&mut self, number: u32, value: Option<&Value>) {
-        if let Some(Value::String(text)) = value {
-            self.bytes(number, text.as_bytes());
-        }
-    }
-
-    fn texts(&mut self, number: u32, value: Option<&Value>) {
-        for text in value.and_then(Value::as_array).into_iter().flatten() {
-            self.text(number, Some(text));
-        }
-    }
-
-    fn flag(&mut self, number: u32, value: Option<&Value>) {
-        if value == Some(&Value::Bool(true)) {
-            self.key(number, WireType::Varint);
-            self.varint(1);
-        }
-    }
-
-    fn message(&mut self, number: u32, value: Option<&Value>, write: impl Fn(&mut Self, &Value)) {
-        if let Some(value) = value {
-            let mut inner = Self::default();
-            write(&mut inner, value);
-            self.bytes(number, &inner.0);
-        }
-    }
-
-    fn messages(&mut self, number: u32, value: Option<&Value>, write: impl Fn(&mut Self, &Value)) {
-        for item in value.and_then(Value::as_array).into_iter().flatten() {
-            self.message(number, Some(item), &write);
-        }
-    }
-
-    /// The members of an object as pairs of name and value.
-    fn named(&mut self, number: u32, value: &Value, write: impl Fn(&mut Self, &Value)) {
-        for (name, member) in members(value) {
-            let mut pair = Self::default();
-            pair.bytes(1, name.as_bytes());
-            pair.message(2, Some(member), &write);
-            self.bytes(number, &pair.0);
-        }
-    }
-
-    /// The members whose names begin with `x-`.
-    fn extensions(&mut self, number: u32, value: &Value) {
-        for (name, member) in members(value).filter(|(name, _)| name.starts_with("x-")) {
-            let mut pair = Self::default();
-            pair.bytes(1, name.as_bytes());
-            pair.any(2, member);
-            self.bytes(number, &pair.0);
-        }
-    }
-
-    /// Any value as YAML text, of which JSON is a part.
-    fn any(&mut self, number: u32, value: &Value) {
-        let mut any = Self::default();
-        any.bytes(2, value.to_string().as_bytes());
-        self.bytes(number, &any.0);
-    }
-
-    fn bytes(&mut self, number: u32, bytes: &[u8]) {
-        self.key(number, WireType::Bytes);
-        self.varint(bytes.len());
-        self.0.extend_from_slice(bytes);
-    }
-
-    fn key(&mut self, number: u32, wire_type: WireType) {
-        self.varint(number as usize * 8 + wire_type as usize);
-    }
-
-    fn varint(&mut self, mut number: usize) {
-        while number > 0x7f {
-            self.0.push((number % 0x80) as u8 | 0x80);
-            number /= 0x80;
-        }
-        self.0.push(number as u8);
-    }
-}
-
-fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flat_map(Map::iter)
 }
 
 #[cfg(test)]

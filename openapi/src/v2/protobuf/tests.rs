@@ -1,4 +1,4 @@
-use serde_json::json;
+use serde_json::{Map, json};
 
 use super::*;
 use crate::testing;
@@ -57,15 +57,6 @@ fn named<'a>(message: &'a [u8], number: usize, name: &str) -> &'a [u8] {
 
 fn ours() -> Vec<u8> {
     encode(&v2::document(&[testing::flowcontrol()]))
-}
-
-#[test]
-fn numbers_take_as_many_bytes_as_they_need() {
-    let mut message = Message::default();
-    message.varint(0);
-    message.varint(127);
-    message.varint(300);
-    assert_eq!(message.0, [0, 127, 0xac, 2]);
 }
 
 #[test]
