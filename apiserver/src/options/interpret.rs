@@ -109,7 +109,6 @@ fn config(reader: &mut Reader<'_>) -> Config {
     }
 }
 
-/// A test that starts the server by another's name expects nothing in its own folder.
 fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
     let name = "service-account-max-token-expiration";
     let given = Some(reader.duration(name)).filter(|given| !given.is_zero())?;
@@ -119,6 +118,7 @@ fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
     Some(given.as_secs().cast_signed())
 }
 
+/// A test that starts the server by another's name expects nothing in its own folder.
 fn data_dir(reader: &Reader<'_>) -> PathBuf {
     let certificates = reader.path("cert-dir").filter(|_| {
         reader.persona == Persona::KubeApiserver && reader.given("data-dir").is_empty()

@@ -7,7 +7,6 @@ use storage::cache::Freshness;
 
 use crate::handlers::failure;
 use crate::handlers::write::WriteContext;
-use crate::objects::metadata;
 
 const CERTIFICATE_REQUEST: (&str, &str) = ("certificates.k8s.io", "CertificateSigningRequest");
 const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: "namespaces" };
@@ -34,8 +33,7 @@ impl WriteContext<'_> {
             "unable to create new content in namespace {} because it is being terminated",
             self.namespace
         );
-        let name = metadata::text(object, "name");
-        let mut status = Status::forbidden(self.resource.group_resource(), name, &why);
+        let mut status = self.forbidden(object, &why);
         let cause = Cause {
             reason: "NamespaceTerminating".to_owned(),
             message: format!("namespace {} is being terminated", self.namespace),

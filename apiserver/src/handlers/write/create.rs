@@ -120,6 +120,9 @@ impl WriteContext<'_> {
         let created = self.store.create(&key, &stored, raw).await;
         if created.is_err() {
             self.put_back(held, &stored).await;
+        } else {
+            // The answer may wait for a webhook; nobody else is to wait with it.
+            drop(held);
         }
         match created {
             Ok(entry) => Ok(Ok(self.written(entry).await?)),
@@ -166,8 +169,7 @@ impl WriteContext<'_> {
 
     pub(super) fn prepare_create(&self, object: &mut Value) -> Result<(), Status> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
-            let name = metadata::text(object, "name");
-            return Err(Status::forbidden(self.resource.group_resource(), name, why));
+            return Err(self.forbidden(object, why));
         }
         self.clear_metadata(object)?;
         // A status that is sent is lost, but not on the books: what cannot be told apart in it

@@ -114,6 +114,7 @@ impl WriteContext<'_> {
         match self.store.update(key, &stored, raw, existing.modified).await {
             Ok(entry) => {
                 self.release_former(live, &stored).await;
+                drop(held);
                 Ok(self.written(entry).await?)
             }
             Err(error) => {
