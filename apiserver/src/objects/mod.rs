@@ -36,12 +36,6 @@ pub struct Object {
 }
 
 impl Object {
-    /// An object from its canonical value, at the revision of its last write.
-    #[must_use]
-    pub fn new(value: Value, revision: u64, layout: Layout) -> Self {
-        Self::with_raw(value, Some(revision), layout, RawTexts::default())
-    }
-
     /// An object from its canonical value, as it is.
     #[must_use]
     pub fn unstored(value: Value, layout: Layout) -> Self {
