@@ -94,3 +94,8 @@ pub(super) fn raise_descriptor_limit() -> Result<(), Error> {
     setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })
         .map_err(|why| Error::io("raising the limit of open files")(why.into()))
 }
+
+/// An empty folder for a server.
+pub(super) fn folder() -> Result<tempfile::TempDir, Error> {
+    tempfile::tempdir().map_err(Error::io("making a folder"))
+}

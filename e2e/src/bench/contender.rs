@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::common::allow;
 use super::{Baseline, Plan};
 use crate::binary::home;
@@ -97,12 +99,33 @@ impl Running {
         self.kilobytes("VmHWM")
     }
 
+    /// Has its processes stand still.
+    pub(super) fn pause(&self) -> Result<(), Error> {
+        self.signal(Signal::STOP)
+    }
+
+    /// Lets what stands still run for some work.
+    pub(super) fn during<T>(&self, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {
+        self.signal(Signal::CONT)?;
+        let outcome = work()?;
+        self.pause().map(|()| outcome)
+    }
+
+    fn signal(&self, signal: Signal) -> Result<(), Error> {
+        let mut pids = self.pids().into_iter().filter_map(|pid| Pid::from_raw(pid.cast_signed()));
+        pids.try_for_each(|pid| kill_process(pid, signal))
+            .map_err(|why| Error::io("pausing a server")(why.into()))
+    }
+
     fn kilobytes(&self, line: &str) -> u64 {
-        let pids = match self {
+        self.pids().into_iter().filter_map(|pid| usage::kilobytes(pid, line)).sum()
+    }
+
+    fn pids(&self) -> Vec<u32> {
+        match self {
             Self::Ours(server) => vec![server.pid()],
             Self::Reference { processes, .. } => processes.iter().map(|p| p.0.id()).collect(),
-        };
-        pids.into_iter().filter_map(|pid| usage::kilobytes(pid, line)).sum()
+        }
     }
 }
 

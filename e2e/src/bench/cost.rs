@@ -5,7 +5,7 @@ use std::fmt;
 use std::path::Path;
 use std::time::Duration;
 
-use super::common::allow;
+use super::common::{allow, folder};
 use super::{Plan, load};
 use crate::error::Error;
 use crate::server::{Backend, Launch, Server};
@@ -85,10 +85,6 @@ pub(super) fn measure(plan: &Plan) -> Result<Cost, Error> {
         rounds.push(round);
     }
     Ok(Cost { rounds })
-}
-
-fn folder() -> Result<tempfile::TempDir, Error> {
-    tempfile::tempdir().map_err(Error::io("making a folder"))
 }
 
 fn start(plan: &Plan, folder: &Path, on: &str) -> Result<Server, Error> {

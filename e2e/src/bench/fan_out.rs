@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use super::Plan;
-use super::common::{FLOW_SCHEMAS, call, create_settled, raise_descriptor_limit, user};
+use super::common::{FLOW_SCHEMAS, call, create_settled, folder, raise_descriptor_limit, user};
 use super::contender::Program;
 use super::report::megabytes;
 use crate::case::{Body, Call};
@@ -75,7 +75,7 @@ impl fmt::Display for FanOut {
 
 pub(super) fn measure(program: &Program, plan: &Plan) -> Result<FanOut, Error> {
     raise_descriptor_limit()?;
-    let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
+    let folder = folder()?;
     let running = program.start(folder.path())?;
     running.open()?;
     let target = running.target();

@@ -2,7 +2,7 @@
 //! machine, so a client that costs little shows more of the server: no thread wakes for an answer,
 //! and answers are only looked at as far as counting them needs.
 
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
@@ -43,14 +43,13 @@ pub(super) fn open(target: &Target, connections: usize) -> Result<Vec<Lane>, Err
 /// Sends what there is to send on these connections, and returns how long each answer took.
 /// All of them must have the status that is expected.
 pub(super) fn run(
-    mut lanes: Vec<Lane>,
+    lanes: &mut [Lane],
     expected: u16,
     source: &mut impl Source,
 ) -> Result<Vec<Duration>, Error> {
     let mut sockets: Vec<TcpStream> = Vec::with_capacity(lanes.len());
-    for lane in &mut lanes {
+    for lane in &mut *lanes {
         lane.send(source)?;
-        lane.connection.socket().set_nonblocking(true).map_err(Error::io("polling"))?;
         let socket = lane.connection.socket().try_clone();
         sockets.push(socket.map_err(Error::io("polling"))?);
     }
@@ -76,7 +75,7 @@ impl Lane {
     fn open(target: &Target) -> Result<Self, Error> {
         let each = Duration::from_secs(PATIENCE_SECONDS);
         let mut connection = target.address.connect(Timeouts { each, whole: None })?;
-        // The handshake is made here, while reads and writes still wait.
+        // The handshake is made here.
         connection.flush().map_err(Error::io("connecting"))?;
         let (request, received) = (Vec::new(), Vec::new());
         Ok(Self { connection, request, begin: now(), received, active: true })
@@ -100,13 +99,7 @@ impl Lane {
         source: &mut impl Source,
         latencies: &mut Vec<Duration>,
     ) -> Result<(), Error> {
-        match self.connection.read(buffer) {
-            Ok(0) => return Err(Error::Http("the connection ended".to_owned())),
-            Ok(read) => self.received.extend_from_slice(&buffer[..read]),
-            // A part of a record: the rest will come.
-            Err(why) if why.kind() == ErrorKind::TimedOut => return Ok(()),
-            Err(why) => return Err(Error::io("reading")(why)),
-        }
+        self.connection.read_at_once(buffer, &mut self.received).map_err(Error::io("reading"))?;
         let Some(status) = answered(&self.received)? else { return Ok(()) };
         if status != expected {
             let answer = String::from_utf8_lossy(&self.received);

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::Plan;
-use super::common::{FLOW_SCHEMAS, call, user};
+use super::common::{FLOW_SCHEMAS, call, folder, user};
 use super::contender::Program;
 use super::load::{self, Kind};
 use super::report::{megabytes, milliseconds, percentile};
@@ -48,7 +48,7 @@ impl fmt::Display for Lists {
 }
 
 pub(super) fn measure(plan: &Plan) -> Result<Lists, Error> {
-    let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
+    let folder = folder()?;
     let running = Program::ours(plan).start(folder.path())?;
     running.open()?;
     let target = running.target();

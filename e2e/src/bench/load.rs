@@ -6,10 +6,11 @@ use serde_json::json;
 
 use super::common::{CONFIG_MAPS, FLOW_SCHEMAS, call, create_settled, flow_schema, user, version};
 use super::jail;
-use super::lanes::{self, Source};
+use super::lanes::{self, Lane, Source};
 use crate::case::{Body, Call};
 use crate::clock::now;
 use crate::error::Error;
+use crate::http::Connection;
 use crate::target::Target;
 
 /// The object that is applied again and again.
@@ -64,6 +65,11 @@ impl Kind {
             Self::Rejected => "GET, 429",
             Self::Create => "CREATE, durable",
         }
+    }
+
+    /// For how long it can be sent to each of two servers.
+    pub(super) fn length_max(self) -> Duration {
+        if self == Self::Rejected { jail::FULL_FOR / 2 } else { Duration::MAX }
     }
 
     fn expected(self) -> u16 {
@@ -121,9 +127,75 @@ fn apply() -> Call {
 /// When to stop.
 #[derive(Debug, Clone, Copy)]
 enum End {
-    After(Duration),
+    At(Instant),
     /// So many requests in all.
-    At(u64),
+    After(u64),
+}
+
+/// Requests of one kind to one server, in as many turns as it is given.
+pub(super) struct Trial<'a> {
+    requests: Requests<'a>,
+    lanes: Vec<Lane>,
+    prepared: Prepared,
+    took: Duration,
+    latencies: Vec<Duration>,
+}
+
+/// What was seen to before the first request.
+enum Prepared {
+    Nothing,
+    /// The object that is applied is there, in this version.
+    Applied(Option<String>),
+    Jail {
+        _seats: Vec<Connection>,
+    },
+}
+
+impl<'a> Trial<'a> {
+    /// Makes what the requests need, and connects so many times.
+    pub(super) fn new(target: &'a Target, kind: Kind, connections: usize) -> Result<Self, Error> {
+        let prepared = match kind {
+            Kind::Get | Kind::GetSame | Kind::List | Kind::Create => Prepared::Nothing,
+            Kind::Apply => {
+                create_settled(target, APPLIED)?;
+                Prepared::Applied(version(&call(target, &apply())?))
+            }
+            Kind::Patch => {
+                (0..PATCHED).try_for_each(|number| create_config_map(target, &patched(number)))?;
+                Prepared::Nothing
+            }
+            Kind::Rejected => Prepared::Jail { _seats: jail::fill(target)? },
+        };
+        let requests = Requests { target, kind, number: 0, end: End::After(0) };
+        let lanes = lanes::open(target, connections)?;
+        Ok(Self { requests, lanes, prepared, took: Duration::ZERO, latencies: Vec::new() })
+    }
+
+    /// Sends requests for so long.
+    pub(super) fn turn(&mut self, length: Duration) -> Result<(), Error> {
+        self.send(End::At(now() + length))
+    }
+
+    fn send(&mut self, end: End) -> Result<(), Error> {
+        self.requests.end = end;
+        let (begin, expected) = (now(), self.requests.kind.expected());
+        self.latencies.extend(lanes::run(&mut self.lanes, expected, &mut self.requests)?);
+        self.took += begin.elapsed();
+        Ok(())
+    }
+
+    /// What came of all turns together.
+    pub(super) fn end(self) -> Result<Load, Error> {
+        let Self { requests: Requests { target, kind, .. }, took, mut latencies, .. } = self;
+        if let Prepared::Applied(before) = self.prepared
+            && before != version(&call(target, &apply())?)
+        {
+            return Err(Error::Http("applies that change nothing wrote".to_owned()));
+        }
+        latencies.sort_unstable();
+        let count = f64::from(u32::try_from(latencies.len()).unwrap_or(u32::MAX));
+        Ok(Load { name: kind.name(), per_second: count / took.as_secs_f64(), latencies })
+    }
 }
 
 /// Sends requests of one kind over so many connections for so long.
@@ -131,37 +203,11 @@ pub(super) fn run(
     target: &Target,
     kind: Kind,
     connections: usize,
-    wait: Duration,
+    length: Duration,
 ) -> Result<Load, Error> {
-    let send = |wait| send_until(target, kind, connections, End::After(wait));
-    match kind {
-        Kind::Get | Kind::GetSame | Kind::List | Kind::Create => send(wait),
-        Kind::Apply => without_change(target, || send(wait)),
-        Kind::Patch => {
-            (0..PATCHED).try_for_each(|number| create_config_map(target, &patched(number)))?;
-            send(wait)
-        }
-        Kind::Rejected => {
-            let _held = jail::fill(target)?;
-            send(wait.min(jail::FULL_FOR))
-        }
-    }
-}
-
-/// Sees to it that what is applied is there, and that applying it does not write.
-fn without_change(
-    target: &Target,
-    send: impl FnOnce() -> Result<Load, Error>,
-) -> Result<Load, Error> {
-    create_settled(target, APPLIED)?;
-    let before = version(&call(target, &apply())?);
-    let load = send()?;
-    let after = version(&call(target, &apply())?);
-    if before == after {
-        Ok(load)
-    } else {
-        Err(Error::Http(format!("applies that change nothing wrote: {before:?} is {after:?}")))
-    }
+    let mut trial = Trial::new(target, kind, connections)?;
+    trial.turn(length)?;
+    trial.end()
 }
 
 /// Sends so many requests of one kind over so many connections.
@@ -171,19 +217,9 @@ pub(super) fn run_to(
     connections: usize,
     requests: usize,
 ) -> Result<Load, Error> {
-    let requests = u64::try_from(requests).unwrap_or(u64::MAX);
-    send_until(target, kind, connections, End::At(requests))
-}
-
-fn send_until(target: &Target, kind: Kind, connections: usize, end: End) -> Result<Load, Error> {
-    let lanes = lanes::open(target, connections)?;
-    let begin = now();
-    let mut requests = Requests { target, kind, number: 0, begin, end };
-    let mut latencies = lanes::run(lanes, kind.expected(), &mut requests)?;
-    let seconds = begin.elapsed().as_secs_f64();
-    latencies.sort_unstable();
-    let count = f64::from(u32::try_from(latencies.len()).unwrap_or(u32::MAX));
-    Ok(Load { name: kind.name(), per_second: count / seconds, latencies })
+    let mut trial = Trial::new(target, kind, connections)?;
+    trial.send(End::After(u64::try_from(requests).unwrap_or(u64::MAX)))?;
+    trial.end()
 }
 
 /// Requests of one kind, for as long as there are to be some.
@@ -191,15 +227,14 @@ struct Requests<'a> {
     target: &'a Target,
     kind: Kind,
     number: u64,
-    begin: Instant,
     end: End,
 }
 
 impl Source for Requests<'_> {
     fn next(&mut self, bytes: &mut Vec<u8>, time: Instant) -> Result<bool, Error> {
         let over = match self.end {
-            End::After(wait) => time >= self.begin + wait,
-            End::At(requests) => self.number >= requests,
+            End::At(end) => time >= end,
+            End::After(requests) => self.number >= requests,
         };
         // What is the same each time is made once for each connection.
         if !over && (bytes.is_empty() || matches!(self.kind, Kind::Create | Kind::Patch)) {

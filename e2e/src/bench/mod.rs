@@ -9,7 +9,7 @@ mod lanes;
 mod lists;
 mod load;
 mod report;
-mod start;
+mod turns;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -51,13 +51,13 @@ pub struct Baseline {
     pub etcd: PathBuf,
 }
 
-/// Measures all servers of the plan, one after the other.
+/// Measures all servers of the plan, in turns.
 ///
 /// # Errors
 ///
 /// Where a server does not start, or answers other than expected.
 pub fn run(plan: &Plan) -> Result<Vec<Report>, Error> {
-    contender::Program::all(plan).map(|program| measure(&program, plan)).collect()
+    turns::measure(plan)
 }
 
 /// Measures what Priority and Fairness costs the server of the plan.
@@ -85,25 +85,4 @@ pub fn lists(plan: &Plan) -> Result<Lists, Error> {
 /// As those of [`run`], and where an event is missing or out of order.
 pub fn fan_out(plan: &Plan) -> Result<Vec<FanOut>, Error> {
     contender::Program::all(plan).map(|program| fan_out::measure(&program, plan)).collect()
-}
-
-fn measure(program: &contender::Program, plan: &Plan) -> Result<Report, Error> {
-    let starts = start::measure(program, plan.starts)?;
-    let folder = tempfile::tempdir().map_err(Error::io("making a folder"))?;
-    let running = program.start(folder.path())?;
-    running.open()?;
-    // What start-up left to do is done by now; the reference works for some seconds longer.
-    std::thread::sleep(Duration::from_secs(2));
-    let idle_kilobytes = running.resident_kilobytes();
-    let loads = load::Kind::ALL
-        .into_iter()
-        .map(|kind| load::run(running.target(), kind, plan.connections, plan.each))
-        .collect::<Result<_, _>>()?;
-    Ok(Report {
-        name: program.name(),
-        starts,
-        idle_kilobytes,
-        peak_kilobytes: running.peak_kilobytes(),
-        loads,
-    })
 }

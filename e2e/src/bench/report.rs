@@ -35,6 +35,20 @@ pub(super) fn megabytes(kilobytes: u64) -> String {
     format!("{:.1} MB", kilobytes / 1_024.0)
 }
 
+impl Report {
+    /// How many times better this server is than another, as a table.
+    #[must_use]
+    pub fn beside(&self, other: &Self) -> String {
+        let start = percentile(&other.starts, 50).div_duration_f64(percentile(&self.starts, 50));
+        let idle = other.idle_kilobytes as f64 / self.idle_kilobytes as f64;
+        let loads = self.loads.iter().zip(&other.loads);
+        let loads = loads.map(|(own, other)| (own.name, own.per_second / other.per_second));
+        let rows = [("start to ready", start), ("memory, idle", idle)].into_iter().chain(loads);
+        let rows: String = rows.map(|(name, times)| format!("  {name:<16} {times:.1}\n")).collect();
+        format!("times better than {}\n{rows}", other.name)
+    }
+}
+
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let [least, median, most] = [0, 50, 100].map(|p| milliseconds(percentile(&self.starts, p)));
@@ -86,6 +100,21 @@ mod tests {
              \x20 memory, idle     20.0 MB\n\
              \x20 memory, peak     25.5 MB\n\
              \x20 GET              1234 per second, p50 1.50 ms, p99 1.50 ms\n"
+        );
+    }
+
+    #[test]
+    fn less_time_less_memory_and_more_requests_are_better() {
+        let report = |name, start_milliseconds, idle_kilobytes, per_second| Report {
+            name,
+            starts: vec![Duration::from_millis(start_milliseconds)],
+            idle_kilobytes,
+            peak_kilobytes: 0,
+            loads: vec![Load { name: "GET", per_second, latencies: Vec::new() }],
+        };
+        assert_eq!(
+            report("one", 10, 10, 40.0).beside(&report("other", 20, 30, 10.0)),
+            "times better than other\n  start to ready   2.0\n  memory, idle     3.0\n  GET              4.0\n"
         );
     }
 }

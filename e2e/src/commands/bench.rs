@@ -61,8 +61,12 @@ impl Bench {
             "{cores} cores, {} connections, client and server together",
             plan.connections
         ));
-        for report in bench::run(&plan)? {
+        let reports = bench::run(&plan)?;
+        for report in &reports {
             say(&report.to_string());
+        }
+        if let [ours, reference] = &reports[..] {
+            say(&ours.beside(reference));
         }
         say(&bench::flow_control_cost(&plan)?.to_string());
         say(&bench::lists(&plan)?.to_string());

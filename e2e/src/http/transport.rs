@@ -1,6 +1,6 @@
 //! Sockets, with TLS or without, that never wait for ever.
 
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead as _, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs as _};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -272,6 +272,29 @@ impl Connection {
             }
             read => read,
         }
+    }
+
+    /// Adds to `received` what one read of the socket into `buffer` brings; left to itself, TLS asks
+    /// the system for 4 KiB at a time.
+    ///
+    /// # Errors
+    ///
+    /// That of the socket or of TLS, or that the connection ended.
+    pub fn read_at_once(&mut self, buffer: &mut [u8], received: &mut Vec<u8>) -> io::Result<()> {
+        let mut arrived = match self.socket().read(buffer)? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            length => &buffer[..length],
+        };
+        let Kind::Tls(stream) = &mut self.kind else { return received.write_all(arrived) };
+        while !arrived.is_empty() && stream.conn.read_tls(&mut arrived)? > 0 {
+            stream.conn.process_new_packets().map_err(io::Error::other)?;
+            let mut reader = stream.conn.reader();
+            while let Ok(text @ [_, ..]) = reader.fill_buf() {
+                let length = received.write(text)?;
+                reader.consume(length);
+            }
+        }
+        Ok(())
     }
 
     /// Starts the time for all reads anew, for the next request on a kept connection.
