@@ -5,6 +5,8 @@
 
 use std::time::Instant;
 
+use smallvec::SmallVec;
+
 use crate::seat_seconds::nanos;
 
 /// So many values are told apart until they are counted. Few are enough: what is noted goes up and
@@ -12,18 +14,18 @@ use crate::seat_seconds::nanos;
 const VALUES_MAX: usize = 16;
 
 /// Notes for how long something is what.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Durations<T> {
     value: T,
     since: Instant,
     /// Earlier values, each with the nanoseconds that were not counted yet.
-    noted: Vec<(T, u64)>,
+    noted: SmallVec<[(T, u64); 4]>,
 }
 
 impl<T: Copy + PartialEq> Durations<T> {
     /// It is `value` from now on.
-    pub(crate) const fn new(now: Instant, value: T) -> Self {
-        Self { value, since: now, noted: Vec::new() }
+    pub(crate) fn new(now: Instant, value: T) -> Self {
+        Self { value, since: now, noted: SmallVec::new() }
     }
 
     /// What it is now.

@@ -22,13 +22,10 @@ pub const KIND_BOUNDS: &[f64] =
     &[0.0, 0.001, 0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
 
 /// The ratios of a level.
-#[derive(Debug)]
-pub(crate) struct LevelRatios(Mutex<Level>);
-
-#[derive(Debug)]
-struct Level {
+#[derive(Debug, Clone)]
+pub(crate) struct LevelRatios {
     durations: Durations<Numerators>,
-    histograms: LevelHistograms,
+    histograms: Box<LevelHistograms>,
 }
 
 /// What a level has of which ratios are made.
@@ -40,7 +37,7 @@ struct Numerators {
     seats_waiting: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct LevelHistograms {
     demand: TimingHistogram,
     waiting: TimingHistogram,
@@ -55,15 +52,6 @@ impl LevelHistograms {
         self.waiting.count(level.waiting as f64, nanos);
         self.executing.count(level.executing as f64, nanos);
         self.seats.count(level.seats_in_use as f64, nanos);
-    }
-}
-
-impl Level {
-    /// The histograms, up to date.
-    fn settled(&mut self, now: Instant) -> &mut LevelHistograms {
-        let Self { durations, histograms } = self;
-        durations.settle(now, |level, nanos| histograms.count(level, nanos));
-        histograms
     }
 }
 
@@ -84,28 +72,33 @@ pub struct LevelRatiosSnapshot {
 
 impl LevelRatios {
     pub(crate) fn new(now: Instant) -> Self {
-        Self(Mutex::new(Level {
+        Self {
             durations: Durations::new(now, Numerators::default()),
-            histograms: LevelHistograms {
+            histograms: Box::new(LevelHistograms {
                 demand: TimingHistogram::new(DEMAND_BOUNDS),
                 waiting: TimingHistogram::new(REQUEST_BOUNDS),
                 executing: TimingHistogram::new(REQUEST_BOUNDS),
                 seats: TimingHistogram::new(SEAT_BOUNDS),
-            },
-        }))
+            }),
+        }
     }
 
-    pub(crate) fn set(&self, now: Instant, totals: &Totals) {
+    /// The histograms, up to date.
+    fn settled(&mut self, now: Instant) -> &mut LevelHistograms {
+        let Self { durations, histograms } = self;
+        durations.settle(now, |level, nanos| histograms.count(level, nanos));
+        histograms
+    }
+
+    pub(crate) fn set(&mut self, now: Instant, totals: &Totals) {
         let Totals { waiting, executing, seats_in_use, seats_waiting, .. } = *totals;
         let numerators = Numerators { waiting, executing, seats_in_use, seats_waiting };
-        let mut level = self.0.lock();
-        let Level { durations, histograms } = &mut *level;
+        let Self { durations, histograms } = self;
         durations.change(now, numerators, |level, nanos| histograms.count(level, nanos));
     }
 
-    pub(crate) fn set_denominators(&self, now: Instant, waiting: u64, concurrency: u64) {
-        let mut level = self.0.lock();
-        let histograms = level.settled(now);
+    pub(crate) fn set_denominators(&mut self, now: Instant, waiting: u64, concurrency: u64) {
+        let histograms = self.settled(now);
         histograms.waiting.set_denominator(waiting as f64);
         let concurrency = concurrency as f64;
         histograms.demand.set_denominator(concurrency);
@@ -113,9 +106,8 @@ impl LevelRatios {
         histograms.seats.set_denominator(concurrency);
     }
 
-    pub(crate) fn snapshot(&self, now: Instant, priority_level: &str) -> LevelRatiosSnapshot {
-        let mut level = self.0.lock();
-        let histograms = level.settled(now);
+    pub(crate) fn snapshot(mut self, now: Instant, priority_level: &str) -> LevelRatiosSnapshot {
+        let histograms = self.settled(now);
         LevelRatiosSnapshot {
             priority_level: priority_level.to_owned(),
             demand_seats: histograms.demand.snapshot(),

@@ -196,8 +196,8 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
     let headers = response.headers_mut();
     insert_usual(headers, record);
     if let Some(turn) = record.turn.get() {
-        insert_shared(headers, FLOW_SCHEMA_UID, turn.classification.flow_schema_uid());
-        insert_shared(headers, PRIORITY_LEVEL_UID, turn.classification.priority_level_uid());
+        insert_text(headers, FLOW_SCHEMA_UID, turn.classification.flow_schema_uid());
+        insert_text(headers, PRIORITY_LEVEL_UID, turn.classification.priority_level_uid());
     }
     for warning in record.warnings() {
         if let Ok(value) = HeaderValue::from_str(&warning) {
@@ -222,12 +222,6 @@ fn insert_usual(headers: &mut http::HeaderMap, record: &Record) {
 
 fn insert_text(headers: &mut http::HeaderMap, name: HeaderName, text: &str) {
     if let Ok(value) = HeaderValue::from_str(text) {
-        headers.insert(name, value);
-    }
-}
-
-fn insert_shared(headers: &mut http::HeaderMap, name: HeaderName, text: &Bytes) {
-    if let Ok(value) = HeaderValue::from_maybe_shared(text.clone()) {
         headers.insert(name, value);
     }
 }

@@ -34,10 +34,25 @@ struct Rule {
 #[derive(Debug, Default)]
 struct Subjects {
     everybody: Rules,
-    users: BTreeMap<String, Rules>,
+    users: ByName,
     /// By how the names of the users begin, up to a colon.
-    user_name_prefixes: BTreeMap<String, Rules>,
-    groups: BTreeMap<String, Rules>,
+    user_name_prefixes: ByName,
+    groups: ByName,
+}
+
+/// Rules by a name, and first by its length: most names begin with `system:`, and are told apart so
+/// without being read.
+#[derive(Debug, Default)]
+struct ByName(BTreeMap<usize, BTreeMap<String, Rules>>);
+
+impl ByName {
+    fn entry(&mut self, name: String) -> &mut Rules {
+        self.0.entry(name.len()).or_default().entry(name).or_default()
+    }
+
+    fn get(&self, name: &str) -> Option<&Rules> {
+        self.0.get(&name.len())?.get(name)
+    }
 }
 
 impl Classifier {
@@ -93,11 +108,9 @@ impl Subjects {
         let rules = match subject {
             SubjectMatcher::Nobody => return,
             SubjectMatcher::Everybody => &mut self.everybody,
-            SubjectMatcher::User(name) => self.users.entry(name).or_default(),
-            SubjectMatcher::UserNamePrefix(prefix) => {
-                self.user_name_prefixes.entry(prefix).or_default()
-            }
-            SubjectMatcher::Group(name) => self.groups.entry(name).or_default(),
+            SubjectMatcher::User(name) => self.users.entry(name),
+            SubjectMatcher::UserNamePrefix(prefix) => self.user_name_prefixes.entry(prefix),
+            SubjectMatcher::Group(name) => self.groups.entry(name),
         };
         if rules.last() != Some(&rule) {
             rules.push(rule);

@@ -113,6 +113,7 @@ impl FlowController {
         let verb = digest.verb();
         let (distinguished, hash) = schema.flow_of(digest);
         let work = self.estimate(schema, request);
+        let classification = schema.classification();
         let visitor = Visitor {
             flow: Arc::clone(&schema.flow),
             distinguished,
@@ -121,7 +122,7 @@ impl FlowController {
             details: Arc::clone(&request.details),
         };
         let entered = schema.gate.enter(now, visitor, hash, work)?;
-        Ok(AtLevel { classification: schema.classification(), work, entered })
+        Ok(AtLevel { classification, work, entered })
     }
 
     fn estimate(&self, schema: &SchemaInUse, request: &Request<'_>) -> WorkEstimate {
@@ -132,7 +133,7 @@ impl FlowController {
             interested_watches: &|target| self.watches.interested_watches(target),
         };
         let estimated = estimator.estimate(&request.digest.target, request.query);
-        let observer = &schema.flow.observer;
+        let observer = schema.flow.observer();
         if let Some(watches) = estimated.watch_count {
             observer.watches_counted(watches);
         }

@@ -64,8 +64,8 @@ pub struct FlowController {
 struct Levels {
     in_use: BTreeMap<String, LevelInUse>,
     states: BTreeMap<String, LevelState>,
-    /// Of every level there ever was: its series go on when a level of its name comes back.
-    ratios: BTreeMap<String, Arc<LevelRatios>>,
+    /// Of the levels that are gone: their series go on when a level of the same name comes.
+    ratios: BTreeMap<String, LevelRatios>,
 }
 
 struct LevelState {
@@ -143,7 +143,9 @@ impl FlowController {
     pub fn level_ratios(&self) -> Vec<LevelRatiosSnapshot> {
         let now = now();
         let levels = self.levels.lock();
-        levels.ratios.iter().map(|(name, ratios)| ratios.snapshot(now, name)).collect()
+        let mut all = levels.ratios.clone();
+        all.extend(levels.states.iter().map(|(name, state)| (name.clone(), state.gate.ratios())));
+        all.into_iter().map(|(name, ratios)| ratios.snapshot(now, &name)).collect()
     }
 
     /// Tells the observers of all levels what their progress meters read and how their last

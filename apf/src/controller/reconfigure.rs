@@ -12,7 +12,7 @@ use crate::classify::DistinguisherMethod;
 use crate::config::{self, ConditionUpdate, LevelInUse, LevelKind, LevelSpec, Limits, share_sum};
 use crate::digest::RequestKind;
 use crate::gate::{Flow, Gate, NameAndUid, Surroundings, now};
-use crate::queueset::{Configuration, Intake};
+use crate::queueset::{Configuration, Intake, Totals};
 use crate::ratios::{LevelRatios, Phase};
 
 /// The part of the server's seats that ratios of a level without seats are relative to.
@@ -37,11 +37,12 @@ impl FlowController {
         priority_levels: Vec<Arc<PriorityLevelConfiguration>>,
     ) -> Vec<ConditionUpdate> {
         let mut levels = self.levels.lock();
-        let Levels { in_use, states, .. } = &mut *levels;
+        let Levels { in_use, states, ratios } = &mut *levels;
         let is_idle = |name: &str| states.get(name).is_none_or(|s| s.gate.retire_if_idle());
         let digested = config::digest(flow_schemas, priority_levels, in_use, is_idle);
-        for name in &digested.removed {
-            states.remove(name);
+        for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
+            // Seats that still linger go with the level.
+            ratios.entry(name).or_insert(state.gate.ratios()).set(now(), &Totals::default());
         }
         *in_use = digested.levels;
         self.limit(&mut levels);
@@ -65,9 +66,8 @@ impl FlowController {
         for (name, level) in &*in_use {
             let limits = Limits::of(&level.spec, server_limit, share_sum);
             let state = states.entry(name.clone()).or_insert_with(|| {
-                let ratios = ratios.entry(name.clone());
-                let ratios = ratios.or_insert_with(|| Arc::new(LevelRatios::new(now())));
-                self.new_level(name, &level.spec, limits, Arc::clone(ratios))
+                let ratios = ratios.remove(name).unwrap_or_else(|| LevelRatios::new(now()));
+                self.new_level(name, &level.spec, limits, ratios)
             });
             state.limits = limits;
             state.max_seats = limits.max_seats(&level.spec).or(state.max_seats);
@@ -81,18 +81,17 @@ impl FlowController {
         name: &str,
         spec: &LevelSpec,
         limits: Limits,
-        ratios: Arc<LevelRatios>,
+        ratios: LevelRatios,
     ) -> LevelState {
         let observer = self.options.observer.level(name);
         // Replaced by the adjustment that follows every digestion.
         let current = limits.nominal - (limits.nominal - limits.min) / 2;
         let surroundings = Surroundings {
             observer: Arc::clone(&observer),
-            ratios,
             in_flight: Arc::clone(&self.in_flight),
             idle: Arc::clone(&self.idle),
         };
-        let gate = Arc::new(Gate::new(configuration(spec, current), surroundings));
+        let gate = Arc::new(Gate::new(configuration(spec, current), ratios, surroundings));
         LevelState { gate, observer, limits, current, max_seats: None }
     }
 
@@ -153,11 +152,11 @@ impl FlowController {
             let level_name = &object.spec.priority_level_configuration.name;
             let level = levels.in_use.get(level_name)?;
             let state = levels.states.get(level_name)?;
-            let priority_level = NameAndUid::new(level_name, &level.object.metadata.uid);
+            let uid = &level.object.metadata.uid;
             let same = flows.get(&Arc::as_ptr(&object));
-            let flow = match same.filter(|flow| flow.priority_level == priority_level) {
+            let flow = match same.filter(|flow| flow.priority_level.uid == *uid) {
                 Some(flow) => Arc::clone(flow),
-                None => Arc::new(self.new_flow(&object, priority_level)),
+                None => Arc::new(self.new_flow(&object, NameAndUid::new(level_name, uid))),
             };
             Some(SchemaInUse {
                 method: DistinguisherMethod::from_api(object.spec.distinguisher_method.as_ref()),
@@ -172,10 +171,8 @@ impl FlowController {
     }
 
     fn new_flow(&self, object: &FlowSchema, priority_level: NameAndUid) -> Flow {
-        let name = &object.metadata.name;
-        let observer = self.options.observer.flow(&priority_level.name, name);
-        let flow_schema = NameAndUid::new(name, &object.metadata.uid);
-        Flow { flow_schema, priority_level, observer }
+        let flow_schema = NameAndUid::new(&object.metadata.name, &object.metadata.uid);
+        Flow::new(flow_schema, priority_level, Arc::clone(&self.options.observer))
     }
 
     /// The limits of each level and what it has at the moment, by name.

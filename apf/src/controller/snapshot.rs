@@ -6,7 +6,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use api::flowcontrol::v1::FlowSchema;
-use bytes::Bytes;
 
 use crate::classify::{Classifier, DistinguisherMethod};
 use crate::config::CATCH_ALL;
@@ -89,7 +88,7 @@ impl Classification {
 
     /// The FlowSchema's uid; empty for a built-in stand-in.
     #[must_use]
-    pub fn flow_schema_uid(&self) -> &Bytes {
+    pub fn flow_schema_uid(&self) -> &str {
         &self.flow.flow_schema.uid
     }
 
@@ -101,7 +100,7 @@ impl Classification {
 
     /// The uid of the level's object; empty for a built-in stand-in.
     #[must_use]
-    pub fn priority_level_uid(&self) -> &Bytes {
+    pub fn priority_level_uid(&self) -> &str {
         &self.flow.priority_level.uid
     }
 }

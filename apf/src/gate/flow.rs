@@ -1,31 +1,47 @@
 //! What the requests of a FlowSchema on a level have in common.
 
 use std::fmt;
-use std::sync::Arc;
-
-use bytes::Bytes;
+use std::sync::{Arc, OnceLock};
 
 use crate::classify::DistinguisherMethod;
 use crate::digest::RequestKind;
-use crate::observe::{ExecutionType, FlowObserver};
+use crate::observe::{ExecutionType, FlowObserver, Observer};
 
 /// A FlowSchema and the level it leads to, as they were when a request was classified.
+#[repr(align(64))] // Apart from its reference count, which every processor writes.
 pub(crate) struct Flow {
     pub(crate) flow_schema: NameAndUid,
     pub(crate) priority_level: NameAndUid,
-    pub(crate) observer: Arc<dyn FlowObserver>,
+    observers: Arc<dyn Observer>,
+    observer: OnceLock<Arc<dyn FlowObserver>>,
+}
+
+impl Flow {
+    pub(crate) fn new(
+        flow_schema: NameAndUid,
+        priority_level: NameAndUid,
+        observers: Arc<dyn Observer>,
+    ) -> Self {
+        Self { flow_schema, priority_level, observers, observer: OnceLock::new() }
+    }
+
+    /// Made for the first request: it takes kilobytes, and many FlowSchemas never claim one.
+    pub(crate) fn observer(&self) -> &dyn FlowObserver {
+        let new = || self.observers.flow(&self.priority_level.name, &self.flow_schema.name);
+        &**self.observer.get_or_init(new)
+    }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct NameAndUid {
     pub(crate) name: String,
-    /// Empty for built-in stand-ins. Answers name it without a copy.
-    pub(crate) uid: Bytes,
+    /// Empty for built-in stand-ins.
+    pub(crate) uid: String,
 }
 
 impl NameAndUid {
     pub(crate) fn new(name: &str, uid: &str) -> Self {
-        Self { name: name.to_owned(), uid: Bytes::copy_from_slice(uid.as_bytes()) }
+        Self { name: name.to_owned(), uid: uid.to_owned() }
     }
 }
 

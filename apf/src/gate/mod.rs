@@ -46,7 +46,6 @@ pub(crate) struct Gate {
 /// Who hears of what happens at a gate.
 pub(crate) struct Surroundings {
     pub(crate) observer: Arc<dyn LevelObserver>,
-    pub(crate) ratios: Arc<LevelRatios>,
     pub(crate) in_flight: Arc<InFlight>,
     /// Told when the level is idle and no longer wanted.
     pub(crate) idle: Arc<Notify>,
@@ -58,8 +57,7 @@ struct State {
     statistics: SeatDemandStatistics,
     retry_after: RetryAfter,
     standing: Standing,
-    /// Kept for its memory.
-    effects: Effects<Guest>,
+    ratios: LevelRatios,
 }
 
 /// Whether a level is wanted.
@@ -93,7 +91,11 @@ pub(crate) enum Entered {
 pub(crate) struct Retired;
 
 impl Gate {
-    pub(crate) fn new(configuration: Configuration, surroundings: Surroundings) -> Self {
+    pub(crate) fn new(
+        configuration: Configuration,
+        ratios: LevelRatios,
+        surroundings: Surroundings,
+    ) -> Self {
         let started = now();
         let state = Mutex::new(State {
             queue_set: QueueSet::new(started, configuration),
@@ -101,7 +103,7 @@ impl Gate {
             statistics: SeatDemandStatistics::default(),
             retry_after: RetryAfter::default(),
             standing: Standing::Wanted,
-            effects: Effects::new(),
+            ratios,
         });
         Self { started, state, surroundings }
     }
@@ -119,7 +121,7 @@ impl Gate {
             return Err(Retired);
         }
         let data = Guest { visitor, arrived: now, dispatched: None };
-        let State { queue_set, effects, .. } = &mut *state;
+        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         let entered = match queue_set.arrive(now, Arrival { work, hash, data }, effects) {
             Arrived::Executing(id) => {
                 Entered::Executing(Seats::new(Pass { gate: Arc::clone(self), id }))
@@ -132,13 +134,13 @@ impl Gate {
                 Entered::Waiting(Ticket::new(Pass { gate: Arc::clone(self), id }, receiver))
             }
             Arrived::Rejected(reason, guest) => {
-                let observer = &guest.visitor.flow.observer;
+                let observer = guest.visitor.flow.observer();
                 observer.rejected(reason);
                 observer.waited(std::time::Duration::ZERO, false);
                 Entered::Rejected(reason, self.drop_request(&mut state, now))
             }
         };
-        self.settle(state, now);
+        self.settle(state, now, effects);
         Ok(entered)
     }
 
@@ -147,12 +149,12 @@ impl Gate {
     fn cancel(&self, id: RequestId) -> Option<u64> {
         let now = now();
         let mut state = self.state.lock();
-        let State { queue_set, effects, .. } = &mut *state;
+        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         let seats_before = queue_set.totals().seats_waiting;
         let cancelled = queue_set.cancel(now, id, effects);
         if let Some(guest) = &cancelled {
             let seats = seats_before - queue_set.totals().seats_waiting;
-            let observer = &guest.visitor.flow.observer;
+            let observer = guest.visitor.flow.observer();
             observer.rejected(RejectReason::TimeOut);
             observer.dequeued(seats);
             // That it counts as executed is a quirk of the reference.
@@ -160,21 +162,21 @@ impl Gate {
             self.surroundings.in_flight.leave(now, Phase::Waiting, guest.visitor.kind);
         }
         let retry_after_seconds = cancelled.map(|_| self.drop_request(&mut state, now));
-        self.settle(state, now);
+        self.settle(state, now, effects);
         retry_after_seconds
     }
 
     /// Ends the main phase of a request.
     fn finish(self: &Arc<Self>, now: Instant, id: RequestId) {
         let mut state = self.state.lock();
-        let State { queue_set, effects, .. } = &mut *state;
+        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         if let Some((guest, started)) = queue_set.executing(id) {
             let Visitor { flow, kind, execution, .. } = &guest.visitor;
-            flow.observer.executed(*execution, now.saturating_duration_since(started));
+            flow.observer().executed(*execution, now.saturating_duration_since(started));
             self.surroundings.in_flight.leave(now, Phase::Executing, *kind);
         }
         let finished = queue_set.finish(now, id, effects);
-        self.settle(state, now);
+        self.settle(state, now, effects);
         if let Finished::Lingering { until } = finished {
             self.free_seats_at(until);
         }
@@ -197,20 +199,20 @@ impl Gate {
 
     fn free_lingering_seats(&self, now: Instant) {
         let mut state = self.state.lock();
-        let State { queue_set, effects, .. } = &mut *state;
+        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         queue_set.advance(now, effects);
-        self.settle(state, now);
+        self.settle(state, now, effects);
     }
 
     /// Tells everyone what happened. Every operation ends here.
-    fn settle(&self, mut state: MutexGuard<'_, State>, now: Instant) {
-        let State { queue_set, effects, demand, standing, .. } = &mut *state;
+    fn settle(&self, mut state: MutexGuard<'_, State>, now: Instant, effects: &mut Effects<Guest>) {
+        let State { queue_set, ratios, demand, standing, .. } = &mut *state;
         for effect in effects.drain(..) {
             self.tell(effect, queue_set, now);
         }
         let totals = *queue_set.totals();
         demand.set(now, (totals.seats_in_use + totals.seats_waiting) as f64);
-        self.surroundings.ratios.set(now, &totals);
+        ratios.set(now, &totals);
         let unwanted_and_idle = *standing == Standing::Quiescing && queue_set.is_idle();
         drop(state);
         if unwanted_and_idle {
@@ -223,7 +225,7 @@ impl Gate {
             Effect::Enqueued { id, queue_length } => {
                 let waits = queue_set.is_waiting(id);
                 let Some((guest, seats)) = queue_set.data_and_seats(id) else { return };
-                let observer = &guest.visitor.flow.observer;
+                let observer = guest.visitor.flow.observer();
                 observer.queued(queue_length);
                 if waits {
                     observer.enqueued(seats);
@@ -236,10 +238,10 @@ impl Gate {
                     self.tell_dispatched(guest, seats_waited_for, seats, exempt, now);
                 }
             }
-            Effect::SeatsFreed { data, seats } => data.visitor.flow.observer.seats_freed(seats),
+            Effect::SeatsFreed { data, seats } => data.visitor.flow.observer().seats_freed(seats),
             Effect::NotAccommodated { id } => {
                 if let Some(guest) = queue_set.data_mut(id) {
-                    guest.visitor.flow.observer.not_accommodated();
+                    guest.visitor.flow.observer().not_accommodated();
                 }
             }
             Effect::EpochAdvanced { success } => self.surroundings.observer.epoch_advanced(success),
@@ -254,7 +256,7 @@ impl Gate {
         exempt: bool,
         now: Instant,
     ) {
-        let observer = &guest.visitor.flow.observer;
+        let observer = guest.visitor.flow.observer();
         let (in_flight, kind) = (&self.surroundings.in_flight, guest.visitor.kind);
         match (seats_waited_for, guest.dispatched.take()) {
             (Some(seats), Some(sender)) => {
@@ -295,11 +297,11 @@ impl Gate {
     pub(crate) fn reconfigure(&self, configuration: Configuration, denominator: u64) {
         let now = now();
         let mut state = self.state.lock();
-        let State { queue_set, effects, .. } = &mut *state;
+        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         queue_set.reconfigure(now, configuration, effects);
         let waiting = queue_set.waiting_capacity();
-        self.surroundings.ratios.set_denominators(now, waiting, denominator);
-        self.settle(state, now);
+        state.ratios.set_denominators(now, waiting, denominator);
+        self.settle(state, now, effects);
     }
 
     pub(crate) fn set_wanted(&self, wanted: bool) {
@@ -307,7 +309,7 @@ impl Gate {
         let now = now();
         let mut state = self.state.lock();
         state.standing = standing;
-        self.settle(state, now);
+        self.settle(state, now, &mut Effects::new());
     }
 
     /// Puts the level out of use for good if it is idle, and says whether it was.
@@ -331,6 +333,11 @@ impl Gate {
         if let Some(order) = state.queue_set.order() {
             self.surroundings.observer.ordered(order);
         }
+    }
+
+    /// What the level's ratios have been.
+    pub(crate) fn ratios(&self) -> LevelRatios {
+        self.state.lock().ratios.clone()
     }
 
     /// The level as it is.

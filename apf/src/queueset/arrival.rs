@@ -3,7 +3,10 @@
 use std::time::Instant;
 
 use super::request::Phase;
-use super::{Effect, Effects, Intake, Place, QueueSet, RejectReason, Request, RequestId};
+use super::{
+    Bounds, DispatchOrder, Effect, Effects, Intake, Place, QueueSet, RejectReason, Request,
+    RequestId,
+};
 use crate::estimate::WorkEstimate;
 use crate::seat_seconds::SeatSeconds;
 use crate::shuffle_shard::Dealer;
@@ -41,7 +44,12 @@ impl<T> QueueSet<T> {
         self.sync(now, effects);
         match self.configuration.intake {
             Intake::Queue { dealer, queue_length_limit } => {
-                self.arrive_at_queue(now, arrival, dealer, queue_length_limit, effects)
+                let index = self.choose_queue(dealer, arrival.hash);
+                if self.is_free_for(&arrival.work) {
+                    Arrived::Executing(self.pass_through_queue(now, arrival, index, effects))
+                } else {
+                    self.arrive_at_queue(now, arrival, index, queue_length_limit, effects)
+                }
             }
             Intake::Exempt | Intake::Reject => self.arrive_without_queue(now, arrival, effects),
         }
@@ -66,15 +74,47 @@ impl<T> QueueSet<T> {
         Arrived::Executing(id)
     }
 
+    /// Whether nobody waits, and the seats are there.
+    fn is_free_for(&self, work: &WorkEstimate) -> bool {
+        let seats = self.totals.seats_in_use + work.max_seats();
+        self.totals.waiting == 0 && seats <= self.configuration.concurrency_limit
+    }
+
+    /// What [`Self::arrive_at_queue`] comes to where the way is free, as it is for most requests.
+    fn pass_through_queue(
+        &mut self,
+        now: Instant,
+        arrival: Arrival<T>,
+        index: usize,
+        effects: &mut Effects<T>,
+    ) -> RequestId {
+        let (seats, total_work) = (arrival.work.max_seats(), arrival.work.total_work());
+        let (phase, progress) = (Phase::Executing { started: now }, self.progress);
+        let id = self.insert(now, arrival, total_work, Place::Queue(index), phase);
+        self.order = self.change_queue(index, |queue| {
+            let chosen =
+                if queue.is_active() { queue.next_dispatch.max(progress) } else { progress };
+            queue.next_dispatch = chosen;
+            let starts = Bounds::widen(None, chosen);
+            let discounted_starts = Bounds::widen(None, queue.discounted_start());
+            queue.start(seats, total_work);
+            DispatchOrder { progress, chosen, starts, discounted_starts }
+        });
+        self.robin_index = index.cast_signed();
+        self.note_dispatch(seats);
+        effects.push(Effect::Enqueued { id, queue_length: 1 });
+        effects.push(Effect::Dispatched { id, seats_waited_for: Some(seats), seats });
+        id
+    }
+
     fn arrive_at_queue(
         &mut self,
         now: Instant,
         arrival: Arrival<T>,
-        dealer: Dealer,
+        index: usize,
         queue_length_limit: u64,
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
-        let index = self.choose_queue(dealer, arrival.hash);
         let queue_length = self.queues.get(index).map_or(0, |queue| queue.waiting.len() as u64);
         let no_seat = self.totals.seats_in_use >= self.configuration.concurrency_limit;
         let outcome = if no_seat && queue_length >= queue_length_limit {
@@ -172,5 +212,51 @@ impl<T> QueueSet<T> {
         self.totals.rejected += 1;
         self.totals.cancelled += 1;
         Some(request.data)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::queueset::Configuration;
+    use crate::test_support::epoch;
+
+    proptest! {
+        #[test]
+        fn to_pass_through_a_queue_is_to_be_enqueued_and_dispatched(
+            steps in vec((0..9_000_u64, any::<u64>(), 1..5_u64, 0..9_u64, 0..3_usize), 1..40),
+        ) {
+            let dealer = Dealer::new(3, 2).unwrap();
+            let intake = Intake::Queue { dealer, queue_length_limit: 2 };
+            let configuration = Configuration { intake, concurrency_limit: 7 };
+            let mut now = epoch();
+            let [mut short, mut long] = [(); 2].map(|()| QueueSet::new(now, configuration));
+            let (mut told_short, mut told_long) = (Effects::new(), Effects::new());
+            let mut executing = Vec::new();
+            for (micros, hash, initial_seats, final_seats, ending) in steps {
+                now += Duration::from_micros(micros);
+                for id in executing.drain(..ending.min(executing.len())) {
+                    short.finish(now, id, &mut told_short);
+                    long.finish(now, id, &mut told_long);
+                }
+                let work = WorkEstimate { initial_seats, final_seats, ..WorkEstimate::ONE_SEAT };
+                let arrival = || Arrival { work, hash, data: () };
+                short.arrive(now, arrival(), &mut told_short);
+                long.sync(now, &mut told_long);
+                let index = long.choose_queue(dealer, hash);
+                long.arrive_at_queue(now, arrival(), index, 2, &mut told_long);
+                prop_assert_eq!(format!("{short:?}"), format!("{long:?}"));
+                prop_assert_eq!(&told_short, &std::mem::take(&mut told_long));
+                executing.extend(told_short.drain(..).filter_map(|effect| match effect {
+                    Effect::Dispatched { id, .. } => Some(id),
+                    _ => None,
+                }));
+            }
+        }
     }
 }

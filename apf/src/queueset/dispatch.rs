@@ -4,7 +4,6 @@ use std::time::Instant;
 
 use super::request::Phase;
 use super::{Bounds, DispatchOrder, Effect, Effects, QueueSet, RequestId};
-use crate::estimate::ESTIMATED_SERVICE_DURATION;
 use crate::seat_seconds::SeatSeconds;
 
 /// The queue whose turn it is.
@@ -49,10 +48,8 @@ impl<T> QueueSet<T> {
             let queue = self.queues.get(index)?;
             let id = *queue.waiting.front()?;
             let start = queue.next_dispatch;
-            let seats = queue.seats_in_use as f64;
-            let discount = SeatSeconds::new(seats, ESTIMATED_SERVICE_DURATION);
             starts = Some(Bounds::widen(starts, start));
-            discounted_starts = Some(Bounds::widen(discounted_starts, start.minus(discount)));
+            discounted_starts = Some(Bounds::widen(discounted_starts, queue.discounted_start()));
             let finish = start.plus(self.requests.get(id)?.total_work);
             if best.as_ref().is_none_or(|best| finish < best.finish) {
                 best = Some(Choice { index, id, finish });
@@ -83,9 +80,7 @@ impl<T> QueueSet<T> {
         self.change_queue(choice.index, |queue| {
             queue.waiting.pop_front();
             queue.sums.subtract(&estimated, total_work);
-            queue.executing += 1;
-            queue.seats_in_use += seats;
-            queue.next_dispatch = queue.next_dispatch.plus(total_work);
+            queue.start(seats, total_work);
         });
         self.totals.waiting -= 1;
         self.totals.seats_waiting -= estimated.max_seats();

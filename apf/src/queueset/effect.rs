@@ -1,10 +1,12 @@
 //! What operations on a queue set do besides their answers.
 
+use smallvec::SmallVec;
+
 use super::RequestId;
 use crate::seat_seconds::SeatSeconds;
 
-/// What happened, in order.
-pub type Effects<T> = Vec<Effect<T>>;
+/// What happened, in order; seldom more than two things.
+pub type Effects<T> = SmallVec<[Effect<T>; 2]>;
 
 /// Something that happened to a request or to the set.
 #[derive(Debug, Clone, PartialEq)]

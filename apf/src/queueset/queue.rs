@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::slab::RequestId;
-use crate::estimate::WorkEstimate;
+use crate::estimate::{ESTIMATED_SERVICE_DURATION, WorkEstimate};
 use crate::seat_seconds::SeatSeconds;
 
 /// Requests that wait, oldest first, and what goes on in their name.
@@ -35,6 +35,19 @@ impl Queue {
     /// Whether it takes part in sharing the seats.
     pub(super) fn is_active(&self) -> bool {
         !self.waiting.is_empty() || self.executing > 0
+    }
+
+    /// The next start, less the estimated work of the seats in use; may wrap.
+    pub(super) fn discounted_start(&self) -> SeatSeconds {
+        let seats = self.seats_in_use as f64;
+        self.next_dispatch.minus(SeatSeconds::new(seats, ESTIMATED_SERVICE_DURATION))
+    }
+
+    /// One of its requests begins to execute.
+    pub(super) fn start(&mut self, seats: u64, total_work: SeatSeconds) {
+        self.executing += 1;
+        self.seats_in_use += seats;
+        self.next_dispatch = self.next_dispatch.plus(total_work);
     }
 }
 

@@ -10,29 +10,32 @@ pub struct RequestId {
 #[derive(Debug)]
 pub(super) struct Slab<T> {
     slots: Vec<Slot<T>>,
-    free: Vec<u32>,
+    /// The first of a chain of empty slots.
+    free: Option<u32>,
 }
 
 #[derive(Debug)]
 struct Slot<T> {
     generation: u32,
     value: Option<T>,
+    next_free: Option<u32>,
 }
 
 impl<T> Slab<T> {
     pub(super) const fn new() -> Self {
-        Self { slots: Vec::new(), free: Vec::new() }
+        Self { slots: Vec::new(), free: None }
     }
 
     pub(super) fn insert(&mut self, value: T) -> RequestId {
-        if let Some(slot) = self.free.pop()
+        if let Some(slot) = self.free
             && let Some(place) = self.slots.get_mut(slot as usize)
         {
             place.value = Some(value);
+            self.free = place.next_free;
             return RequestId { slot, generation: place.generation };
         }
         let slot = self.slots.len() as u32;
-        self.slots.push(Slot { generation: 0, value: Some(value) });
+        self.slots.push(Slot { generation: 0, value: Some(value), next_free: None });
         RequestId { slot, generation: 0 }
     }
 
@@ -53,7 +56,7 @@ impl<T> Slab<T> {
         }
         let value = slot.value.take()?;
         slot.generation = slot.generation.wrapping_add(1);
-        self.free.push(id.slot);
+        slot.next_free = self.free.replace(id.slot);
         Some(value)
     }
 

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use aws_lc_rs::digest::{Context, SHA256};
 use parking_lot::Mutex;
+use sha2::{Digest as _, Sha256};
 
 use super::token::Known;
 
@@ -29,8 +29,9 @@ struct Entry {
 
 impl TokenCache {
     pub(super) fn get(&self, token: &str, audiences: &[String], now: i64) -> Option<Known> {
+        let key = key(token, audiences);
         let entries = self.entries.lock();
-        let entry = entries.get(&key(token, audiences))?;
+        let entry = entries.get(&key)?;
         (now < entry.expires_unix_seconds).then(|| entry.found.clone())
     }
 
@@ -50,14 +51,12 @@ impl TokenCache {
 
 /// Lengths keep different lists of texts from running into the same bytes.
 fn key(token: &str, audiences: &[String]) -> Key {
-    let mut context = Context::new(&SHA256);
+    let mut context = Sha256::new();
     for text in std::iter::once(token).chain(audiences.iter().map(String::as_str)) {
-        context.update(&text.len().to_be_bytes());
+        context.update(text.len().to_be_bytes());
         context.update(text.as_bytes());
     }
-    let mut key = Key::default();
-    key.copy_from_slice(context.finish().as_ref());
-    key
+    context.finalize().into()
 }
 
 #[cfg(test)]

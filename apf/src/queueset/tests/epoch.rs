@@ -32,7 +32,7 @@ fn all_readings_are_wound_back_together() {
 
     // One seat over two queues for two seconds: the meter passes the end of the epoch.
     set.sync(start + Duration::from_secs(2), &mut effects);
-    assert_eq!(effects, [Effect::EpochAdvanced { success: true }]);
+    assert_eq!(effects[..], [Effect::EpochAdvanced { success: true }]);
     let expected = before.plus(SeatSeconds::from_units(100_000_000)).minus(SeatSeconds::EPOCH_STEP);
     assert_eq!(set.progress, expected);
     assert_eq!(readings(&set), (300_000 - 100_000_000, -100_000_000));
@@ -52,5 +52,5 @@ fn a_reading_that_was_too_far_back_is_reported() {
     set.progress = SeatSeconds::EPOCH_END;
     effects.clear();
     set.sync(start + Duration::from_secs(1), &mut effects);
-    assert_eq!(effects, [Effect::EpochAdvanced { success: false }]);
+    assert_eq!(effects[..], [Effect::EpochAdvanced { success: false }]);
 }

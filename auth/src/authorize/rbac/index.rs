@@ -65,7 +65,7 @@ impl RbacIndex {
         for grant in self.grants(attributes.user, namespace) {
             match &grant.rules {
                 Ok(rules) if rules.iter().any(|rule| rule.allows(attributes)) => {
-                    let reason = format!("RBAC: allowed by {}", grant.description).into();
+                    let reason = ["RBAC: allowed by ", &grant.description].concat().into();
                     return Authorization { decision: Decision::Allow, reason };
                 }
                 Ok(_) => {}
