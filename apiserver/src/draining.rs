@@ -1,7 +1,7 @@
 //! How the server ends: what is still served, what is refused, and when all was answered
 //! (spec: apf 8.1; the reference's graceful termination).
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use api::status::Status;
@@ -32,6 +32,8 @@ pub struct Draining {
     request_timeout: Duration,
     running: TaskTracker,
     watches: TaskTracker,
+    /// As `shutdown.refusing`, which takes a lock to ask.
+    refusing: AtomicBool,
     /// How many watches heard that they are to end.
     told: AtomicU32,
 }
@@ -44,10 +46,8 @@ impl Draining {
     #[must_use]
     pub fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
         let (running, watches) = (TaskTracker::new(), TaskTracker::new());
-        // They are waited for once no more come.
-        running.close();
-        watches.close();
-        Self { flags, shutdown, request_timeout, running, watches, told: AtomicU32::new(0) }
+        let (refusing, told) = Default::default();
+        Self { flags, shutdown, request_timeout, running, watches, refusing, told }
     }
 
     /// Whether the server was told to end.
@@ -57,7 +57,12 @@ impl Draining {
     }
 
     fn is_refusing(&self) -> bool {
-        self.shutdown.refusing.is_cancelled()
+        self.refusing.load(Ordering::SeqCst)
+    }
+
+    fn refuse(&self) {
+        self.refusing.store(true, Ordering::SeqCst);
+        self.shutdown.refusing.cancel();
     }
 
     /// Takes a request in; `None` for one that nobody waits for.
@@ -109,19 +114,21 @@ impl Draining {
         tracing::info!(delay = ?self.flags.delay, "the server was told to end");
         let orderly = async {
             tokio::time::sleep(self.flags.delay).await;
-            self.shutdown.refusing.cancel();
+            self.refuse();
             if self.flags.send_retry_after {
                 self.drained().await;
             }
         };
         // Whoever tells the server twice waits for nothing.
         let _in_order = self.shutdown.immediate.run_until_cancelled(orderly).await;
-        self.shutdown.refusing.cancel();
+        self.refuse();
         self.shutdown.graceful.cancel();
     }
 
     /// Waits until what is served was answered, as long as that may take.
     pub async fn drained(&self) {
+        self.running.close();
+        self.watches.close();
         let requests = timeout(self.request_timeout, self.running.wait());
         let watches = timeout(self.flags.watch_grace, self.watches.wait());
         // What does not end in time is ended by whoever waits here.

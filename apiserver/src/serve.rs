@@ -46,12 +46,12 @@ const APPLY: &str = "application/apply-patch+";
 pub struct Service(pub Arc<Server>);
 
 impl Connection for Service {
-    async fn serve(
+    fn serve(
         &self,
         request: Request<Arriving>,
         connection: Arc<ConnectionInfo>,
-    ) -> Response<Body> {
-        serve(&self.0, Received::new(request, connection)).await
+    ) -> impl Future<Output = Response<Body>> {
+        serve(&self.0, Received::new(request, connection))
     }
 
     fn handshake_failed(&self) {
@@ -132,7 +132,12 @@ async fn process(server: &Arc<Server>, received: Received) -> Result<Reply, Fail
         None => rest.await,
         // However quick the answer would be.
         Some(deadline) if deadline <= Instant::now() => late(),
-        Some(deadline) => tokio::time::timeout_at(deadline, rest).await.unwrap_or_else(|_| late()),
+        Some(deadline) => tokio::select! {
+            biased;
+            outcome = rest => outcome,
+            // No timer is made for those that never wait.
+            () = async { tokio::time::sleep_until(deadline).await } => late(),
+        },
     }
 }
 

@@ -5,6 +5,7 @@
 //! means: whoever serves gets it with what is known of the other end ([`ConnectionInfo`]).
 
 mod arriving;
+mod head_timer;
 mod listener;
 mod pace;
 mod patient;

@@ -2,7 +2,8 @@
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use axum::body::Body;
 use futures_util::StreamExt as _;
@@ -23,15 +24,15 @@ use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
 use super::arriving::{Arriving, arriving};
+use super::head_timer::HeadTimer;
 use super::patient::Patient;
 use super::{ConnectionInfo, Shutdown, Tls, limits, pace};
 
 /// The headers that prove who somebody is. They are marked, so that nothing that writes headers
 /// down, for the log or for an error, shows what they hold.
-static SECRETS: LazyLock<Arc<[HeaderName]>> = LazyLock::new(|| {
-    // A WebSocket's protocols may hold a token.
-    [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL].into()
-});
+/// A WebSocket's protocols may hold a token.
+const SECRETS: [HeaderName; 4] =
+    [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL];
 
 /// What serves the requests of a connection.
 pub trait Connection: Clone + Send + Sync + 'static {
@@ -100,6 +101,15 @@ async fn when_woken<F: Future>(future: F) -> F::Output {
     }
 }
 
+/// What the requests of a connection share. Each holds this one reference: those that all
+/// connections share are counted in memory that the processors would take from each other.
+struct Own<C> {
+    service: C,
+    connection: Arc<ConnectionInfo>,
+    /// There was a request.
+    spoken: AtomicBool,
+}
+
 async fn requests<IO>(
     stream: TlsStream<IO>,
     builder: &auto::Builder<TokioExecutor>,
@@ -109,20 +119,21 @@ async fn requests<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let (requested, shared) = (CancellationToken::new(), Arc::clone(&connection));
-    let spoken = requested.clone();
+    let spoken = AtomicBool::new(false);
+    let own = Arc::new(Own { service, connection: Arc::clone(&connection), spoken });
+    let shared = Arc::clone(&own);
     let service = service_fn(move |request| {
-        requested.cancel();
-        let (service, connection) = (service.clone(), Arc::clone(&shared));
-        async move { Ok::<_, Infallible>(answer(&service, request, connection).await) }
+        shared.spoken.store(true, Ordering::Relaxed);
+        // Boxed, or each layer around it would copy it.
+        Box::pin(answer(Arc::clone(&shared), request))
     });
-    let layers = SetSensitiveRequestHeadersLayer::from_shared(Arc::clone(&SECRETS));
+    let layers = SetSensitiveRequestHeadersLayer::new(SECRETS);
     let service = TowerToHyperService::new(layers.layer(service));
     let serving = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
     tokio::pin!(serving);
     let given_up = when_woken(async {
         tokio::select! {
-            () = silence(&spoken) => {}
+            () = silence(&own.spoken) => {}
             () = connection.pace.stuck() => {}
         }
     });
@@ -151,25 +162,25 @@ async fn requests<IO>(
 }
 
 async fn answer(
-    service: &impl Connection,
+    own: Arc<Own<impl Connection>>,
     request: Request<Incoming>,
-    connection: Arc<ConnectionInfo>,
-) -> Response<Body> {
+) -> Result<Response<Body>, Infallible> {
+    let Own { service, connection, .. } = &*own;
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !names_one_host(&request) {
-        return misdirected();
+        return Ok(misdirected());
     }
     let (request, rest) = arriving(request);
-    let mut response = service.serve(request, Arc::clone(&connection)).await;
+    let mut response = service.serve(request, Arc::clone(connection)).await;
     // Streams of HTTP/2 end each for itself, and are taken each at its own pace.
     let can_go_on = is_http_2 || rest.read().await;
     if is_http_2 {
-        response = response.map(|body| pace::paced(body, &connection));
+        response = response.map(|body| pace::paced(body, connection));
     } else if connection.closing.is_cancelled() || !can_go_on {
         // hyper writes the answer before it hears that the connection is to end.
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
-    response
+    Ok(response)
 }
 
 /// Whether it is clear which host an HTTP/1 request is for: what is between a client and the server
@@ -194,8 +205,9 @@ fn misdirected() -> Response<Body> {
 
 /// Ends when there was no request in time. hyper limits the wait for each HTTP/1 request alike, and
 /// neither that for HTTP/2's preface nor that for its first request.
-async fn silence(spoken: &CancellationToken) {
-    if tokio::time::timeout(limits::HEAD_MAX, spoken.cancelled()).await.is_ok() {
+async fn silence(spoken: &AtomicBool) {
+    tokio::time::sleep(limits::HEAD_MAX).await;
+    if spoken.load(Ordering::Relaxed) {
         std::future::pending::<()>().await;
     }
 }
@@ -206,7 +218,7 @@ fn builder(protocol: Option<&[u8]>, streams_max: u32) -> auto::Builder<TokioExec
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder
         .http1()
-        .timer(TokioTimer::new())
+        .timer(HeadTimer::new())
         .header_read_timeout(limits::IDLE_MAX)
         .max_buf_size(limits::HEAD_BYTES_MAX)
         .max_headers(limits::HEADERS_MAX);

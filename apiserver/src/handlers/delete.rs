@@ -88,7 +88,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         // A path that leaves the namespace out leads to the objects of all, but to none of them.
         call.check_namespaced()?;
     }
-    for entry in &page.entries {
+    for entry in page.entries.iter() {
         let name = &entry.object.metadata.name;
         let deletion = call.deletion();
         match deletion.ask_and_delete(entry.key.as_str(), name, &options, call.deleter()).await {

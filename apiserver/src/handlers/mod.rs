@@ -107,7 +107,7 @@ pub(crate) async fn serve(
             if call.request.info.verb == "watch" {
                 return Ok(Box::pin(watch::serve(call)).await?);
             }
-            Ok(read::list(call).await?)
+            Ok(read::list(&call).await?)
         }
         (route::Kind::Collection, &Method::POST) => {
             call.check_accept(&OBJECT_TYPES)?;
@@ -120,7 +120,7 @@ pub(crate) async fn serve(
         (route::Kind::Object | route::Kind::Part(_), &Method::GET) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
-            Ok(read::get(call).await?)
+            Ok(read::get(&call).await?)
         }
         (route::Kind::Object | route::Kind::Part(_), &Method::PUT) => {
             call.check_accept(&OBJECT_TYPES)?;

@@ -1,6 +1,7 @@
 //! Getting and listing (spec: apimachinery 2.6, 3.1 to 3.3).
 
 use std::borrow::Cow;
+use std::ops::{Deref, Range};
 
 use api::status::Status;
 use storage::Revision;
@@ -26,7 +27,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     results in an inconsistent list - objects that were created, modified, or deleted between the \
     time the first chunk was returned and now may show up in the list.";
 
-pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.request.negotiate(&accept::OBJECT)?;
     let query = &call.request.query;
     if query.flag("export") == Some(true) {
@@ -52,7 +53,7 @@ pub(super) fn wrong_version(text: &str, why: &str) -> String {
     format!("resourceVersion: Invalid value: {}: {why}", go_quote(text))
 }
 
-pub(super) async fn list(call: Call<'_>) -> Result<Reply, Status> {
+pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.request.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, false)?;
     call.check_fields(&options)?;
@@ -64,8 +65,27 @@ pub(super) async fn list(call: Call<'_>) -> Result<Reply, Status> {
 
 /// A part of a list.
 pub(super) struct Page {
-    pub(super) entries: Vec<ObjectEntry>,
+    pub(super) entries: Entries,
     pub(super) meta: ListMeta,
+}
+
+/// The objects of a page.
+pub(super) enum Entries {
+    /// A stretch of a list, where it stands.
+    Stretch(List<Object>, Range<usize>),
+    /// Those that were selected, or converted.
+    Picked(Vec<ObjectEntry>),
+}
+
+impl Deref for Entries {
+    type Target = [ObjectEntry];
+
+    fn deref(&self) -> &[ObjectEntry] {
+        match self {
+            Self::Stretch(list, positions) => &list.entries[positions.clone()],
+            Self::Picked(entries) => entries,
+        }
+    }
 }
 
 impl Call<'_> {
@@ -98,42 +118,53 @@ impl Call<'_> {
     pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
         let (list, start, consistent) = self.snapshot(options).await?;
         let prefix = self.prefix();
-        let from = prefix.clone() + start.as_deref().unwrap_or_default();
-        let below = list.below(&prefix);
-        let begin = below.partition_point(|entry| entry.key.as_str() < from.as_str());
-        let mut candidates = Cow::Borrowed(&below[begin..]);
-        let by_fields = needs_whole(options.fields.fields());
-        if by_fields {
-            candidates = self.as_served(candidates.into_owned()).await?.into();
+        let mut ahead = list.positions_below(&prefix);
+        if let Some(start) = start {
+            let from = prefix.clone() + &start;
+            let below = &list.entries[ahead.clone()];
+            ahead.start += below.partition_point(|entry| entry.key.as_str() < from.as_str());
         }
-        let limit = options.limit.filter(|_| !options.takes_any_version());
-        let limit = limit.unwrap_or(usize::MAX);
-        let mut entries = Vec::new();
-        let mut looked_at = 0;
-        for entry in candidates.iter() {
-            looked_at += 1;
-            if selects(options, &self.resource, &entry.object) {
-                entries.push(ObjectEntry::clone(entry));
-            }
-            if entries.len() >= limit {
-                break;
-            }
-        }
+        let candidates = &list.entries[ahead.clone()];
+        let limit = options.limit.filter(|_| !options.takes_any_version()).unwrap_or(usize::MAX);
+        let unfiltered = options.labels.is_empty() && options.fields.is_empty();
+        let (entries, looked_at) = if unfiltered && self.resource.reviewed.is_none() {
+            let count = limit.min(ahead.len());
+            (Entries::Stretch(list.clone(), ahead.start..ahead.start + count), count)
+        } else {
+            self.pick(candidates, options, limit).await?
+        };
         let rest = if self.is_of_one(options) { 0 } else { candidates.len() - looked_at };
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         if rest > 0
-            && let Some(last) = candidates.get(looked_at - 1)
+            && let Some(last) = candidates[..looked_at].last()
         {
             let key = last.key.as_str().strip_prefix(&prefix).unwrap_or_default();
             let revision = consistent.then_some(list.revision.0);
             meta.continue_token = ContinueToken::after(key, revision).encode();
-            let unfiltered = options.labels.is_empty() && options.fields.is_empty();
             meta.remaining_items = unfiltered.then_some(rest);
         }
+        Ok(Page { entries, meta })
+    }
+
+    /// The first objects that the selectors take, as they are served, and how many were looked at.
+    async fn pick(
+        &self,
+        candidates: &[ObjectEntry],
+        options: &ListOptions,
+        limit: usize,
+    ) -> Result<(Entries, usize), Status> {
+        let mut candidates = Cow::Borrowed(candidates);
+        let by_fields = needs_whole(options.fields.fields());
+        if by_fields {
+            candidates = self.as_served(candidates.into_owned()).await?.into();
+        }
+        let mut rest = candidates.iter();
+        let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
+        let mut entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
         if !by_fields {
             entries = self.as_served(entries).await?;
         }
-        Ok(Page { entries, meta })
+        Ok((Entries::Picked(entries), candidates.len() - rest.len()))
     }
 
     /// Whether the options name the one object that can be in the list.

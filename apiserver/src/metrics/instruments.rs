@@ -2,14 +2,14 @@
 //! count together.
 
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
 
-use super::per_thread::PerThread;
+use super::per_thread::{PerThread, Rows};
 
 /// Only goes up.
 #[derive(Debug, Clone, Default)]
@@ -21,7 +21,7 @@ impl Counter {
     }
 
     pub(super) fn inc_by(&self, more: u64) {
-        self.0.here(AtomicU64::default).fetch_add(more, Ordering::Relaxed);
+        self.0.here().fetch_add(more, Ordering::Relaxed);
     }
 
     pub(super) fn get(&self) -> u64 {
@@ -47,7 +47,8 @@ pub(super) struct Gauge(Arc<Number>);
 struct Number {
     /// The bits of a floating point number.
     set: AtomicU64,
-    changes: PerThread<AtomicI64>,
+    /// Most gauges are only set.
+    changes: OnceLock<Box<PerThread<AtomicI64>>>,
 }
 
 impl Gauge {
@@ -72,78 +73,63 @@ impl Gauge {
     }
 
     fn change(&self, by: i64) {
-        self.0.changes.here(AtomicI64::default).fetch_add(by, Ordering::Relaxed);
+        self.0.changes.get_or_init(Box::default).here().fetch_add(by, Ordering::Relaxed);
     }
 
     #[expect(clippy::cast_precision_loss, reason = "gauges are floating point numbers")]
     pub(super) fn get(&self) -> f64 {
         // What one thread adds another may take away: a part may be below zero.
-        let changes: i64 = self.0.changes.all().map(|part| part.load(Ordering::Relaxed)).sum();
+        let parts = self.0.changes.get().into_iter().flat_map(|changes| changes.all());
+        let changes: i64 = parts.map(|part| part.load(Ordering::Relaxed)).sum();
         f64::from_bits(self.0.set.load(Ordering::Relaxed)) + changes as f64
     }
 }
 
 /// How many observations fell where.
 #[derive(Debug, Clone)]
-pub(super) struct Histogram(Arc<Buckets>);
-
-#[derive(Debug)]
-struct Buckets {
+pub(super) struct Histogram {
     bounds: &'static [f64],
-    observed: PerThread<Observed>,
+    /// The sum; then the counts for each bound, and beyond the last one.
+    rows: Rows,
 }
 
-#[derive(Debug)]
-struct Observed {
-    /// For each bound, and beyond the last one.
-    counts: Box<[AtomicU64]>,
-    /// The bits of a floating point number.
-    sum: AtomicU64,
-}
-
-impl Observed {
-    fn nothing(bounds: &[f64]) -> Self {
-        let counts = std::iter::repeat_with(AtomicU64::default).take(bounds.len() + 1);
-        Self { counts: counts.collect(), sum: AtomicU64::default() }
-    }
-
-    fn sum(&self) -> f64 {
-        f64::from_bits(self.sum.load(Ordering::Relaxed))
-    }
-}
+/// Where the bits of a histogram's sum are, and where its counts begin.
+const SUM: usize = 0;
+const COUNTS: usize = 1;
 
 impl Histogram {
     /// Nothing observed yet. `bounds` ascend, and belong to what is below.
     pub(super) fn new(bounds: &'static [f64]) -> Self {
-        Self(Arc::new(Buckets { bounds, observed: PerThread::default() }))
+        Self { bounds, rows: Rows::new(COUNTS + bounds.len() + 1) }
     }
 
     pub(super) fn observe(&self, value: f64) {
-        let Buckets { bounds, observed } = &*self.0;
-        let part = observed.here(|| Observed::nothing(bounds));
-        let bucket = bounds.iter().take_while(|bound| **bound < value).count();
-        part.counts[bucket].fetch_add(1, Ordering::Relaxed);
+        let bucket = self.bounds.iter().take_while(|bound| **bound < value).count();
+        self.rows.here(COUNTS + bucket).fetch_add(1, Ordering::Relaxed);
         if value == 0.0 {
             return;
         }
         let add = |sum: u64| Some((f64::from_bits(sum) + value).to_bits());
         // It always has something to add.
-        let _before = part.sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        let _before = self.rows.here(SUM).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 
     fn count_in(&self, bucket: usize) -> u64 {
-        self.0.observed.all().map(|part| part.counts[bucket].load(Ordering::Relaxed)).sum()
+        self.rows.all(COUNTS + bucket).sum()
+    }
+
+    fn sum(&self) -> f64 {
+        self.rows.all(SUM).map(f64::from_bits).sum()
     }
 }
 
 impl EncodeMetric for Histogram {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
-        let bounds = self.0.bounds.iter().copied().chain([f64::INFINITY]);
+        let bounds = self.bounds.iter().copied().chain([f64::INFINITY]);
         let buckets: Vec<_> =
             bounds.enumerate().map(|(bucket, bound)| (bound, self.count_in(bucket))).collect();
-        let sum = self.0.observed.all().map(Observed::sum).sum();
         let count = buckets.iter().map(|(_, count)| count).sum();
-        encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
+        encoder.encode_histogram::<NoLabelSet>(self.sum(), count, &buckets, None)
     }
 
     fn metric_type(&self) -> MetricType {
@@ -185,6 +171,6 @@ mod tests {
             [0.5, 1.0, 2.0, 9.0].into_iter().for_each(|value| histogram.observe(value));
         });
         assert_eq!([0, 1, 2].map(|bucket| histogram.count_in(bucket)), [18, 9, 9]);
-        assert_eq!(histogram.0.observed.all().map(Observed::sum).sum::<f64>(), 9.0 * 12.5);
+        assert_eq!(histogram.sum(), 9.0 * 12.5);
     }
 }

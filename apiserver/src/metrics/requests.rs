@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::RwLock;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::Instant;
 
 use super::endpoint::Endpoint;
 use super::families::{Families, Series, labels};
 use super::instruments::{Counter, Gauge, Histogram};
+use super::per_thread::PerThread;
 
 const REJECTED: u16 = 429;
 /// The users whose names are counted; others might be anybody.
@@ -50,7 +51,7 @@ pub enum Filter {
 #[derive(Debug)]
 pub struct RequestMetrics {
     families: Arc<Families>,
-    endpoints: RwLock<BTreeMap<Endpoint, Arc<EndpointSeries>>>,
+    endpoints: PerThread<Mutex<BTreeMap<Endpoint, EndpointSeries>>>,
     /// By [`Filter`].
     filters: [Series<Histogram>; 4],
     /// By success: no, yes.
@@ -74,7 +75,7 @@ struct EndpointSeries {
     body_sizes: Series<Histogram>,
     long_running: Series<Gauge>,
     /// By code: all requests, and those that were ended.
-    codes: RwLock<BTreeMap<u16, Arc<Codes>>>,
+    codes: BTreeMap<u16, Box<Codes>>,
 }
 
 #[derive(Debug)]
@@ -96,26 +97,20 @@ impl EndpointSeries {
             body_sizes: families
                 .histogram("apiserver_request_body_size_bytes", endpoint.body_labels()),
             long_running: families.gauge("apiserver_longrunning_requests", endpoint.labels([])),
-            codes: RwLock::default(),
+            codes: BTreeMap::new(),
         }
     }
 
-    fn codes(&self, families: &Families, endpoint: &Endpoint, code: u16) -> Arc<Codes> {
-        if let Some(known) = self.codes.read().get(&code) {
-            return Arc::clone(known);
-        }
-        let text = code.to_string();
-        let made = || Codes {
-            total: families.counter(
-                "apiserver_request_total",
-                endpoint.labels([("code", &text), endpoint.dry_run()]),
-            ),
-            terminations: families.counter(
-                "apiserver_request_terminations_total",
-                endpoint.labels([("code", &text)]),
-            ),
-        };
-        Arc::clone(self.codes.write().entry(code).or_insert_with(|| Arc::new(made())))
+    fn codes(&mut self, families: &Families, endpoint: &Endpoint, code: u16) -> &Codes {
+        self.codes.entry(code).or_insert_with(|| {
+            let code = ("code", &*code.to_string());
+            let (total, ended) =
+                (endpoint.labels([code, endpoint.dry_run()]), endpoint.labels([code]));
+            Box::new(Codes {
+                total: families.counter("apiserver_request_total", total),
+                terminations: families.counter("apiserver_request_terminations_total", ended),
+            })
+        })
     }
 }
 
@@ -143,17 +138,18 @@ impl RequestMetrics {
             authentication: ["failure", "success"].map(authentication),
             authorization: ["denied", "allowed"].map(authorization),
             users: [admin, client, proxy, kubelet, account, "email_id", "other"].map(user),
-            endpoints: RwLock::default(),
+            endpoints: PerThread::default(),
             families,
         }
     }
 
-    fn endpoint(&self, endpoint: &Endpoint) -> Arc<EndpointSeries> {
-        if let Some(known) = self.endpoints.read().get(endpoint) {
-            return Arc::clone(known);
-        }
-        let made = || Arc::new(EndpointSeries::new(&self.families, endpoint));
-        Arc::clone(self.endpoints.write().entry(endpoint.clone()).or_insert_with(made))
+    /// This thread's way to the series of an endpoint; one at a time.
+    fn endpoint(&self, endpoint: &Endpoint) -> MappedMutexGuard<'_, EndpointSeries> {
+        let known = MutexGuard::try_map(self.endpoints.here().lock(), |all| all.get_mut(endpoint));
+        known.unwrap_or_else(|all| {
+            let new = EndpointSeries::new(&self.families, endpoint);
+            MutexGuard::map(all, |all| all.entry(endpoint.clone()).or_insert(new))
+        })
     }
 
     /// A request was answered.
@@ -165,7 +161,7 @@ impl RequestMetrics {
         if !(endpoint.is_served() || ended) {
             return;
         }
-        let series = self.endpoint(endpoint);
+        let mut series = self.endpoint(endpoint);
         let codes = series.codes(&self.families, endpoint, answer.code);
         codes.total.get().inc();
         if ended {
@@ -186,10 +182,9 @@ impl RequestMetrics {
 
     /// A request was never served (spec: apf 8.6).
     fn rejected(&self, endpoint: &Endpoint) {
-        let codes =
-            |endpoint: &Endpoint| self.endpoint(endpoint).codes(&self.families, endpoint, REJECTED);
-        codes(endpoint).terminations.get().inc();
-        codes(&endpoint.without_path()).total.get().inc();
+        self.endpoint(endpoint).codes(&self.families, endpoint, REJECTED).terminations.get().inc();
+        let endpoint = &endpoint.without_path();
+        self.endpoint(endpoint).codes(&self.families, endpoint, REJECTED).total.get().inc();
     }
 
     /// A request asks for seats.

@@ -31,7 +31,8 @@ pub struct Received {
     pub record: Arc<Record>,
     /// Where it came from.
     pub connection: Arc<ConnectionInfo>,
-    pub(crate) parts: Parts,
+    /// Boxed, since every phase would have room for it and copy it.
+    pub(crate) parts: Box<Parts>,
     pub(crate) query: Query,
     pub(crate) body: RequestBody,
     pub(crate) at: Instant,
@@ -46,7 +47,7 @@ impl Received {
         let query = Query::parse(parts.uri.query().unwrap_or_default());
         let record = Arc::new(Record::new(&parts, &query, at));
         let body = RequestBody::new(body, Arc::clone(&record));
-        Self { record, connection, parts, query, body, at }
+        Self { record, connection, parts: Box::new(parts), query, body, at }
     }
 }
 
@@ -69,7 +70,7 @@ pub struct Authorized {
     /// What is noted about it.
     pub record: Arc<Record>,
     /// Its head.
-    pub parts: Parts,
+    pub parts: Box<Parts>,
     /// Its query.
     pub query: Query,
     /// What it asks for.

@@ -9,6 +9,7 @@ use auth::User;
 use http::request::Parts;
 use parking_lot::Mutex;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
@@ -64,7 +65,7 @@ impl Record {
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
         let audit_id = match header_text(&parts.headers, &http::HeaderName::from_static("audit-id"))
         {
-            "" => uuid::Uuid::new_v4().to_string(),
+            "" => Uuid::new_v4().hyphenated().encode_lower(&mut Uuid::encode_buffer()).to_owned(),
             given => given.to_owned(),
         };
         let agent = header_text(&parts.headers, &http::header::USER_AGENT);

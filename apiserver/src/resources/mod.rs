@@ -283,9 +283,9 @@ impl Resource {
     pub fn key(&self, namespace: &str, name: &str) -> String {
         let prefix = self.key_prefix();
         if self.described.namespaced {
-            format!("{prefix}{namespace}/{name}")
+            [prefix, namespace, "/", name].concat()
         } else {
-            format!("{prefix}{name}")
+            [prefix, name].concat()
         }
     }
 

@@ -1,6 +1,7 @@
 //! What readers and watchers ask a cache for.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -21,6 +22,8 @@ pub struct Cache<D: Decoder> {
     pub(super) state: Mutex<State<D::Object>>,
     pub(super) backend: Arc<dyn Backend>,
     pub(super) progress: watch::Receiver<Revision>,
+    /// The newest revision that somebody saw `progress` reach: to ask this takes no lock.
+    pub(super) reached: AtomicU64,
     pub(super) timeline: Arc<Mutex<Timeline>>,
 }
 
@@ -49,8 +52,11 @@ impl<D: Decoder> Cache<D> {
     ///
     /// [`Error::Closed`] if it never will.
     pub async fn wait_for(&self, revision: Revision) -> Result<(), Error> {
-        let mut progress = self.progress.clone();
-        progress.wait_for(|seen| *seen >= revision).await.map_err(|_| Error::Closed)?;
+        if self.reached.load(Ordering::Acquire) < revision.0 {
+            let mut progress = self.progress.clone();
+            progress.wait_for(|seen| *seen >= revision).await.map_err(|_| Error::Closed)?;
+            self.reached.fetch_max(revision.0, Ordering::Release);
+        }
         Ok(())
     }
 

@@ -1,5 +1,6 @@
 //! From a backend's changes to caches: one task feeds them all.
 
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, RwLock};
@@ -95,6 +96,7 @@ impl CacheSet {
             state: Mutex::new(state),
             backend: Arc::clone(&self.backend),
             progress: self.progress.subscribe(),
+            reached: AtomicU64::default(),
             timeline: Arc::clone(&self.timeline),
         });
         let fed: Arc<dyn Fed> = Arc::clone(&cache) as _;
@@ -157,6 +159,7 @@ impl Caches {
             state: Mutex::new(State::new(Vec::new(), *self.progress.borrow())),
             backend,
             progress: self.progress.clone(),
+            reached: AtomicU64::default(),
             timeline: Arc::clone(&self.timeline),
         });
         let (filled, done) = oneshot::channel();

@@ -1,6 +1,7 @@
 //! The state of a cache. Pure: no clock, no await.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::Range;
 use std::sync::Arc;
 
 use tokio::sync::mpsc;
@@ -34,9 +35,15 @@ impl<T> List<T> {
     /// Those whose keys begin with a prefix.
     #[must_use]
     pub fn below(&self, prefix: &str) -> &[Arc<Entry<T>>] {
+        &self.entries[self.positions_below(prefix)]
+    }
+
+    /// Where those are among all.
+    #[must_use]
+    pub fn positions_below(&self, prefix: &str) -> Range<usize> {
         let begin = self.entries.partition_point(|entry| entry.key.as_str() < prefix);
         let from = &self.entries[begin..];
-        &from[..from.partition_point(|entry| entry.key.as_str().starts_with(prefix))]
+        begin..begin + from.partition_point(|entry| entry.key.as_str().starts_with(prefix))
     }
 }
 
