@@ -10,21 +10,28 @@ pub(crate) const PROBLEMS_MAX: usize = 100;
 /// `duplicate field "a.b[0].c"` for each member that comes again, in document order. `path` is
 /// where the tree stands, empty for a whole document.
 pub fn note_duplicates(tree: &Tree, path: &str, problems: &mut Vec<String>) {
+    note_below(tree, &mut path.to_owned(), problems);
+}
+
+fn note_below(tree: &Tree, path: &mut String, problems: &mut Vec<String>) {
+    let length = path.len();
     match tree {
         Tree::Object(members) => {
             let mut seen = BTreeSet::new();
             for (name, member) in members {
-                let member_path =
-                    if path.is_empty() { name.clone() } else { format!("{path}.{name}") };
-                if !seen.insert(name) {
-                    note(problems, format!("duplicate field \"{member_path}\""));
+                path.extend([if length == 0 { "" } else { "." }, name]);
+                if !seen.insert(name) && problems.len() < PROBLEMS_MAX {
+                    problems.push(format!("duplicate field \"{path}\""));
                 }
-                note_duplicates(member, &member_path, problems);
+                note_below(member, path, problems);
+                path.truncate(length);
             }
         }
         Tree::List(items) => {
             for (index, item) in items.iter().enumerate() {
-                note_duplicates(item, &format!("{path}[{index}]"), problems);
+                path.extend(["[", &index.to_string(), "]"]);
+                note_below(item, path, problems);
+                path.truncate(length);
             }
         }
         Tree::Null | Tree::Bool(_) | Tree::Number(_) | Tree::String(_) => {}

@@ -40,7 +40,10 @@ impl FieldSet {
     /// Adds a path. The empty path, the object itself, is never in a set.
     pub fn insert(&mut self, path: &[PathElement]) {
         let Some((first, rest)) = path.split_first() else { return };
-        let node = self.nodes.entry(first.clone()).or_default();
+        let node = match self.nodes.get_mut(first) {
+            Some(node) => node,
+            None => self.nodes.entry(first.clone()).or_default(),
+        };
         if rest.is_empty() {
             node.member = true;
         } else {
@@ -132,20 +135,33 @@ impl FieldSet {
     /// All paths: at each level first the members, then what is below them.
     #[must_use]
     pub fn paths(&self) -> Vec<Path> {
-        let mut paths = Vec::with_capacity(self.len());
-        self.push_paths(&mut Vec::new(), &mut paths);
+        self.first_paths(&mut { usize::MAX })
+    }
+
+    /// The same, as long as there is room left for their texts.
+    pub(crate) fn first_paths(&self, room_bytes: &mut usize) -> Vec<Path> {
+        let mut paths = Vec::new();
+        self.push_paths(&mut Vec::new(), &mut paths, room_bytes);
         paths
     }
 
-    fn push_paths(&self, prefix: &mut Vec<PathElement>, paths: &mut Vec<Path>) {
+    fn push_paths(
+        &self,
+        prefix: &mut Vec<PathElement>,
+        paths: &mut Vec<Path>,
+        room_bytes: &mut usize,
+    ) {
         for (element, _) in self.nodes.iter().filter(|(_, node)| node.member) {
-            prefix.push(element.clone());
-            paths.push(Path(prefix.clone()));
-            prefix.pop();
+            if *room_bytes == 0 {
+                return;
+            }
+            let path = Path(prefix.iter().chain([element]).cloned().collect());
+            *room_bytes = room_bytes.saturating_sub(path.to_string().len());
+            paths.push(path);
         }
         for (element, node) in &self.nodes {
             prefix.push(element.clone());
-            node.below.push_paths(prefix, paths);
+            node.below.push_paths(prefix, paths, room_bytes);
             prefix.pop();
         }
     }

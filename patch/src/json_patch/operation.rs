@@ -1,10 +1,12 @@
 //! Reading the operations of a patch.
 
+use std::collections::BTreeSet;
+
 use api::decode::Tree;
 use serde_json::Value;
 
 use crate::PatchError;
-use crate::duplicates::{note, note_duplicates};
+use crate::duplicates::{PROBLEMS_MAX, note, note_duplicates};
 
 /// One operation as it was sent; what it lacks is found out when it is applied.
 #[derive(Debug, Default)]
@@ -41,7 +43,7 @@ pub(super) fn read(patch: Tree) -> Result<Read, PatchError> {
                     let place = operation.path.clone().unwrap_or_default();
                     let mut twice = Vec::new();
                     note_duplicates(&value, &as_path(&place), &mut twice);
-                    if !twice.is_empty() {
+                    if !twice.is_empty() && taken_over.len() < PROBLEMS_MAX {
                         taken_over.push((place, twice));
                     }
                 }
@@ -88,7 +90,7 @@ fn operation(
         other => return Err(mismatch(&other, "value", "handlers.jsonPatchOp")),
     };
     let mut operation = Operation::default();
-    let mut seen: Vec<String> = Vec::new();
+    let mut seen = BTreeSet::new();
     for (name, tree) in members {
         let path = format!("[{index}].{name}");
         if !matches!(name.as_str(), "op" | "path" | "from" | "value") {
@@ -107,7 +109,7 @@ fn operation(
                 *value = tree;
             }
         }
-        seen.push(name);
+        seen.insert(name);
     }
     Ok(operation)
 }

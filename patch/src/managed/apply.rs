@@ -184,6 +184,7 @@ impl Application<'_> {
             self.endpoint.subresource,
         );
         let mut entries = former.clone();
+        entries.follow_schema(self.endpoint.versions);
         let last = entries.0.get(&identity).cloned();
         entries.0.insert(identity.clone(), self.owned(last.as_ref()));
         let merged = merge(self.type_def, self.live, self.applied);

@@ -3,12 +3,15 @@
 use super::conflict::{Conflict, Conflicts};
 use super::entries::{Entries, Identity, Operation, Owned};
 use super::metadata::{managed_fields, text, without_managed_fields};
-use super::versions::Change;
+use super::versions::{Change, Versions};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
-use crate::typed::{Comparison, Duplicates, validate};
+use crate::typed::{Comparison, Duplicates, validate, with_whole_atomics};
 
 use serde_json::Value;
+
+/// Conflicts are listed until their paths have so many bytes.
+const CONFLICT_BYTES_MAX: usize = 4 << 20;
 
 /// Fields that no manager owns (spec: apimachinery 2.10).
 pub(super) fn never_owned() -> FieldSet {
@@ -31,6 +34,15 @@ pub(super) fn never_owned() -> FieldSet {
 }
 
 impl Entries {
+    /// A definition may make a map or a list atomic at any time: who owned a part then owns it whole.
+    pub(super) fn follow_schema(&mut self, versions: &dyn Versions) {
+        for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
+            if let Some(type_def) = versions.type_def(&owned.group_version) {
+                owned.fields = with_whole_atomics(type_def, &owned.fields);
+            }
+        }
+    }
+
     /// Takes from all other managers the fields that a change has set or removed, and forgets
     /// managers whose version is gone or who are left with nothing.
     ///
@@ -53,9 +65,11 @@ impl Entries {
             }
         }
         for (_, owned) in self.0.iter_mut().filter(|(identity, _)| Some(*identity) != writer) {
-            if let Some(comparison) = change.in_version(&owned.group_version) {
+            if let Some(Comparison { added, modified, removed }) =
+                change.in_version(&owned.group_version)
+            {
                 owned.fields =
-                    owned.fields.difference(&comparison.set()).difference(&comparison.removed);
+                    owned.fields.difference(added).difference(modified).difference(removed);
             }
         }
         self.0.retain(|_, owned| !owned.fields.is_empty());
@@ -63,10 +77,12 @@ impl Entries {
     }
 
     fn conflicts(&self, change: &mut Change<'_>, writer: Option<&Identity>) -> Vec<Conflict> {
-        let mut conflicts = Vec::new();
+        let (mut conflicts, mut room_bytes) = (Vec::new(), CONFLICT_BYTES_MAX);
         for (identity, owned) in self.0.iter().filter(|(identity, _)| Some(*identity) != writer) {
             let Some(comparison) = change.in_version(&owned.group_version) else { continue };
-            for path in owned.fields.intersection(&comparison.set()).paths() {
+            let [added, modified] =
+                [&comparison.added, &comparison.modified].map(|set| owned.fields.intersection(set));
+            for path in added.union(&modified).first_paths(&mut room_bytes) {
                 conflicts.push(Conflict { identity: identity.clone(), path });
             }
         }
@@ -90,6 +106,7 @@ impl Entries {
         if !(is_valid(old) && is_valid(new)) {
             return false;
         }
+        self.follow_schema(endpoint.versions);
         let mut change = Change::new(endpoint, old, new);
         // Updates are always forced, so this cannot fail.
         let _unused = self.take_over(&mut change, None, true);

@@ -17,6 +17,6 @@ pub use atomic::atomics;
 pub use compare::{Comparison, compare};
 pub use fields::field_set;
 pub use merge::merge;
-pub use named::with_named_fields;
+pub use named::{with_named_fields, with_whole_atomics};
 pub use prune::{extract, remove};
 pub use validate::{Duplicates, Invalid, validate};

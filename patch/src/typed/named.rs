@@ -16,16 +16,36 @@ pub fn with_named_fields(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
 fn named(node: Node<'_>, fields: &FieldSet) -> FieldSet {
     let mut out = FieldSet::new();
     for (element, member, below) in fields.steps() {
-        let (is_named, inner) = match element {
-            PathElement::Field(name) => {
-                (node.named_field(name).is_some(), node.member_or_untyped(name))
-            }
-            PathElement::Key(_) => (false, node.item()),
-            PathElement::Value(_) | PathElement::Index(_) => (false, Node::Untyped),
-        };
-        out.add_step(element.clone(), member || is_named, named(inner, below));
+        let is_named =
+            matches!(element, PathElement::Field(name) if node.named_field(name).is_some());
+        out.add_step(element.clone(), member || is_named, named(step(node, element), below));
     }
     out
+}
+
+/// The same set, in which what is atomic stands for all paths below it.
+#[must_use]
+pub fn with_whole_atomics(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
+    whole(Node::Struct(type_def), fields)
+}
+
+fn whole(node: Node<'_>, fields: &FieldSet) -> FieldSet {
+    let mut out = FieldSet::new();
+    for (element, member, below) in fields.steps() {
+        match step(node, element) {
+            inner if inner.is_atomic() => out.add_step(element.clone(), true, FieldSet::new()),
+            inner => out.add_step(element.clone(), member, whole(inner, below)),
+        }
+    }
+    out
+}
+
+fn step<'s>(node: Node<'s>, element: &PathElement) -> Node<'s> {
+    match element {
+        PathElement::Field(name) => node.member_or_untyped(name),
+        PathElement::Key(_) => node.item(),
+        PathElement::Value(_) | PathElement::Index(_) => Node::Untyped,
+    }
 }
 
 #[cfg(test)]

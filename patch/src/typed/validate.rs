@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::item::path_element;
 use super::node::{Form, Node, Scalar};
+use crate::duplicates::PROBLEMS_MAX;
 use crate::fieldset::{Path, PathElement};
 use crate::go_text;
 
@@ -146,7 +147,9 @@ impl Validator {
     }
 
     fn note(&mut self, message: String) {
-        self.problems.push(Problem { path: Path(self.path.clone()), message });
+        if self.problems.len() < PROBLEMS_MAX {
+            self.problems.push(Problem { path: Path(self.path.clone()), message });
+        }
     }
 }
 

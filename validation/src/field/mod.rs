@@ -7,5 +7,5 @@ mod trail;
 
 pub use error::{Error, ErrorType, Level, Origin, Shown};
 pub use list::ErrorList;
-pub use path::Path;
+pub use path::{Path, clipped};
 pub use trail::Trail;

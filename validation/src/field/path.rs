@@ -2,6 +2,15 @@
 
 use std::fmt;
 
+/// Longer than any name or key that Kubernetes has a use for.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// As much of a client's name for something as is repeated for everything that stands below it.
+#[must_use]
+pub fn clipped(name: &str) -> &str {
+    &name[..name.floor_char_boundary(NAME_BYTES_MAX)]
+}
+
 /// A path such as `spec.rules[0].subjects`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Path(String);
@@ -22,7 +31,11 @@ impl Path {
     /// A member.
     #[must_use]
     pub fn child(&self, member: &str) -> Self {
-        if self.0.is_empty() { Self::new(member) } else { self.followed_by(&[".", member]) }
+        if self.0.is_empty() {
+            Self::new(member)
+        } else {
+            self.followed_by(&[".", clipped(member)])
+        }
     }
 
     /// A list item.
@@ -34,7 +47,7 @@ impl Path {
     /// A map's value.
     #[must_use]
     pub fn key(&self, key: &str) -> Self {
-        self.followed_by(&["[", key, "]"])
+        self.followed_by(&["[", clipped(key), "]"])
     }
 
     /// Paths are made for every field that is looked at, so they are put together in one piece.
