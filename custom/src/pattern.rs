@@ -5,8 +5,11 @@
 
 use regex::{Regex, RegexBuilder};
 
-/// How many bytes a compiled expression may take.
-const COMPILED_BYTES_MAX: usize = 1 << 20;
+/// How many bytes a compiled expression may take: `\p{L}{1,256}` takes most of them.
+const COMPILED_BYTES_MAX: usize = 16 << 20;
+/// The same of one that is compiled in less than a millisecond.
+const SMALL_BYTES_MAX: usize = 128 << 10;
+const TOO_LARGE: &str = "expression too large";
 
 /// An expression that was compiled, with its text as it was written.
 #[derive(Debug, Clone)]
@@ -23,13 +26,27 @@ pub(crate) struct PatternError {
     part: String,
 }
 
+impl PatternError {
+    pub(crate) fn is_of_size(&self) -> bool {
+        self.reason == TOO_LARGE
+    }
+}
+
 impl Pattern {
     pub(crate) fn compile(text: &str) -> Result<Self, PatternError> {
+        Self::compile_within(text, COMPILED_BYTES_MAX)
+    }
+
+    pub(crate) fn compile_small(text: &str) -> Result<Self, PatternError> {
+        Self::compile_within(text, SMALL_BYTES_MAX)
+    }
+
+    fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
         let error = |reason| PatternError { reason, part: text.to_owned() };
         let rewritten = rewrite(text)?;
-        let regex = RegexBuilder::new(&rewritten).size_limit(COMPILED_BYTES_MAX).build();
+        let regex = RegexBuilder::new(&rewritten).size_limit(bytes_max).octal(true).build();
         let regex = regex.map_err(|problem| match problem {
-            regex::Error::CompiledTooBig(_) => error("expression too large"),
+            regex::Error::CompiledTooBig(_) => error(TOO_LARGE),
             problem => reason(text, &problem.to_string()),
         })?;
         Ok(Self { text: text.to_owned(), regex })
@@ -89,6 +106,7 @@ fn rewrite(text: &str) -> Result<String, PatternError> {
             '\\' => rewriter.escape(text)?,
             '[' => rewriter.class(text)?,
             '*' | '+' | '?' => rewriter.repetition(character)?,
+            '{' if !rewriter.is_at_counts() => rewriter.out.push_str(r"\{"),
             other => rewriter.out.push(other),
         }
     }
@@ -131,21 +149,46 @@ impl Rewriter<'_> {
             'b' => self.out.push_str(r"(?-u:\b)"),
             'B' => self.out.push_str(r"(?-u:\B)"),
             'Q' => self.literal(),
-            'Z' | '<' | '>' => {
-                return Err(PatternError {
-                    reason: "invalid escape sequence",
-                    part: format!("\\{character}"),
-                });
-            }
             other => match short_class(other) {
                 Some((negated, members)) => {
                     let caret = if negated { "^" } else { "" };
                     self.out.extend(["[", caret, members, "]"]);
                 }
-                None => self.out.extend(['\\', other]),
+                None => self.escaped(other)?,
             },
         }
         Ok(())
+    }
+
+    /// An escape that means the same within brackets and without, with all that belongs to it.
+    fn escaped(&mut self, character: char) -> Result<(), PatternError> {
+        // One digit alone would refer to a group.
+        let is_octal = self.rest.peek().is_some_and(|next| next.is_digit(8));
+        if matches!((character, is_octal), ('Z' | '8' | '9', _) | ('1'..='7', false)) {
+            let part = format!("\\{character}");
+            return Err(PatternError { reason: "invalid escape sequence", part });
+        }
+        match character {
+            '<' | '>' => self.out.push(character),
+            other => self.out.extend(['\\', other]),
+        }
+        if matches!(character, 'p' | 'P' | 'x') {
+            if self.rest.peek() == Some(&'{') {
+                self.out.extend(std::iter::from_fn(|| self.rest.next_if(|next| *next != '}')));
+            }
+            self.out.extend(self.rest.next());
+        }
+        Ok(())
+    }
+
+    /// Whether `n}`, `n,}` or `n,m}` follows; any other brace is meant as it stands.
+    fn is_at_counts(&self) -> bool {
+        let mut rest = self.rest.clone();
+        let mut has_comma = false;
+        let is_within = |next: &char| {
+            next.is_ascii_digit() || (*next == ',' && !std::mem::replace(&mut has_comma, true))
+        };
+        rest.next_if(char::is_ascii_digit).is_some() && rest.skip_while(is_within).take(1).eq(['}'])
     }
 
     /// `\Q…\E`: what stands between is meant as it stands.
@@ -167,7 +210,7 @@ impl Rewriter<'_> {
             self.rest.next();
             self.out.push('^');
         }
-        let mut first = true;
+        let (mut first, mut is_named) = (true, false);
         while let Some(character) = self.rest.next() {
             match character {
                 ']' if !first => {
@@ -175,7 +218,11 @@ impl Rewriter<'_> {
                     return Ok(());
                 }
                 ']' => self.out.push_str(r"\]"),
-                '[' if self.rest.peek() == Some(&':') => self.out.push('['),
+                '[' if self.rest.peek() == Some(&':') => {
+                    is_named = true;
+                    self.out.push('[');
+                }
+                ':' if first => self.out.push_str(r"\:"),
                 '[' => self.out.push_str(r"\["),
                 '&' | '~' => self.out.extend(['\\', character]),
                 '-' if first => self.out.push_str(r"\-"),
@@ -183,7 +230,8 @@ impl Rewriter<'_> {
                     self.rest.next();
                     self.out.push_str(r"-\-");
                 }
-                ':' if self.rest.peek() == Some(&']') && self.in_named_class() => {
+                ':' if self.rest.peek() == Some(&']') && is_named => {
+                    is_named = false;
                     self.rest.next();
                     self.out.push_str(":]");
                 }
@@ -197,12 +245,6 @@ impl Rewriter<'_> {
         Err(PatternError { reason: "missing closing ]", part })
     }
 
-    /// Whether `[:name` has been begun and not been closed.
-    fn in_named_class(&self) -> bool {
-        let begun = self.out.rfind("[:");
-        begun.is_some_and(|at| !self.out.get(at..).unwrap_or_default().contains(":]"))
-    }
-
     fn escape_in_class(&mut self, text: &str) -> Result<(), PatternError> {
         match self.rest.next() {
             None => Err(PatternError { reason: "missing closing ]", part: text.to_owned() }),
@@ -210,7 +252,12 @@ impl Rewriter<'_> {
                 match short_class(character) {
                     Some((true, members)) => self.out.extend(["[^", members, "]"]),
                     Some((false, members)) => self.out.push_str(members),
-                    None => self.out.extend(['\\', character]),
+                    None => self.escaped(character)?,
+                }
+                // No range begins with a class.
+                let is_class = short_class(character).is_some() || matches!(character, 'p' | 'P');
+                if is_class && self.rest.next_if_eq(&'-').is_some() {
+                    self.out.push_str(r"\-");
                 }
                 Ok(())
             }

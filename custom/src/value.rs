@@ -76,6 +76,18 @@ pub(crate) fn equal(left: &Value, right: &Value) -> bool {
     }
 }
 
+/// How many bytes a value has in JSON, at the least.
+pub(crate) fn bytes(value: &Value) -> usize {
+    1 + match value {
+        Value::String(text) => text.len(),
+        Value::Array(items) => items.iter().map(|item| 1 + bytes(item)).sum(),
+        Value::Object(members) => {
+            members.iter().map(|(name, member)| name.len() + 3 + bytes(member)).sum()
+        }
+        Value::Null | Value::Bool(_) | Value::Number(_) => 0,
+    }
+}
+
 /// The whole part of a number; of one that is too large, what the reference's machine makes of it.
 pub(crate) fn cut(number: f64) -> i64 {
     if number.abs() < i64::MAX as f64 { number as i64 } else { i64::MIN }

@@ -1,13 +1,23 @@
 //! Which values are the same, and which is less.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
+use serde_json::{Map, Value as Json};
+
+use super::effort;
+use super::types::ObjectType;
 use super::value::Value;
+use crate::value::{bytes, equal};
 
 impl Value<'_> {
     /// Whether two values are the same. Numbers are compared by what they are worth; lists whose order
     /// does not matter, in any order.
     pub(super) fn equals(&self, other: &Value<'_>) -> bool {
+        if effort::copy(self.size().min(other.size()) as usize).is_err() {
+            // The evaluation is lost. This ends every search at once.
+            return true;
+        }
         match (self, other) {
             (Value::Null, Value::Null) => true,
             (Value::Bool(left), Value::Bool(right)) => left == right,
@@ -35,6 +45,9 @@ impl Value<'_> {
             (Value::List(_) | Value::JsonList(..), Value::List(_) | Value::JsonList(..)) => {
                 self.equals_list(other)
             }
+            (Value::Object(left, object), Value::Object(right, _)) => {
+                self.equals_map(other) && same_unseen(left, right, object)
+            }
             (
                 Value::Map(_) | Value::JsonMap(..) | Value::Object(..),
                 Value::Map(_) | Value::JsonMap(..) | Value::Object(..),
@@ -50,10 +63,9 @@ impl Value<'_> {
         if left.len() != right.len() {
             return false;
         }
-        if in_any_order(self) || in_any_order(other) {
-            return left.iter().all(|item| right.iter().any(|each| each.equals(item)));
-        }
-        left.iter().zip(&right).all(|(left, right)| left.equals(right))
+        let in_any_order = in_any_order(self) || in_any_order(other);
+        let is_elsewhere = |item| in_any_order && right.iter().any(|each| each.equals(item));
+        left.iter().zip(&right).all(|(item, opposite)| item.equals(opposite) || is_elsewhere(item))
     }
 
     fn equals_map(&self, other: &Value<'_>) -> bool {
@@ -105,4 +117,16 @@ impl Value<'_> {
             _ => None,
         }
     }
+}
+
+/// Whether two objects are the same in the members that expressions cannot name, such as those that
+/// are kept though no schema knows them.
+fn same_unseen(left: &Map<String, Json>, right: &Map<String, Json>, object: &ObjectType) -> bool {
+    let seen: BTreeSet<_> = object.fields.values().map(|field| &field.json_name).collect();
+    let is_same = |name| match (left.get(name), right.get(name)) {
+        (Some(left), Some(right)) => effort::copy(bytes(left)).is_err() || equal(left, right),
+        _ => false,
+    };
+    let names = left.keys().chain(right.keys().filter(|name| !left.contains_key(*name)));
+    names.filter(|name| !seen.contains(name)).all(is_same)
 }

@@ -4,6 +4,7 @@ use std::cmp::Ordering;
 use std::sync::Arc;
 
 use super::cost::{self, Model};
+use super::effort::{self, Allowance};
 use super::expr::{Access, Expr, Fold, Quantifier};
 use super::made;
 use super::value::Value;
@@ -46,8 +47,11 @@ pub(super) fn evaluate<'v>(
     cost_max: u64,
 ) -> (Result<Value<'v>, EvalError>, u64) {
     let mut evaluator = Evaluator { stack: variables, spent: 0, max: cost_max };
+    let allowance = Allowance::of_cost(cost_max);
     let value = evaluator.value(expression);
-    (value, evaluator.spent)
+    // Whoever gets it may write it out; and nothing holds that was found after the last step.
+    let value = effort::copy_deep(value.as_ref().unwrap_or(&Value::Null)).and(value);
+    (value, evaluator.spent.max(allowance.used()))
 }
 
 /// What a call costs, by the values it is given.
@@ -74,7 +78,7 @@ struct Evaluator<'v> {
 impl<'v> Evaluator<'v> {
     fn spend(&mut self, cost: u64) -> Result<(), EvalError> {
         self.spent = self.spent.saturating_add(cost);
-        if self.spent > self.max { Err(EvalError::TooCostly) } else { Ok(()) }
+        if self.spent > self.max { Err(EvalError::TooCostly) } else { effort::take(1) }
     }
 
     fn value(&mut self, expression: &'v Expr) -> Evaluated<'v> {
@@ -92,6 +96,13 @@ impl<'v> Evaluator<'v> {
                 }
                 self.spend(called(*model, &values).max(1))?;
                 native(&values)
+            }
+            Expr::Otherwise(native, pair) => {
+                let first = self.value(&pair[0])?;
+                let is_needed = matches!(first, Value::Optional(None));
+                let second = if is_needed { self.value(&pair[1])? } else { Value::Null };
+                self.spend(1)?;
+                native(&[first, second])
             }
             Expr::And(pair) => self.both(&pair.0, &pair.1, false),
             Expr::Or(pair) => self.both(&pair.0, &pair.1, true),

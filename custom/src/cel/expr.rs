@@ -16,6 +16,8 @@ pub(super) enum Expr {
     Variable(usize),
     Field(Box<Self>, Value<'static>, Access),
     Call(Native, Vec<Self>, Model),
+    /// A call whose second argument is evaluated only if the first is an optional without a value.
+    Otherwise(Native, Box<[Self; 2]>),
     And(Box<(Self, Self)>),
     Or(Box<(Self, Self)>),
     Conditional(Box<(Self, Self, Self)>),

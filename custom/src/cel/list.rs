@@ -1,5 +1,6 @@
 //! Lists, as the rules of their kind have them.
 
+use super::effort;
 use super::eval::{EvalError, bounded};
 use super::types::ListType;
 use super::value::Value;
@@ -16,8 +17,8 @@ pub(super) fn concatenated<'v>(
         _ => None,
     };
     for other in others {
-        let same = |item: &Value<'v>| keys.is_some_and(|keys| same_item(keys, item, &other));
-        match items.iter().position(same) {
+        effort::take(1)?;
+        match keys.and_then(|keys| items.iter().position(|item| same_item(keys, item, &other))) {
             Some(at) => items[at] = other,
             None => items.push(other),
         }

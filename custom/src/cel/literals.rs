@@ -119,6 +119,12 @@ impl Checker<'_> {
                 }
             }
         }
+        if matches!(name, "or" | "orValue") {
+            match args.try_into() {
+                Ok(pair) => return Expr::Otherwise(native, pair),
+                Err(others) => args = others,
+            }
+        }
         Expr::Call(native, args, model)
     }
 }

@@ -11,6 +11,7 @@ mod check;
 mod compare;
 mod cost;
 mod depth;
+mod effort;
 mod eval;
 mod expr;
 mod functions;

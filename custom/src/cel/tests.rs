@@ -337,3 +337,24 @@ fn maps_are_made_of_entries_and_optionals_give_what_they_have() {
         ("format.dns1123SubdomainPrefix().validate('A.b-').hasValue()", "true"),
     ]);
 }
+
+#[test]
+fn work_that_costs_do_not_see_ends_an_evaluation_too() {
+    let shared = format!("[[1, 1]]{}", ".map(a, [a, a, a, a, a, a, a, a])".repeat(12));
+    for text in [
+        format!("{shared}.all(a, a == a) || true"),
+        format!("'%s'.format([{shared}])"),
+        shared,
+        format!("[[1]]{}.size()", ".map(a, a + a + a + a)".repeat(10)),
+        "lists.range(100).all(n, !''.matches(string(n)))".to_owned(),
+    ] {
+        let program = compile(&text).unwrap();
+        let (value, cost) = program.evaluate(vec![Value::Null], 10_000);
+        assert_eq!((value.err(), cost), (Some(EvalError::TooCostly), 10_001), "{text}");
+    }
+}
+
+#[test]
+fn an_expression_that_is_not_written_out_is_compiled_once_for_many_texts() {
+    check(&[("lists.range(10000).all(n, !''.matches(self.s))", "true")]);
+}

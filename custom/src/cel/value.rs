@@ -12,6 +12,7 @@ use jiff::tz::Offset;
 use serde_json::{Map, Value as Json};
 
 use super::authorization::Question;
+use super::effort;
 use super::eval::EvalError;
 use super::functions::Semver;
 use super::made::Made;
@@ -138,6 +139,7 @@ impl<'v> Value<'v> {
             (Type::Double, Json::Number(number)) => Self::Double(number.as_f64().unwrap_or(0.0)),
             (Type::Text(_), Json::String(text)) => Self::text(text),
             (Type::Bytes(_), Json::String(text)) => {
+                effort::copy(text.len())?;
                 let bytes = STANDARD.decode(text).map_err(|_| {
                     EvalError::message(format!("Invalid byte formatted string {text}"))
                 })?;
@@ -186,6 +188,8 @@ impl<'v> Value<'v> {
     }
 
     pub(super) fn text(text: &str) -> Self {
+        // If it was too much, the next step says so.
+        let _counted = effort::copy(text.len());
         Self::Text(text.into())
     }
 
@@ -273,6 +277,7 @@ impl<'v> Value<'v> {
 
     /// The items of a list, or the keys of a map.
     pub(crate) fn elements(&self) -> Result<Vec<Self>, EvalError> {
+        effort::copy_shallow(self)?;
         match self {
             Self::List(items) => Ok(items.to_vec()),
             Self::JsonList(items, list) => {

@@ -294,7 +294,7 @@ fn bracket(text: &str, filters: usize) -> Option<Step> {
         let bound = |index: usize| bounds.get(index).copied().flatten();
         return Some(Step::Slice(bound(0), bound(1), bound(2).unwrap_or(1)));
     }
-    text.parse().ok().map(Step::Index)
+    if text.is_empty() { Some(Step::Index(0)) } else { text.parse().ok().map(Step::Index) }
 }
 
 fn filter_step(text: &str, filters: usize) -> Option<Step> {

@@ -72,7 +72,8 @@ fn compile_message(text: &RuleText, value_type: &Type) -> Option<Result<Program,
     if text.message_expression.trim().is_empty() {
         return None;
     }
-    let program = Program::compile(&text.message_expression, &variables(value_type, false));
+    let program =
+        Program::compile(&text.message_expression, &variables(value_type, text.optional_old_self));
     let program = program.map_err(|error| format!("messageExpression {error}"));
     Some(program.and_then(|program| match program.result_type {
         Type::Text(_) => Ok(program),

@@ -83,7 +83,8 @@ fn map(name: &str, node: &Node, schema: &Node) -> Option<(Type, u64)> {
     let (value, bytes_min) = named(&format!("{name}.@elem"), schema, schema.embedded)?;
     let fitting = (REQUEST_BYTES_MAX - BRACKETS_BYTES) / (bytes_min + 6);
     let max = bound(node.limits.max_properties).unwrap_or(fitting);
-    let key = Type::Text(REQUEST_BYTES_MAX - 2);
+    // Nothing can bound keys, and the reference takes them for empty.
+    let key = Type::Text(0);
     Some((Type::Map(Arc::new(MapType { key, value, max })), BRACKETS_BYTES))
 }
 
@@ -102,7 +103,7 @@ fn object(type_name: &str, node: &Node, is_object: bool) -> (Type, u64) {
         }
         add(&mut fields, name, value_type);
     }
-    if is_object {
+    if is_object && !declares_identity(node) {
         let text = || Type::Text(REQUEST_BYTES_MAX - 2);
         let mut metadata = BTreeMap::new();
         add(&mut metadata, "name", text());
@@ -119,6 +120,15 @@ fn object(type_name: &str, node: &Node, is_object: bool) -> (Type, u64) {
         );
     }
     (Type::Object(Arc::new(ObjectType { name: type_name.into(), fields })), bytes_min)
+}
+
+/// Whether the schema says all that expressions see of any object: then its bounds count.
+fn declares_identity(node: &Node) -> bool {
+    let declares = |node: &Node, names: [&str; 2]| names.iter().all(|name| node.is_declared(name));
+    declares(node, ["apiVersion", "kind"])
+        && node
+            .member("metadata")
+            .is_some_and(|metadata| declares(metadata, ["name", "generateName"]))
 }
 
 fn add(fields: &mut BTreeMap<String, FieldType>, name: &str, value_type: Type) {

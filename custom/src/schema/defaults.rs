@@ -3,6 +3,10 @@
 use serde_json::{Map, Value};
 
 use super::node::Node;
+use crate::value::bytes;
+
+/// As much as the store takes of one object: what is not filled in completely is refused there.
+const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// Drops `null` where it is not allowed and nothing stands in for it.
 pub(super) fn drop_nulls(node: Option<&Node>, value: &mut Value) {
@@ -27,43 +31,48 @@ pub(super) fn drop_nulls(node: Option<&Node>, value: &mut Value) {
     }
 }
 
-/// Fills in what was left out.
+/// Fills in what was left out, until the value has grown too large to be stored.
 pub(super) fn fill(node: &Node, value: &mut Value) {
-    match value {
-        Value::Object(members) => fill_members(node, members),
-        Value::Array(items) => {
-            let Some(node) = &node.items else { return };
-            for item in items {
-                replace_null(node, item);
-                fill(node, item);
+    Filler { added_bytes: 0 }.fill(node, value);
+}
+
+struct Filler {
+    added_bytes: usize,
+}
+
+impl Filler {
+    fn fill(&mut self, node: &Node, value: &mut Value) {
+        if value.is_null()
+            && !node.nullable
+            && let Some(default) = self.default("", node)
+        {
+            *value = default;
+        }
+        match (value, &node.items) {
+            (Value::Object(members), _) => self.fill_members(node, members),
+            (Value::Array(items), Some(node)) => {
+                items.iter_mut().for_each(|item| self.fill(node, item));
+            }
+            _ => {}
+        }
+    }
+
+    fn fill_members(&mut self, node: &Node, members: &mut Map<String, Value>) {
+        for (name, property) in &node.properties {
+            if property.default.is_some() && !members.contains_key(name) {
+                members.extend(self.default(name, property).map(|default| (name.clone(), default)));
             }
         }
-        _ => {}
-    }
-}
-
-fn fill_members(node: &Node, members: &mut Map<String, Value>) {
-    for (name, property) in &node.properties {
-        let Some(default) = &property.default else { continue };
-        let stands_open = match members.get(name) {
-            None => true,
-            Some(value) => value.is_null() && !property.nullable,
-        };
-        if stands_open {
-            members.insert(name.clone(), default.clone());
+        for (name, member) in members.iter_mut() {
+            if let Some(schema) = node.member(name) {
+                self.fill(schema, member);
+            }
         }
     }
-    for (name, member) in members.iter_mut() {
-        let Some(schema) = node.member(name) else { continue };
-        if !node.is_declared(name) {
-            replace_null(schema, member);
-        }
-        fill(schema, member);
-    }
-}
 
-fn replace_null(node: &Node, value: &mut Value) {
-    if let (true, false, Some(default)) = (value.is_null(), node.nullable, &node.default) {
-        *value = default.clone();
+    fn default(&mut self, name: &str, node: &Node) -> Option<Value> {
+        let default = node.default.as_ref().filter(|_| self.added_bytes < ADDED_BYTES_MAX)?;
+        self.added_bytes += name.len() + bytes(default);
+        Some(default.clone())
     }
 }

@@ -5,11 +5,15 @@ use std::collections::BTreeSet;
 use api::meta::ObjectMeta;
 use api::schema::Described;
 use serde_json::{Map, Value};
+use validation::field::clipped;
 
 use super::node::{Additional, Node};
 
 /// What every object has, whatever its schema says.
 const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
+
+/// So many of the members that are taken away are named.
+const NOTED_MAX: usize = 1_000;
 
 /// Prunes an object of its own, or a value that only has its schema.
 pub(crate) fn prune(node: &Node, value: &mut Value, is_object: bool) -> Vec<String> {
@@ -82,7 +86,7 @@ impl Pruner {
                 (None, None) if scope.keeps => {}
                 (None, None) => {
                     unknown.insert(name.clone());
-                    self.pruned.push(self.path.clone());
+                    self.note();
                 }
             }
             self.path.truncate(length);
@@ -103,17 +107,23 @@ impl Pruner {
                 let length = self.path.len();
                 self.step("metadata");
                 self.step(name);
-                self.pruned.push(self.path.clone());
+                self.note();
                 self.path.truncate(length);
             }
             is_known
         });
     }
 
+    fn note(&mut self) {
+        if self.pruned.len() < NOTED_MAX {
+            self.pruned.push(self.path.clone());
+        }
+    }
+
     fn step(&mut self, name: &str) {
         if !self.path.is_empty() {
             self.path.push('.');
         }
-        self.path.push_str(name);
+        self.path.push_str(clipped(name));
     }
 }

@@ -379,7 +379,7 @@ fn large_objects_are_pruned_and_compared_in_time() {
 
     let unknown = (0..50_000).map(|number| (format!("k{number}"), json!(""))).collect();
     let mut object = Value::Object(unknown);
-    assert_eq!(schema.prune(&mut object).len(), 50_000);
+    assert_eq!(schema.prune(&mut object).len(), 1_000, "not all are named");
     assert_eq!(object, json!({}));
 }
 

@@ -82,7 +82,16 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         return Shape::IntOrString;
     }
     let open = open || node.preserves_unknown;
-    let below = |node| shape(name, &format!("{openapi_name}.item"), node, open);
+    let below = |node: &Node| {
+        let openapi_name = format!("{openapi_name}.item");
+        if node.atomic_map && node.additional_schema().is_some() {
+            // Only fields and structs can be atomic, and this is no field.
+            let whole =
+                structure(name, &openapi_name, node, Scope { is_object: false, open: true });
+            return Shape::Struct(TypeRef::Owned(Arc::new(whole)));
+        }
+        shape(name, &openapi_name, node, open)
+    };
     match node.kind {
         // To the reference, text of a format may be written otherwise as well.
         Some(Kind::String) if node.format.as_ref().is_some_and(|format| format.name != "byte") => {

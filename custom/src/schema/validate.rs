@@ -5,7 +5,7 @@ mod numbers;
 mod result;
 
 use serde_json::{Map, Value};
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Error, ErrorList, Path, Shown, clipped};
 use validation::text::go_quote;
 
 use super::correlate::{Old, is_unchanged};
@@ -51,6 +51,7 @@ impl Place {
     }
 
     fn member(&self, name: &str) -> Self {
+        let name = clipped(name);
         Self::at(if self.path.is_empty() {
             name.to_owned()
         } else {
@@ -239,6 +240,9 @@ fn check_items(node: &Node, items: &[Value], old: Old<'_>, place: &Place) -> Out
         };
         let old_items = old.items(keys);
         for (index, item) in items.iter().enumerate() {
+            if outcome.is_full() {
+                break;
+            }
             outcome.merge(check(schema, item, old_items.of(item), &place.item(index)));
         }
     }
@@ -272,7 +276,7 @@ fn check_members(
         outcome.extend(Some(Error::too_many(&place.field(), size, max)));
     }
     for (name, member) in sorted(members) {
-        if node.is_declared(name) {
+        if node.is_declared(name) || outcome.is_full() {
             continue;
         }
         match &node.additional {

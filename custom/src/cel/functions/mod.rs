@@ -326,7 +326,7 @@ pub(super) const TABLE: &[(&str, Native, Model)] = &[
     ("semver.isGreaterThan(semver) bool", semver::is_greater, Model::One),
     ("semver.compareTo(semver) int", semver::compare, Model::One),
     ("url(string) url", url::url, Model::Read),
-    ("isURL(string) bool", url::is_url, Model::Read),
+    ("isURL(string) bool", url::is_url, Model::One),
     ("url.getScheme() string", url::scheme, Model::One),
     ("url.getHost() string", url::host, Model::One),
     ("url.getHostname() string", url::host_name, Model::One),

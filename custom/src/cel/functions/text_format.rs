@@ -1,6 +1,7 @@
 //! `format`: text with values in it.
 
 use super::{Evaluated, convert, mismatch};
+use crate::cel::effort;
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::value::Value;
 use crate::value::go_float;
@@ -115,6 +116,7 @@ fn inner(value: &Value<'_>) -> Result<String, EvalError> {
 }
 
 pub(super) fn plain(value: &Value<'_>) -> Result<String, EvalError> {
+    effort::copy_shallow(value)?;
     let list = |items: Vec<Value<'_>>| -> Result<String, EvalError> {
         let items: Vec<String> = items.iter().map(inner).collect::<Result<_, _>>()?;
         Ok(format!("[{}]", items.join(", ")))

@@ -2,12 +2,16 @@
 
 use validation::field::Error;
 
+/// With errors of so many bytes nobody needs more.
+const ERROR_BYTES_MAX: usize = 1 << 20;
+
 /// The errors, and the number of checks that were made: of alternatives that all fail, the one with
 /// the most checks is the one that was meant.
 #[derive(Debug, Default)]
 pub(super) struct Outcome {
     pub(super) errors: Vec<Error>,
     pub(super) matches: usize,
+    error_bytes: usize,
 }
 
 impl Outcome {
@@ -18,15 +22,24 @@ impl Outcome {
     /// Notes a check that may have failed.
     pub(super) fn check(&mut self, error: Option<Error>) {
         self.matches += 1;
-        self.errors.extend(error);
+        self.extend(error);
     }
 
     pub(super) fn extend(&mut self, errors: impl IntoIterator<Item = Error>) {
-        self.errors.extend(errors);
+        for error in errors {
+            self.error_bytes += error.to_string().len();
+            self.errors.push(error);
+        }
+    }
+
+    /// Whether enough is wrong to look no further.
+    pub(super) fn is_full(&self) -> bool {
+        self.error_bytes >= ERROR_BYTES_MAX
     }
 
     pub(super) fn merge(&mut self, other: Self) {
         self.errors.extend(other.errors);
+        self.error_bytes += other.error_bytes;
         self.matches += other.matches;
     }
 

@@ -1,0 +1,76 @@
+//! What an evaluation really does, beside what it costs.
+//!
+//! Costs are the reference's, so that the same rules are refused. They do not see all: to compare two
+//! lists costs by their length, whatever is in them. So those who walk or copy values count steps,
+//! each about eight bytes' worth, and an evaluation ends when it took too many. The count is the
+//! thread's, because values and functions know no evaluator.
+
+use std::cell::Cell;
+
+use super::eval::EvalError;
+use super::value::Value;
+
+/// So many steps go with one unit of cost; ordinary rules take one or two.
+const STEPS_PER_COST: u64 = 32;
+const STEP_BYTES: usize = 8;
+
+thread_local! {
+    static STEPS_LEFT: Cell<u64> = const { Cell::new(u64::MAX) };
+}
+
+/// Limits the steps of this thread until it is dropped.
+pub(super) struct Allowance {
+    steps: u64,
+    before: u64,
+}
+
+impl Allowance {
+    pub(super) fn of_cost(cost_max: u64) -> Self {
+        let steps = cost_max.saturating_add(1).saturating_mul(STEPS_PER_COST);
+        Self { steps, before: STEPS_LEFT.replace(steps) }
+    }
+
+    /// The steps so far, as a cost.
+    pub(super) fn used(&self) -> u64 {
+        (self.steps - STEPS_LEFT.get()) / STEPS_PER_COST
+    }
+}
+
+impl Drop for Allowance {
+    fn drop(&mut self) {
+        STEPS_LEFT.set(self.before);
+    }
+}
+
+/// Counts so many steps. Once this fails, it does so until the evaluation is over.
+pub(super) fn take(steps: usize) -> Result<(), EvalError> {
+    let left = STEPS_LEFT.get().saturating_sub(steps as u64);
+    STEPS_LEFT.set(left);
+    if left == 0 { Err(EvalError::TooCostly) } else { Ok(()) }
+}
+
+/// Counts a copy of so many bytes.
+pub(super) fn copy(bytes: usize) -> Result<(), EvalError> {
+    take(1 + bytes / STEP_BYTES)
+}
+
+/// Counts a copy of a value without what it shares with others.
+pub(super) fn copy_shallow(value: &Value<'_>) -> Result<(), EvalError> {
+    let each =
+        if matches!(value, Value::Text(_) | Value::Bytes(_)) { 1 } else { size_of_val(value) };
+    copy(each.saturating_mul(value.size() as usize))
+}
+
+/// Counts a copy of a computed value in which nothing is shared.
+pub(super) fn copy_deep(value: &Value<'_>) -> Result<(), EvalError> {
+    copy_shallow(value)?;
+    match value {
+        Value::List(items) => items.iter().try_for_each(copy_deep),
+        Value::Map(entries) => {
+            entries.iter().flat_map(|(key, value)| [key, value]).try_for_each(copy_deep)
+        }
+        Value::Made(made) => made.fields.values().try_for_each(copy_deep),
+        Value::Optional(Some(inner)) => copy_deep(inner),
+        _ => Ok(()),
+    }
+}
