@@ -85,6 +85,7 @@ pub fn prepare_part_update(
             conditions::stamp(object, old, now);
             true
         }
+        ("", "Pod") if subresource == "status" => pod::keep_class(object, old),
         ("", "Pod") => pod::count_debugging(object, old),
         _ => false,
     }

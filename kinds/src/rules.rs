@@ -15,6 +15,7 @@ mod env;
 pub(crate) mod event;
 mod expressions;
 mod job_policies;
+mod job_status;
 pub(crate) mod limits;
 mod metadata;
 pub(crate) mod migration;
@@ -31,6 +32,7 @@ mod resize;
 mod resources;
 mod restart;
 pub(crate) mod revision;
+mod scheduling_gates;
 pub(crate) mod selector;
 pub(crate) mod service;
 pub(crate) mod signing;
@@ -163,12 +165,15 @@ mod tests {
 
     #[test]
     fn a_part_of_a_pod_may_change_where_the_pod_may_not() {
-        let old = json!({"metadata": {"name": "a", "namespace": "b", "resourceVersion": "1"},
+        let mut old = json!({"metadata": {"name": "a", "namespace": "b", "resourceVersion": "1"},
             "spec": {"containers": [{"name": "c", "image": "c:1"}]}});
         let mut bound = old.clone();
         bound["spec"]["nodeName"] = "n".into();
         let mut debugged = old.clone();
         debugged["spec"]["ephemeralContainers"] = json!([{"name": "d", "image": "d:1"}]);
+        for pod in [&mut old, &mut bound, &mut debugged] {
+            crate::defaults::fill("", "Pod", pod);
+        }
         for (part, object) in [("binding", &bound), ("ephemeralcontainers", &debugged)] {
             let errors = |part| validate_part_update(("", "Pod", part), object, &old);
             assert!(errors(part).is_empty(), "{part}");

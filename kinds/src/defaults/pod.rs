@@ -15,6 +15,9 @@ pub(crate) const BUILT_IN_PRIORITIES: [(&str, i64); 2] =
 
 /// The defaults of a pod.
 pub(crate) fn fill(pod: &mut Value) {
+    if let Some(status) = pod.present_mut("status") {
+        match_addresses(status);
+    }
     let Some(spec) = pod.present_mut("spec") else { return };
     if spec.int("terminationGracePeriodSeconds").is_some_and(|seconds| seconds < 0) {
         spec.set("terminationGracePeriodSeconds", 1);
@@ -33,6 +36,26 @@ pub(crate) fn fill(pod: &mut Value) {
     if spec.has("resources") {
         request_for_pod(spec);
     }
+}
+
+/// `podIP` is the first of `podIPs`, and is right where they differ: old nodes know only that one.
+fn match_addresses(status: &mut Value) {
+    let first = status.member("podIPs")[0].text("ip").to_owned();
+    match status.text("podIP") {
+        only if only == first => {}
+        "" => status.set("podIP", first),
+        only => status.set("podIPs", json!([{ "ip": only }])),
+    }
+}
+
+/// A status that says nothing of the class leaves it as it is. Gives whether that was so.
+pub(crate) fn keep_class(pod: &mut Value, old: &Value) -> bool {
+    let class = old.member("status").text("qosClass");
+    let is_left_out = pod.member("status").is_blank("qosClass") && !class.is_empty();
+    if is_left_out {
+        pod.ensure("status").set("qosClass", class);
+    }
+    is_left_out
 }
 
 /// What is limited and not requested is requested up to the limit.

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
 use validation::format::{self, Unit};
@@ -91,6 +92,26 @@ pub(super) fn subdomain(errors: &mut ErrorList, path: &Path, text: &str) {
     each_message(errors, path, text, format::dns_subdomain(text, Unit::Characters));
 }
 
+/// Whether nothing changed but how amounts of resources are written.
+pub(super) fn is_same(new: &Value, old: &Value) -> bool {
+    fn each(new: &Value, old: &Value, same: impl Fn(&str, &Value, &Value) -> bool) -> bool {
+        let (Value::Object(new), Value::Object(old)) = (new, old) else { return new == old };
+        new.len() == old.len()
+            && new.iter().all(|(name, new)| old.get(name).is_some_and(|old| same(name, new, old)))
+    }
+    if let (Value::Array(new), Value::Array(old)) = (new, old) {
+        return new.len() == old.len() && new.iter().zip(old).all(|(new, old)| is_same(new, old));
+    }
+    let amount = |value: &Value| value.as_str()?.parse::<Quantity>().ok();
+    let same_amount = |_: &str, new: &Value, old: &Value| {
+        new == old || amount(new).zip(amount(old)).is_some_and(|(new, old)| new.equals(old))
+    };
+    each(new, old, |name, new, old| match name {
+        "requests" | "limits" => each(new, old, same_amount),
+        _ => is_same(new, old),
+    })
+}
+
 /// A member that must not change.
 pub(super) fn immutable(
     errors: &mut ErrorList,
@@ -110,7 +131,7 @@ pub(super) fn immutable_of_type(
     path: &Path,
     (member, type_name): (&str, &str),
 ) {
-    if object.member(member) != old.member(member) {
+    if !is_same(object.member(member), old.member(member)) {
         let shown = internal::kept(type_name, object.member(member));
         let error = Error::invalid(&path.child(member), Shown::json(&shown), IMMUTABLE);
         errors.push(error.with_origin("immutable"));

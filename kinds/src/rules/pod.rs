@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
-use super::pod_spec;
+use super::{checks, pod_spec, scheduling_gates};
 use crate::internal;
 use crate::value::Members;
 
@@ -34,6 +34,7 @@ pub(crate) fn template_create(object: &Value, errors: &mut ErrorList) {
 /// The rules of a changed pod.
 pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
+    pod_spec::validate(errors, spec, &path);
     let before = errors.iter().count();
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
@@ -41,16 +42,12 @@ pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
             errors.push(Error::forbidden(&path, "pod updates may not add or remove containers"));
             return;
         }
-        for (index, container) in spec.items(list).iter().enumerate() {
-            if container.is_blank("image") {
-                errors.push(Error::required(&path.index(index).child("image"), ""));
-            }
-        }
     }
     deadline(errors, spec, old, &path);
     tolerations(errors, spec, old, &path);
+    scheduling_gates::update(errors, spec, old, &path);
     let unchanged = as_before(spec, old);
-    if errors.iter().count() == before && unchanged != *old {
+    if errors.iter().count() == before && !checks::is_same(&unchanged, old) {
         let difference = internal::difference("PodSpec", old, &unchanged);
         errors.push(Error::forbidden(&path, format!("{MAY_CHANGE}\n{difference}")));
     }
@@ -60,20 +57,7 @@ pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
 pub(crate) fn ephemeral_containers_update(pod: &Value, old: &Value, errors: &mut ErrorList) {
     const LIST: &str = "ephemeralContainers";
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
-    let taken = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items(list));
-    let mut taken: Vec<&str> = taken.map(|container| container.text("name")).collect();
-    for (index, container) in spec.items(LIST).iter().enumerate() {
-        let (name, path) = (container.text("name"), path.index(index));
-        if name.is_empty() {
-            errors.push(Error::required(&path.child("name"), ""));
-        } else if taken.contains(&name) {
-            errors.push(Error::duplicate(&path.child("name"), name));
-        }
-        if container.is_blank("image") {
-            errors.push(Error::required(&path.child("image"), ""));
-        }
-        taken.push(name);
-    }
+    pod_spec::validate(errors, spec, &Path::new("spec"));
     for container in old.items(LIST) {
         let name = container.text("name");
         let why = match spec.items(LIST).iter().find(|now| now.text("name") == name) {
@@ -85,6 +69,19 @@ pub(crate) fn ephemeral_containers_update(pod: &Value, old: &Value, errors: &mut
         };
         let detail = format!("existing ephemeral containers {name:?} may not be {why}");
         errors.push(Error::forbidden(&path, detail));
+    }
+}
+
+/// The rules of a pod whose status was changed.
+pub(super) fn status_update(errors: &mut ErrorList, pod: &Value, old: &Value) {
+    let (status, old, path) = (pod.member("status"), old.member("status"), Path::new("status"));
+    checks::immutable(errors, status, old, &path, "qosClass");
+    for list in
+        ["podIPs", "hostIPs"].into_iter().filter(|list| status.member(list) != old.member(list))
+    {
+        for (index, address) in status.items(list).iter().enumerate() {
+            checks::address(errors, &path.child(list).index(index), address.text("ip"));
+        }
     }
 }
 
@@ -132,16 +129,19 @@ fn as_before(spec: &Value, old: &Value) -> Value {
             container.set("image", old.member("image").clone());
         }
     }
-    for member in ["activeDeadlineSeconds", "tolerations"] {
+    for member in ["activeDeadlineSeconds", "tolerations", "schedulingGates"] {
         put_back(&mut spec, old, member);
     }
     let negative = old.int("terminationGracePeriodSeconds").is_some_and(|seconds| seconds < 0);
     if negative && spec.member("terminationGracePeriodSeconds") == &json!(1) {
         put_back(&mut spec, old, "terminationGracePeriodSeconds");
     }
-    let gates = old.items("schedulingGates");
-    if spec.items("schedulingGates").iter().all(|gate| gates.contains(gate)) {
-        put_back(&mut spec, old, "schedulingGates");
+    if !old.is_blank("schedulingGates") {
+        put_back(&mut spec, old, "nodeSelector");
+        put_back(spec.ensure("affinity"), old.member("affinity"), "nodeAffinity");
+        if !old.has("affinity") && spec.entries("affinity").next().is_none() {
+            spec.take_member("affinity");
+        }
     }
     spec
 }
@@ -157,12 +157,14 @@ fn put_back(spec: &mut Value, old: &Value, member: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::defaults::fill;
 
     fn texts(change: impl Fn(&mut Value)) -> Vec<String> {
-        let old = json!({"spec": {"nodeName": "n", "activeDeadlineSeconds": 5,
+        let mut old = json!({"spec": {"nodeName": "n", "activeDeadlineSeconds": 5,
             "schedulingGates": [{"name": "g"}],
             "tolerations": [{"key": "a", "operator": "Exists"}],
             "containers": [{"name": "c", "image": "i:1"}]}});
+        fill("", "Pod", &mut old);
         let mut new = old.clone();
         change(&mut new["spec"]);
         let mut errors = ErrorList::default();
@@ -189,7 +191,8 @@ mod tests {
         let text = texts_of(|spec| spec["containers"] = json!([]));
         assert_eq!(
             text,
-            "spec.containers: Forbidden: pod updates may not add or remove containers"
+            "spec.containers: Required value \
+             spec.containers: Forbidden: pod updates may not add or remove containers"
         );
         let text = texts_of(|spec| spec["activeDeadlineSeconds"] = 6.into());
         assert!(text.ends_with("6: must be less than or equal to previous value"));
@@ -201,7 +204,10 @@ mod tests {
     fn ephemeral_containers_come_and_stay() {
         let pod = |ephemeral: Value| {
             let containers = json!([{"name": "c", "image": "c:1"}]);
-            json!({"spec": {"containers": containers, "ephemeralContainers": ephemeral}})
+            let mut pod =
+                json!({"spec": {"containers": containers, "ephemeralContainers": ephemeral}});
+            fill("", "Pod", &mut pod);
+            pod
         };
         let old = pod(json!([{"name": "d", "image": "d:1"}]));
         let texts = |ephemeral: Value| {
@@ -221,8 +227,8 @@ mod tests {
         assert_eq!(
             texts(twice),
             [
-                "spec.ephemeralContainers[1].name: Duplicate value: \"c\"",
                 "spec.ephemeralContainers[1].image: Required value",
+                "spec.ephemeralContainers[1].name: Duplicate value: \"c\"",
             ]
         );
     }

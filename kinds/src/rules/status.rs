@@ -3,7 +3,7 @@
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
-use super::{checks, signing};
+use super::{checks, job_status, pod, signing};
 use crate::value::Members;
 
 /// The numbers in a status: none is negative, and some are no larger than another.
@@ -106,6 +106,8 @@ pub(super) fn validate(
         ("apps", "DaemonSet") => count(&mut errors, object, &DAEMON_SET),
         ("autoscaling", "HorizontalPodAutoscaler") => count(&mut errors, object, &AUTOSCALER),
         ("policy", "PodDisruptionBudget") => count(&mut errors, object, &BUDGET),
+        ("batch", "Job") => job_status::update(&mut errors, object, old),
+        ("", "Pod") => pod::status_update(&mut errors, object, old),
         ("", "Namespace") => phase(&mut errors, object),
         ("certificates.k8s.io", "CertificateSigningRequest") => {
             signing::decisions(&mut errors, object, old);

@@ -122,7 +122,7 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
             }
         }
     }
-    if spec != *before {
+    if !checks::is_same(&spec, before) {
         let difference = internal::difference("PersistentVolumeClaimSpec", before, &spec);
         let detail = "spec is immutable after creation except resources.requests and \
             volumeAttributesClassName for bound claims\n";

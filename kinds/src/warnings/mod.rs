@@ -106,6 +106,9 @@ const POD_NAMES: &str = "Pod names and hostnames";
 const COMPLETIONS_MAX: i64 = 100_000;
 const PARALLELISM_MAX: i64 = 10_000;
 
+/// More than an answer has room for.
+const WARNINGS_MAX: usize = 100;
+
 /// The warnings so far.
 #[derive(Debug, Default)]
 struct Warnings(Vec<String>);
@@ -113,11 +116,19 @@ struct Warnings(Vec<String>);
 impl Warnings {
     /// Something about a field.
     fn at(&mut self, path: &Path, what: impl std::fmt::Display) {
-        self.0.push(format!("{path}: {what}"));
+        if !self.is_full() {
+            self.0.push(format!("{path}: {what}"));
+        }
     }
 
     fn say(&mut self, text: impl Into<String>) {
-        self.0.push(text.into());
+        if !self.is_full() {
+            self.0.push(text.into());
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.0.len() >= WARNINGS_MAX
     }
 
     /// Names that are made into those of pods should be labels.

@@ -1,10 +1,14 @@
 //! Files of a volume that would lie on each other.
 
 use serde_json::Value;
+use validation::field::clipped;
 use validation::text::go_quote;
 
 use super::Warnings;
 use crate::value::Members;
+
+/// With so many of those before it a file is compared.
+const COMPARED_MAX: usize = 1_000;
 
 /// A file, and whose it is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +19,7 @@ struct File {
 
 impl File {
     fn new(path: &str, source: &str) -> Self {
-        Self { path: path.trim_end_matches('/').to_owned(), source: source.to_owned() }
+        Self { path: path.trim_end_matches('/').to_owned(), source: clipped(source).to_owned() }
     }
 
     fn shown(&self) -> String {
@@ -25,10 +29,11 @@ impl File {
 
     /// Whether one of them is the other, or a folder around it.
     fn meets(&self, other: &Self) -> bool {
-        let (one, two) = (format!("{}/", self.path), format!("{}/", other.path));
-        !self.path.is_empty()
-            && !other.path.is_empty()
-            && (one.starts_with(&two) || two.starts_with(&one))
+        let is_around = |outer: &str, inner: &str| {
+            let rest = inner.strip_prefix(outer).filter(|_| !outer.is_empty());
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        };
+        is_around(&self.path, &other.path) || is_around(&other.path, &self.path)
     }
 }
 
@@ -110,7 +115,10 @@ fn tell(volume: &Value, described: &str, files: &[File], warnings: &mut Warnings
 }
 
 fn collide(volume: &Value, described: &str, file: &File, before: &[File], warnings: &mut Warnings) {
-    for other in before.iter().filter(|other| other.meets(file)) {
+    for other in before.iter().take(COMPARED_MAX).filter(|other| other.meets(file)) {
+        if warnings.is_full() {
+            return;
+        }
         warnings.say(format!(
             "volume {} ({described}): overlapping paths: {} with {}",
             go_quote(volume.text("name")),
