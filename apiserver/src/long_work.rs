@@ -1,6 +1,11 @@
 //! Work that keeps a processor busy for long, such as to write thousands of objects in another form.
 
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::Poll;
+
 use tokio::runtime::{Handle, RuntimeFlavor};
+use tokio::sync::Semaphore;
 
 /// From how many bytes of JSON on it is long: some milliseconds' worth.
 pub(crate) const LONG_BYTES_MIN: usize = 256 * 1024;
@@ -14,6 +19,23 @@ pub(crate) fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     match is_long.then(threads) {
         Some(Ok(RuntimeFlavor::MultiThread)) => tokio::task::block_in_place(work),
         _ => work(),
+    }
+}
+
+/// Awaits a future of which any step may be long, such as the write of a large object. Only two take
+/// a step at a time, since each may need a hundred times its object in memory for that long.
+pub(crate) async fn drive<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+    static TURNS: Semaphore = Semaphore::const_new(2);
+    loop {
+        let mut turn = Some(TURNS.acquire().await);
+        let step = poll_fn(|context| match turn.take() {
+            Some(_turn) => run(true, || future.as_mut().poll(context)).map(Some),
+            // Woken for the next step.
+            None => Poll::Ready(None),
+        });
+        if let Some(output) = step.await {
+            return output;
+        }
     }
 }
 
@@ -43,5 +65,14 @@ mod tests {
     #[test]
     fn work_is_done_outside_of_a_runtime() {
         assert_eq!(run(true, || 1), 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn long_futures_that_wait_keep_no_other_from_its_turn() {
+        let (begin, second) = (tokio::time::Instant::now(), std::time::Duration::from_secs(1));
+        let wait =
+            async |_| drive(std::pin::pin!(async { tokio::time::sleep(second).await })).await;
+        futures_util::future::join_all((0..9).map(wait)).await;
+        assert_eq!(begin.elapsed(), second);
     }
 }

@@ -29,11 +29,11 @@ use crate::draining::Running;
 use crate::flow_control::{Applicant, Seats};
 use crate::handlers::{self, Route, route};
 use crate::metrics::{Endpoint, Filter};
-use crate::nonresource;
 use crate::options::duration;
 use crate::reply::{self, Failure, Reply};
 use crate::request::{Acting, Authorized, Bounded, Received, Record, header_text};
 use crate::server::Server;
+use crate::{long_work, nonresource};
 
 /// What the audit log says of authorization.
 const DECISION: &str = "authorization.k8s.io/decision";
@@ -374,7 +374,9 @@ async fn dispatch(
                 let watching = server.metrics.requests.watching(endpoint, Instant::now());
                 *request.record.watching.lock() = Some(watching);
             }
-            handlers::serve(server, request, place).await
+            let is_long = request.body.announced_bytes() >= long_work::LONG_BYTES_MIN;
+            let serving = pin!(handlers::serve(server, request, place));
+            if is_long { long_work::drive(serving).await } else { serving.await }
         }
         Route::UnknownInGroup => Err(Status::unknown_resource().into()),
         Route::GroupVersion { group, version } => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::status::Status;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
+use hyper::body::Body as _;
 
 use super::Record;
 use crate::connection::Arriving;
@@ -21,6 +22,11 @@ pub struct RequestBody {
 impl RequestBody {
     pub(super) fn new(incoming: Arriving, record: Arc<Record>) -> Self {
         Self { incoming, record }
+    }
+
+    /// How large its client says that it is; 0 if it does not say.
+    pub(crate) fn announced_bytes(&self) -> usize {
+        usize::try_from(self.incoming.size_hint().lower()).unwrap_or(usize::MAX)
     }
 }
 

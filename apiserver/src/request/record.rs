@@ -95,10 +95,11 @@ impl Record {
         std::mem::take(&mut self.seats.lock())
     }
 
-    /// Adds a warning to the answer; the same text is added once.
+    /// Adds a warning to the answer while there is room; the same text is added once.
     pub fn warn(&self, text: String) {
         let mut warnings = self.warnings.lock();
-        if !warnings.contains(&text) {
+        let cut_bytes: usize = warnings.iter().map(|said| said.len().min(CUT_WARNING_BYTES)).sum();
+        if cut_bytes < WARNINGS_BYTES_MAX && !warnings.contains(&text) {
             warnings.push(text);
         }
     }
@@ -208,5 +209,12 @@ mod tests {
             record.warn(format!("{number} {}", "x".repeat(300)));
         }
         assert!(record.warnings().iter().all(|warning| warning.len() < 270));
+    }
+
+    #[test]
+    fn warnings_without_room_are_left_out() {
+        let record = record("/", "x");
+        (0..1_000).for_each(|number| record.warn(format!("{number:064}")));
+        assert_eq!(record.warnings().len(), WARNINGS_BYTES_MAX / 64);
     }
 }

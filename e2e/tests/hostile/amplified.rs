@@ -1,0 +1,143 @@
+//! Requests with something long and many of something else: who takes the one for each of the others
+//! needs gigabytes, or minutes.
+
+use std::time::Duration;
+
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::usage;
+use serde_json::{Value, json};
+
+use super::{PATIENCE_SECONDS, Victim};
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const NAMESPACE: &str = "/api/v1/namespaces/default";
+const WIDGETS: &str = "/apis/example.com/v1/widgets";
+const MEMORY_KIB_MAX: u64 = 500 << 10;
+
+fn post(path: &str, object: Value) -> Call {
+    Call::of("POST", path).with_body(Body::Json(object))
+}
+
+fn patch(path: &str, form: &str, text: &impl ToString) -> Call {
+    Call::of("PATCH", format!("{path}?fieldManager=test"))
+        .with_header("Content-Type", &format!("application/{form}"))
+        .with_body(Body::Text(text.to_string()))
+}
+
+/// Empty texts by so many names.
+fn members(count: usize) -> Value {
+    (0..count).map(|number| (format!("m{number}"), "")).collect()
+}
+
+fn widget(spec: &Value) -> Value {
+    json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "w" }, "spec": spec })
+}
+
+impl Victim {
+    fn with_widgets(spec: &Value) -> Self {
+        let victim = Self::start();
+        let schema =
+            json!({ "openAPIV3Schema": { "type": "object", "properties": { "spec": spec } } });
+        let definition = json!({
+            "metadata": { "name": "widgets.example.com" },
+            "spec": {
+                "group": "example.com",
+                "scope": "Cluster",
+                "names": { "plural": "widgets", "kind": "Widget" },
+                "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+            },
+        });
+        let define = post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", definition);
+        assert_eq!(victim.status(&define), 201);
+        let is_served = || (victim.status(&Call::of("GET", WIDGETS)) == 200).then_some(());
+        poll(Duration::from_secs(PATIENCE_SECONDS), Duration::from_millis(10), is_served).unwrap();
+        victim
+    }
+
+    fn status(&self, call: &Call) -> u16 {
+        self.server.target().call(call).unwrap().head.status
+    }
+
+    #[track_caller]
+    fn stays_small(self, call: &Call, status: u16) {
+        assert_eq!(self.status(call), status);
+        let most = usage::kilobytes(self.server.pid(), "VmHWM").unwrap();
+        assert!(most < MEMORY_KIB_MAX, "{most} KiB");
+        self.still_answers();
+    }
+}
+
+#[test]
+fn not_every_pair_of_overlapping_files_is_warned_of() {
+    let files = json!({ "name": "c".repeat(20_000), "items": vec![json!({ "key": "a", "path": "a" }); 300] });
+    let spec = json!({
+        "containers": [{ "name": "c", "image": "i" }],
+        "volumes": [{ "name": "v", "configMap": files }],
+    });
+    let object = json!({ "metadata": { "name": "t" }, "template": { "spec": spec } });
+    Victim::start().stays_small(&post(&format!("{NAMESPACE}/podtemplates"), object), 201);
+}
+
+#[test]
+fn not_every_wrong_type_of_an_apply_is_named() {
+    let spec = json!({ "containers": [{ "name": "a".repeat(50_000), "args": vec![1; 20_000] }] });
+    let pod =
+        json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "p" }, "spec": spec });
+    Victim::start().stays_small(&patch(&format!("{PODS}/p"), "apply-patch+yaml", &pod), 500);
+}
+
+#[test]
+fn not_every_conflict_is_named() {
+    let victim = Victim::with_widgets(
+        &json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true }),
+    );
+    let object = widget(&json!({ "a".repeat(100_000): members(10_000) }));
+    // YAML takes so long a key only behind a question mark.
+    let changed = object.to_string().replace(r#""""#, " 1").replace(r#"{"aa"#, r#"{? "aa"#);
+    assert_eq!(victim.status(&post(WIDGETS, object)), 201);
+    victim.stays_small(&patch(&format!("{WIDGETS}/w"), "apply-patch+yaml", &changed), 409);
+}
+
+#[test]
+fn a_long_name_in_a_patch_is_not_copied_for_all_below_it() {
+    let object = json!({ "a".repeat(2_000_000): vec![0; 400_000] });
+    Victim::start().stays_small(&patch(NAMESPACE, "merge-patch+json", &object), 200);
+}
+
+#[test]
+fn many_managers_share_one_look_at_many_changes() {
+    let entry = |number: usize| {
+        json!({
+            "manager": number.to_string(), "operation": "Apply",
+            "apiVersion": "v1", "fieldsType": "FieldsV1",
+        })
+    };
+    let entries: Value = (0..10_000).map(entry).collect();
+    let object = json!({ "metadata": { "labels": members(20_000), "managedFields": entries } });
+    Victim::start().stays_small(&patch(NAMESPACE, "merge-patch+json", &object), 200);
+}
+
+#[test]
+fn defaults_end_where_an_object_is_too_large_to_be_stored() {
+    let text = json!({ "type": "string", "default": "x".repeat(50_000) });
+    let item = json!({ "type": "object", "properties": { "a": text } });
+    let victim = Victim::with_widgets(&json!({ "type": "array", "items": item }));
+    victim.stays_small(&post(WIDGETS, widget(&json!(vec![json!({}); 20_000]))), 413);
+}
+
+#[test]
+fn not_every_item_is_told_what_it_may_be() {
+    let item = json!({ "type": "string", "enum": ["x".repeat(50_000)] });
+    let victim = Victim::with_widgets(&json!({ "type": "array", "items": item }));
+    victim.stays_small(&post(WIDGETS, widget(&json!(vec![""; 20_000]))), 422);
+}
+
+#[test]
+fn not_every_pruned_member_is_warned_of() {
+    let victim = Victim::with_widgets(
+        &json!({ "type": "object", "additionalProperties": { "type": "object" } }),
+    );
+    let object = widget(&json!({ "a".repeat(50_000): members(20_000) }));
+    victim.stays_small(&post(WIDGETS, object), 201);
+}
