@@ -42,7 +42,10 @@ impl SeatSeconds {
     }
 
     fn from_nanos(seats: f64, nanos: f64) -> Self {
-        Self(((seats * nanos / NANOS_PER_UNIT).round() as i64).cast_unsigned())
+        // As `round`, which on most targets is a call into the C library.
+        let units = seats * nanos / NANOS_PER_UNIT;
+        let whole = units as i64;
+        Self(whole.saturating_add(((units - whole as f64) * 2.0) as i64).cast_unsigned())
     }
 
     /// The units.
