@@ -11,6 +11,9 @@ use apiserver::options::{self, Command, Config, Exit};
 use apiserver::server;
 use tokio::runtime::Builder;
 
+/// For controllers and the feed of the watch cache; connections have other threads.
+const OWN_THREADS: usize = 2;
+
 fn main() -> ExitCode {
     let parent = Parent::now();
     match options::parse(std::env::args_os()) {
@@ -56,7 +59,9 @@ fn serve(config: &Config, parent: Parent) -> ExitCode {
         tracing::debug!("up to {limit} files and sockets may be open");
     }
     let parent = config.ends_with_parent.then_some(parent);
-    until_stopped(Builder::new_multi_thread(), parent, async |shutdown| {
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(OWN_THREADS);
+    until_stopped(builder, parent, async |shutdown| {
         let ready = server::start(config, shutdown).await?;
         let text = format!(
             "Ready at {}. Next: kubectl --kubeconfig {} get flowschemas\n",

@@ -28,7 +28,7 @@ const GZIP_BYTES_MIN: usize = 128 * 1024;
 
 const FLOW_SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
 const PRIORITY_LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
-const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
+pub(crate) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
 /// The Status of a request whose time is up, as it is written where nobody knows its kind.
 const TIMED_OUT: &str = concat!(

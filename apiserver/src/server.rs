@@ -13,7 +13,7 @@ use crate::access::{Access, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
 use crate::catalog::{Catalog, Served};
-use crate::connection::{Listener, Shutdown};
+use crate::connection::{Listener, Shutdown, Workers};
 use crate::controllers;
 use crate::draining::Draining;
 use crate::dynamic::DynamicAdmission;
@@ -113,6 +113,7 @@ impl Server {
 pub struct Ready {
     server: Arc<Server>,
     listener: Listener,
+    workers: Workers,
     shutdown: Shutdown,
     /// Where it can be reached.
     pub url: String,
@@ -203,16 +204,18 @@ pub async fn start_with_clock(
     kubeconfig.write(&config.kubeconfig_out).map_err(|error| error.to_string())?;
     let reloading = secure_serving::keep_reloading(config.clone(), pki, listener.reloader());
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
-    Ok(Ready { server, listener, shutdown, url })
+    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
+    Ok(Ready { server, listener, workers, shutdown, url })
 }
 
 impl Ready {
     /// Serves until the server is told to stop.
     pub async fn run(self) {
-        let Self { server, listener, shutdown, .. } = self;
+        let Self { server, listener, workers, shutdown, .. } = self;
         let (service, leading) = (Service(Arc::clone(&server)), Arc::clone(&server));
         tokio::spawn(async move { leading.draining.lead().await });
-        listener.run(service, shutdown.clone()).await;
+        // They stay until the audit log is closed: streams that were cut off still tell it so.
+        listener.with_workers(workers.clone()).run(service, shutdown.clone()).await;
         if let Some(audit) = &server.audit {
             let closed = tokio::time::timeout(AUDIT_CLOSE_MAX, audit.close());
             // Whoever tells the server twice waits for nothing.

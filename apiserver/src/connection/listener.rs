@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 
 use super::places::Places;
 use super::serve::{Connection, serve};
-use super::{Bounds, Shutdown, Tls, limits, plain_http};
+use super::{Bounds, Shutdown, Tls, Workers, limits, plain_http};
 
 /// A bound socket and what it serves with.
 pub struct Listener {
@@ -18,6 +18,7 @@ pub struct Listener {
     tls: Arc<ArcSwap<Tls>>,
     pub(super) places: Places,
     streams_max: u32,
+    workers: Workers,
 }
 
 /// Changes what a [`Listener`] serves with.
@@ -43,6 +44,7 @@ impl Listener {
             tls: Arc::new(ArcSwap::from_pointee(tls)),
             places: Places::of(Bounds::default()),
             streams_max: Bounds::default().streams_max,
+            workers: Workers::default(),
         })
     }
 
@@ -52,6 +54,12 @@ impl Listener {
         self.places = Places::of(bounds);
         self.streams_max = bounds.streams_max;
         self
+    }
+
+    /// Serves connections on these threads instead of the caller's.
+    #[must_use]
+    pub fn with_workers(self, workers: Workers) -> Self {
+        Self { workers, ..self }
     }
 
     /// The bound address.
@@ -73,7 +81,7 @@ impl Listener {
     pub async fn run(self, service: impl Connection, shutdown: Shutdown) {
         let connections = TaskTracker::new();
         while let Some(accepted) = shutdown.graceful.run_until_cancelled(self.accept()).await {
-            let (mut stream, peer) = match accepted {
+            let (stream, peer) = match accepted {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     tracing::warn!(%error, "cannot accept a connection");
@@ -90,13 +98,19 @@ impl Listener {
             let streams_max = self.streams_max;
             let (tls, service, shutdown) =
                 (self.tls.load_full(), service.clone(), shutdown.clone());
-            connections.spawn(async move {
+            let serving = async move {
+                // From here on its own thread waits for it.
+                let mut stream = match stream.into_std().and_then(TcpStream::from_std) {
+                    Ok(stream) => stream,
+                    Err(error) => return tracing::warn!(%error, "cannot serve a connection"),
+                };
                 let answered = plain_http::answered(&mut stream);
                 if shutdown.graceful.run_until_cancelled(answered).await == Some(false) {
                     serve(stream, peer, &tls, service, &shutdown, streams_max).await;
                 }
                 drop(place);
-            });
+            };
+            connections.spawn_on(serving, &self.workers.least_busy());
         }
         drop(self.socket);
         connections.close();

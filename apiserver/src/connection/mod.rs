@@ -18,6 +18,7 @@ pub mod signals;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod workers;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -36,6 +37,7 @@ pub(crate) use pieces::in_pieces;
 pub use protocol::{CipherSuites, MinVersion, Protocol};
 pub use serve::Connection;
 pub use tls::{Authorities, Tls, TlsError};
+pub use workers::Workers;
 
 /// What limits connections. Nobody can hold more than this.
 pub mod limits {

@@ -16,6 +16,7 @@ use crate::audit::{Notes, Trail};
 use crate::codec::accept::{self, Accepted};
 use crate::flow_control::Seats;
 use crate::metrics::{Endpoint, Watching};
+use crate::reply::AUDIT_ID;
 use crate::request::query::Query;
 
 /// How many bytes the texts of all warnings may have; beyond that each is cut.
@@ -63,8 +64,7 @@ pub struct Record {
 
 impl Record {
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
-        let audit_id = match header_text(&parts.headers, &http::HeaderName::from_static("audit-id"))
-        {
+        let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
             "" => Uuid::new_v4().hyphenated().encode_lower(&mut Uuid::encode_buffer()).to_owned(),
             given => given.to_owned(),
         };

@@ -1,0 +1,78 @@
+//! The threads that serve connections: one for each processor, and a connection stays with its own.
+//!
+//! In one runtime of many threads a single one waits for all sockets and wakes the others, and a
+//! connection's memory follows it from processor to processor: a sixth of the time of a small request.
+//! The price is that nobody takes over the tasks of a busy thread, unless it says so by `long_work`.
+
+use std::io;
+use std::sync::Arc;
+
+use tokio::runtime::{Builder, Handle, Runtime};
+
+/// More would only cost memory.
+const WORKERS_MAX: usize = 8;
+
+/// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
+#[derive(Clone, Default)]
+pub struct Workers(Arc<[Worker]>);
+
+struct Worker(Option<Runtime>);
+
+impl Workers {
+    /// Starts one for each processor.
+    ///
+    /// # Errors
+    ///
+    /// That of the operating system.
+    pub fn start() -> io::Result<Self> {
+        Self::of(std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX))
+    }
+
+    fn of(count: usize) -> io::Result<Self> {
+        // Only this flavour can hand its tasks to another thread during long work.
+        let mut builder = Builder::new_multi_thread();
+        builder.worker_threads(1).thread_name("connections").enable_all();
+        let workers = (0..count).map(|_| Ok(Worker(Some(builder.build()?))));
+        workers.collect::<io::Result<_>>().map(Self)
+    }
+
+    /// The one with the fewest connections and streams.
+    pub(super) fn least_busy(&self) -> Handle {
+        let runtimes = self.0.iter().filter_map(|worker| worker.0.as_ref());
+        let least = runtimes.min_by_key(|runtime| runtime.metrics().num_alive_tasks());
+        least.map_or_else(Handle::current, |runtime| runtime.handle().clone())
+    }
+}
+
+impl Drop for Worker {
+    fn drop(&mut self) {
+        // Left to itself a runtime waits for its threads, which no task may do.
+        if let Some(runtime) = self.0.take() {
+            runtime.shutdown_background();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn connections_are_spread_evenly() {
+        let workers = Workers::of(3).unwrap();
+        let counts = [(); 6].map(|()| {
+            let worker = workers.least_busy();
+            worker.spawn(pending::<()>());
+            worker.metrics().num_alive_tasks()
+        });
+        assert_eq!(counts, [1, 1, 1, 2, 2, 2]);
+    }
+
+    #[tokio::test]
+    async fn tasks_end_with_their_workers() {
+        let task = Workers::of(1).unwrap().least_busy().spawn(pending::<()>());
+        assert!(task.await.unwrap_err().is_cancelled());
+    }
+}
