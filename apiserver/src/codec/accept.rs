@@ -98,7 +98,8 @@ impl MetaVersion {
 ///
 /// The message of the 406 that names what is offered.
 pub fn negotiate(accept: &str, offer: &Offer) -> Result<Accepted, String> {
-    if accept.trim().is_empty() {
+    let is_plain = accept == MediaType::Json.name() && offer.media_types.contains(&MediaType::Json);
+    if is_plain || accept.trim().is_empty() {
         return Ok(Accepted::JSON);
     }
     clauses(accept).iter().find_map(|clause| clause.choose(offer)).ok_or_else(|| {

@@ -1,23 +1,21 @@
 //! The objects of one kind as the configuration consumer sees them: read once for each version,
 //! and watched as any client would watch them.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use storage::cache::{Event, Freshness, Subscription};
-use storage::{Key, Revision};
 use tokio::time::Instant;
 
 use super::writer::Kind;
 use crate::metrics::{Endpoint, WatchMetrics, Watching};
-use crate::objects::Object;
+use crate::objects::{Object, ObjectEntry};
 
 /// The objects of one kind.
 pub(super) struct View<T> {
     pub(super) kind: Kind,
-    /// Those that were read, and their versions.
-    known: BTreeMap<Key, (Revision, Arc<T>)>,
+    /// Those that were read, in the order of their keys.
+    known: Vec<(ObjectEntry, Arc<T>)>,
     events: Subscription<Object>,
     metrics: WatchMetrics,
     /// Counted among the watches that are served.
@@ -31,7 +29,7 @@ impl<T: DeserializeOwned> View<T> {
         let metrics = &kind.server.metrics;
         let endpoint = Endpoint::watch_of(group, version, &resource.described.plural);
         let view = Self {
-            known: BTreeMap::new(),
+            known: Vec::new(),
             events: kind.store.cache.subscribe_with_state(),
             metrics: metrics.watch(group, version, &resource.described.plural),
             _watching: metrics.requests.watching(&endpoint, Instant::now()),
@@ -46,16 +44,14 @@ impl<T: DeserializeOwned> View<T> {
     pub(super) async fn list(&mut self) -> Result<Vec<Arc<T>>, String> {
         let list = self.kind.store.cache.list(Freshness::Consistent).await;
         let list = list.map_err(|error| error.to_string())?;
-        let mut known = BTreeMap::new();
+        let mut before = std::mem::take(&mut self.known).into_iter().peekable();
         for entry in list.entries.iter() {
-            let same = self.known.remove(&entry.key).filter(|(at, _)| *at == entry.modified);
-            let read = || Some((entry.modified, Arc::new(self.kind.read(&entry.object)?)));
-            if let Some(object) = same.or_else(read) {
-                known.insert(entry.key.clone(), object);
-            }
+            while before.next_if(|(known, _)| known.key < entry.key).is_some() {}
+            let same = before.next_if(|(known, _)| Arc::ptr_eq(known, entry));
+            let read = || Some((Arc::clone(entry), Arc::new(self.kind.read(&entry.object)?)));
+            self.known.extend(same.or_else(read));
         }
-        self.known = known;
-        Ok(self.known.values().map(|(_, object)| Arc::clone(object)).collect())
+        Ok(self.known.iter().map(|(_, object)| Arc::clone(object)).collect())
     }
 
     /// Waits for a change that matters, and takes those that wait behind it. Should the watch end,

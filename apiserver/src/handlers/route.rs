@@ -74,7 +74,7 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         "" => path,
         trimmed => trimmed,
     };
-    let mut parts = path.split('/').skip(1);
+    let mut parts = path.split(['/']).skip(1);
     let (group, rest): (&str, Vec<&str>) = match parts.next() {
         Some("api") => ("", parts.collect()),
         Some("apis") => match parts.next() {
@@ -83,14 +83,13 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         },
         _ => return Route::Other,
     };
-    if !(resources.has_group(group) || Review::has_group(group)) {
-        return Route::Other;
-    }
     // Groups of custom resources answer for nothing but what is in them.
-    let typed = Review::has_group(group) || resources.is_typed_group(group);
-    let unknown = || if typed { Route::UnknownInGroup } else { Route::Other };
+    let is_typed = || Review::has_group(group) || resources.is_typed_group(group);
+    let unknown = || if is_typed() { Route::UnknownInGroup } else { Route::Other };
     match rest[..] {
-        [] if group.is_empty() => Route::Other,
+        [] if group.is_empty() || !(resources.has_group(group) || Review::has_group(group)) => {
+            Route::Other
+        }
         [] => Route::Group(group.to_owned()),
         [version] => {
             let (group, version) = (group.to_owned(), version.to_owned());
@@ -114,7 +113,7 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
                 .or_else(|| Review::find(group, version, rest).map(Place::Review))
                 .or_else(|| {
                     let name = components::find(group, version, rest)?;
-                    Some(Place::Components { name })
+                    resources.has_group(group).then_some(Place::Components { name })
                 });
             place.map_or_else(unknown, Route::Objects)
         }

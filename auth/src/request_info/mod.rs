@@ -78,7 +78,7 @@ impl RequestInfo {
         let decoded = decode_path(path)?;
         let mut info = Self { path: decoded.clone().into_owned(), ..Self::default() };
         let trimmed = decoded.trim_matches('/');
-        let segments: Vec<&str> = trimmed.split('/').collect();
+        let segments: Vec<&str> = trimmed.split(['/']).collect();
         let Some(segments) = info.take_group_version(&segments) else {
             info.verb = method.to_ascii_lowercase();
             return Ok(info);
