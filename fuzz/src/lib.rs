@@ -4,7 +4,6 @@
 
 pub mod kinds;
 pub mod seeds;
-pub mod short;
 pub mod targets;
 
 use std::sync::LazyLock;
