@@ -165,9 +165,11 @@ impl Program {
     /// [`EvalError`] if the expression has no value, or costs more than it may.
     pub fn evaluate<'v>(
         &'v self,
-        variables: Vec<Value<'v>>,
+        mut variables: Vec<Value<'v>>,
         cost_max: u64,
     ) -> (Result<Value<'v>, EvalError>, u64) {
+        // Those of loops stand right behind the declared ones, however many are given.
+        variables.resize(self.used.len(), Value::Null);
         eval::evaluate(&self.expression, variables, cost_max)
     }
 }

@@ -141,3 +141,14 @@ fn expressions_that_do_not_compile_are_refused() {
     assert_eq!(fields, ["spec.validations[0].expression", "spec.validations[1].expression"]);
     deny_marked(&running);
 }
+
+#[test]
+fn a_loop_sees_its_items_in_a_policy_without_variables() {
+    let running = Running::new();
+    let spec =
+        json!({ "validations": [{ "expression": "object.data.all(key, key != 'secret')" }] });
+    let bound = json!({ "policyName": "keys", "validationActions": ["Deny"] });
+    define(&running, policy("keys", &spec), &[binding("keys", &bound)]);
+    refused(&running, &map("a", &json!({ "a": "1", "secret": "1" })));
+    running.done("POST", MAPS, map("a", &json!({ "a": "1" })));
+}
