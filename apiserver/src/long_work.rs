@@ -12,6 +12,18 @@ pub(crate) const LONG_BYTES_MIN: usize = 256 * 1024;
 /// From how many objects on it is long.
 pub(crate) const LONG_OBJECTS_MIN: usize = 200;
 
+/// The groups whose objects have patterns and expressions to be compiled.
+const COMPILED_GROUPS: [&str; 2] = ["apiextensions.k8s.io", "admissionregistration.k8s.io"];
+
+/// Whether a request with a body of that size, if it is known, is a write that may be long.
+pub(crate) fn is_write(api_group: &str, body_bytes: Option<usize>) -> bool {
+    match body_bytes {
+        Some(0) => false,
+        Some(1..LONG_BYTES_MIN) => COMPILED_GROUPS.contains(&api_group),
+        _ => true,
+    }
+}
+
 /// Does some work here and now. If it is long, other tasks of this thread go on elsewhere meanwhile:
 /// the others of two cores must not wait until a list is written.
 pub(crate) fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {

@@ -3,19 +3,47 @@
 //! Both run in linear time. They differ in what the short classes mean (ASCII only in RE2) and in what
 //! stands in brackets, so expressions are rewritten before they are compiled.
 
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
-/// How many bytes a compiled expression may take: `\p{L}{1,256}` takes most of them.
-const COMPILED_BYTES_MAX: usize = 16 << 20;
-/// The same of one that is compiled in less than a millisecond.
-const SMALL_BYTES_MAX: usize = 128 << 10;
+/// How many bytes a compiled expression may take, and one of few large ones: `\p{L}{1,256}` takes most
+/// of those.
+pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
+const LARGE_BYTES_MAX: usize = 16 << 20;
+const LARGE_COUNT_MAX: usize = 16;
 const TOO_LARGE: &str = "expression too large";
+
+/// The large expressions that are in use anywhere.
+static LARGE: Large = Large(Mutex::new(Vec::new()));
+
+/// Large expressions by their texts: each is there once, and there are only so many.
+struct Large(Mutex<Vec<(String, Weak<Regex>)>>);
+
+impl Large {
+    /// `None` if there is no room for it.
+    fn compile(&self, text: &str) -> Option<Pattern> {
+        let mut all = self.0.lock();
+        all.retain(|(_, regex)| regex.strong_count() > 0);
+        let mut same = all.iter().filter(|(known, _)| known == text);
+        if let Some(regex) = same.find_map(|(_, regex)| regex.upgrade()) {
+            return Some(Pattern { text: text.to_owned(), regex });
+        }
+        if all.len() >= LARGE_COUNT_MAX {
+            return None;
+        }
+        let pattern = Pattern::compile_within(text, LARGE_BYTES_MAX).ok()?;
+        all.push((text.to_owned(), Arc::downgrade(&pattern.regex)));
+        Some(pattern)
+    }
+}
 
 /// An expression that was compiled, with its text as it was written.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern {
     pub(crate) text: String,
-    pub(crate) regex: Regex,
+    pub(crate) regex: Arc<Regex>,
 }
 
 /// Why a text is no regular expression, in the reference's words.
@@ -34,14 +62,13 @@ impl PatternError {
 
 impl Pattern {
     pub(crate) fn compile(text: &str) -> Result<Self, PatternError> {
-        Self::compile_within(text, COMPILED_BYTES_MAX)
+        match Self::compile_within(text, COMPILED_BYTES_MAX) {
+            Err(error) if error.is_of_size() => LARGE.compile(text).ok_or(error),
+            compiled => compiled,
+        }
     }
 
-    pub(crate) fn compile_small(text: &str) -> Result<Self, PatternError> {
-        Self::compile_within(text, SMALL_BYTES_MAX)
-    }
-
-    fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
+    pub(crate) fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
         let error = |reason| PatternError { reason, part: text.to_owned() };
         let rewritten = rewrite(text)?;
         let regex = RegexBuilder::new(&rewritten).size_limit(bytes_max).octal(true).build();
@@ -49,7 +76,7 @@ impl Pattern {
             regex::Error::CompiledTooBig(_) => error(TOO_LARGE),
             problem => reason(text, &problem.to_string()),
         })?;
-        Ok(Self { text: text.to_owned(), regex })
+        Ok(Self { text: text.to_owned(), regex: Arc::new(regex) })
     }
 
     pub(crate) fn is_match(&self, text: &str) -> bool {
@@ -181,6 +208,13 @@ impl Rewriter<'_> {
         Ok(())
     }
 
+    /// Whether `:name:]` follows.
+    fn is_at_class_name(&self) -> bool {
+        let mut rest = self.rest.clone();
+        let is_of_name = |next: &char| next.is_ascii_alphabetic() || *next == '^';
+        rest.next() == Some(':') && rest.skip_while(is_of_name).take(2).eq([':', ']'])
+    }
+
     /// Whether `n}`, `n,}` or `n,m}` follows; any other brace is meant as it stands.
     fn is_at_counts(&self) -> bool {
         let mut rest = self.rest.clone();
@@ -218,7 +252,7 @@ impl Rewriter<'_> {
                     return Ok(());
                 }
                 ']' => self.out.push_str(r"\]"),
-                '[' if self.rest.peek() == Some(&':') => {
+                '[' if self.is_at_class_name() => {
                     is_named = true;
                     self.out.push('[');
                 }
@@ -310,5 +344,20 @@ mod tests {
         ] {
             assert_eq!(Pattern::compile(pattern).unwrap_err().to_string(), text);
         }
+    }
+
+    #[test]
+    fn large_expressions_are_shared_and_only_so_many_are_in_use() {
+        let large = Large(Mutex::default());
+        let compile = |number: usize| large.compile(&number.to_string());
+        let mut held: Vec<_> = (0..LARGE_COUNT_MAX).map(compile).collect();
+        assert!(compile(0).is_some() && compile(LARGE_COUNT_MAX).is_none());
+        held.pop();
+        assert!(compile(LARGE_COUNT_MAX).is_some());
+    }
+
+    #[test]
+    fn a_bracket_and_a_colon_that_begin_no_name_stand_for_themselves() {
+        assert!(Pattern::compile("^[a[:]+[[:digit:]]$").unwrap().is_match("a[:1"));
     }
 }

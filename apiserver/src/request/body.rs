@@ -24,9 +24,9 @@ impl RequestBody {
         Self { incoming, record }
     }
 
-    /// How large its client says that it is; 0 if it does not say.
-    pub(crate) fn announced_bytes(&self) -> usize {
-        usize::try_from(self.incoming.size_hint().lower()).unwrap_or(usize::MAX)
+    /// How large its client says that it is.
+    pub(crate) fn announced_bytes(&self) -> Option<usize> {
+        self.incoming.size_hint().exact()?.try_into().ok()
     }
 }
 

@@ -49,6 +49,7 @@ pub(super) fn evaluate<'v>(
     let mut evaluator = Evaluator { stack: variables, spent: 0, max: cost_max };
     let allowance = Allowance::of_cost(cost_max);
     let value = evaluator.value(expression);
+    super::functions::forget_patterns();
     // Whoever gets it may write it out; and nothing holds that was found after the last step.
     let value = effort::copy_deep(value.as_ref().unwrap_or(&Value::Null)).and(value);
     (value, evaluator.spent.max(allowance.used()))

@@ -356,5 +356,8 @@ fn work_that_costs_do_not_see_ends_an_evaluation_too() {
 
 #[test]
 fn an_expression_that_is_not_written_out_is_compiled_once_for_many_texts() {
-    check(&[("lists.range(10000).all(n, !''.matches(self.s))", "true")]);
+    check(&[(
+        "lists.range(1000).all(n, self.tags.all(tag, !''.matches(tag + '.{1,253}')))",
+        "true",
+    )]);
 }

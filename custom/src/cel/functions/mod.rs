@@ -23,6 +23,7 @@ use super::eval::EvalError;
 use super::signature::Native;
 use super::value::Value;
 
+pub(super) use self::regex::forget_patterns;
 pub(super) use semver::Semver;
 pub(super) use time::{duration, timestamp};
 

@@ -1,45 +1,49 @@
 //! Regular expressions. Those that are written out were compiled with the expression.
 
-use std::cell::Cell;
+use std::cell::RefCell;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::Arc;
 
 use super::{Evaluated, mismatch};
 use crate::cel::effort;
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
-use crate::pattern::{Pattern, PatternError};
+use crate::pattern::{COMPILED_BYTES_MAX, Pattern};
 
-/// The steps that it takes to compile an expression: an ordinary one, a large one, and each byte.
-const COMPILE_STEPS: usize = 10_000;
-const LARGE_COMPILE_STEPS: usize = 10_000_000;
-const BYTE_STEPS: usize = 500;
+/// Within so many bytes an expression is compiled, one try after the other; each try is paid for.
+const TRIES_BYTES: [usize; 3] =
+    [COMPILED_BYTES_MAX / 64, COMPILED_BYTES_MAX / 8, COMPILED_BYTES_MAX];
+/// The steps that it takes to read a byte of an expression.
+const BYTE_STEPS: usize = 200;
 
 thread_local! {
-    /// A rule mostly tries one expression on many texts.
-    static LAST: Cell<Option<Arc<Pattern>>> = const { Cell::new(None) };
+    /// What this evaluation has compiled: a rule mostly tries few expressions on many texts.
+    static COMPILED: RefCell<BTreeMap<Arc<str>, Arc<Pattern>>> = RefCell::default();
+}
+
+/// To be called when an evaluation is over.
+pub(in crate::cel) fn forget_patterns() {
+    COMPILED.with_borrow_mut(BTreeMap::clear);
 }
 
 fn compiled(pattern: &Value<'_>) -> Result<Arc<Pattern>, EvalError> {
     match pattern {
         Value::Pattern(pattern) => Ok(Arc::clone(&pattern.0)),
-        Value::Text(text) => {
-            let last = LAST.take().filter(|last| last.text == **text);
-            let pattern = last.map_or_else(|| compile(text), Ok)?;
-            LAST.set(Some(Arc::clone(&pattern)));
-            Ok(pattern)
-        }
+        Value::Text(text) => COMPILED.with_borrow_mut(|all| match all.entry(Arc::clone(text)) {
+            Entry::Occupied(known) => Ok(Arc::clone(known.get())),
+            Entry::Vacant(place) => Ok(Arc::clone(place.insert(compile(text, &TRIES_BYTES)?))),
+        }),
         _ => Err(EvalError::NoSuchOverload),
     }
 }
 
-fn compile(text: &str) -> Result<Arc<Pattern>, EvalError> {
-    effort::take(COMPILE_STEPS + BYTE_STEPS * text.len())?;
-    let mut pattern = Pattern::compile_small(text);
-    if pattern.as_ref().is_err_and(PatternError::is_of_size) {
-        effort::take(LARGE_COMPILE_STEPS)?;
-        pattern = Pattern::compile(text);
+fn compile(text: &str, tries_bytes: &[usize]) -> Result<Arc<Pattern>, EvalError> {
+    let (bytes_max, further) = tries_bytes.split_first().ok_or(EvalError::TooCostly)?;
+    effort::take(bytes_max / 2 + BYTE_STEPS * text.len())?;
+    match Pattern::compile_within(text, *bytes_max) {
+        Err(error) if error.is_of_size() => compile(text, further),
+        compiled => compiled.map(Arc::new).map_err(|error| EvalError::message(error.to_string())),
     }
-    pattern.map(Arc::new).map_err(|error| EvalError::message(error.to_string()))
 }
 
 pub(super) fn matches<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
