@@ -6,6 +6,7 @@ use std::time::Duration;
 use api::time::{Clock, SystemClock};
 use storage::fault::Faults;
 use storage::{Backend, Change, Key};
+use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use validation::flowcontrol::{Context, Gates};
 
@@ -77,6 +78,8 @@ pub struct Server {
     pub audit: Option<Arc<Audit>>,
     /// What is being served, and whether the server is about to end.
     pub draining: Draining,
+    /// Where its tasks run.
+    pub runtimes: Vec<Handle>,
     /// The chance that a request ends its connection of many streams.
     pub goaway_chance: f64,
     /// Cancelled when the server stops.
@@ -167,7 +170,9 @@ pub async fn start_with_clock(
     let metrics =
         counting.into_metrics(about(config, now), Arc::clone(in_flight), controller.cloned());
     let metrics = Arc::new(metrics);
+    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
     let server = Arc::new(Server {
+        runtimes: workers.handles().cloned().chain([Handle::current()]).collect(),
         admission: admission_config::complete(config)?,
         dynamic: DynamicAdmission::default(),
         services: ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports),
@@ -204,7 +209,6 @@ pub async fn start_with_clock(
     kubeconfig.write(&config.kubeconfig_out).map_err(|error| error.to_string())?;
     let reloading = secure_serving::keep_reloading(config.clone(), pki, listener.reloader());
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
-    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
     Ok(Ready { server, listener, workers, shutdown, url })
 }
 

@@ -38,9 +38,12 @@ impl Workers {
 
     /// The one with the fewest connections and streams.
     pub(super) fn least_busy(&self) -> Handle {
-        let runtimes = self.0.iter().filter_map(|worker| worker.0.as_ref());
-        let least = runtimes.min_by_key(|runtime| runtime.metrics().num_alive_tasks());
-        least.map_or_else(Handle::current, |runtime| runtime.handle().clone())
+        let least = self.handles().min_by_key(|runtime| runtime.metrics().num_alive_tasks());
+        least.map_or_else(Handle::current, Handle::clone)
+    }
+
+    pub(crate) fn handles(&self) -> impl Iterator<Item = &Handle> {
+        self.0.iter().filter_map(|worker| worker.0.as_ref()).map(Runtime::handle)
     }
 }
 

@@ -144,6 +144,12 @@ impl Metrics {
         self.families.gauge(name, labels).get().set(float(requests));
     }
 
+    /// Notes how many tasks there are.
+    pub fn note_tasks(&self, runtimes: &[tokio::runtime::Handle]) {
+        let tasks = runtimes.iter().map(|runtime| runtime.metrics().num_alive_tasks() as u64);
+        self.families.gauge("go_goroutines", Vec::new()).get().set(float(tasks.sum()));
+    }
+
     /// Notes how many objects of a resource are stored, and how large they are together.
     pub fn note_objects(&self, group: &str, resource: &str, count: u64, bytes: u64) {
         let labels = || labels([("group", group), ("resource", resource)]);

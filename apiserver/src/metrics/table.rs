@@ -233,6 +233,13 @@ const SERVER: &[Metric] = &[
         "Whether a feature gate is on",
     ),
     Metric::new(
+        "go_goroutines",
+        Gauge,
+        Alpha,
+        &[],
+        "Number of tasks, under the name that dashboards know",
+    ),
+    Metric::new(
         "process_cpu_seconds_total",
         Counter,
         Alpha,

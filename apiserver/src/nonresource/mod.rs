@@ -55,7 +55,10 @@ pub(crate) async fn serve(
         "/apis" | "/apis/" => discovery(&request, documents.groups(), documents.all_groups()),
         _ if without_slashes == "/version" => version(&request),
         _ if path.starts_with("/version/") => Err(Status::unknown_resource().into()),
-        "/metrics" => Ok(metrics(server, &request, server.metrics.text())),
+        "/metrics" => {
+            server.metrics.note_tasks(&server.runtimes);
+            Ok(metrics(server, &request, server.metrics.text()))
+        }
         "/metrics/slis" => {
             let start_seconds = server.metrics.start_seconds();
             Ok(metrics(server, &request, server.health.indicators.text(start_seconds)))

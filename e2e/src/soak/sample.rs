@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use crate::case::Call;
 use crate::error::Error;
 use crate::server::Server;
 use crate::usage;
@@ -19,6 +20,8 @@ pub struct Sample {
     pub descriptors: u64,
     /// Threads.
     pub threads: u64,
+    /// Tasks on them.
+    pub tasks: u64,
     /// Files of the data directory, in kilobytes.
     pub disk_kilobytes: u64,
     /// Half of the requests since the sample before took no longer.
@@ -45,6 +48,7 @@ impl Sample {
             after,
             memory_kilobytes: usage::kilobytes(pid, "VmRSS").unwrap_or_default(),
             threads: usage::threads(pid).unwrap_or_default(),
+            tasks: tasks(server)?,
             descriptors: u64::try_from(descriptors.count()).unwrap_or(u64::MAX),
             disk_kilobytes: usage::folder_bytes(&data).map_err(Error::file(&data))? / 1024,
             median: part(50).unwrap_or_default(),
@@ -54,16 +58,24 @@ impl Sample {
     }
 }
 
+fn tasks(server: &Server) -> Result<u64, Error> {
+    let metrics = server.target().call(&Call::of("GET", "/metrics"))?.body;
+    let metrics = String::from_utf8_lossy(&metrics);
+    let tasks = metrics.lines().find_map(|line| line.strip_prefix("go_goroutines ")?.parse().ok());
+    tasks.ok_or_else(|| Error::Http("the metrics do not tell how many tasks there are".to_owned()))
+}
+
 impl fmt::Display for Sample {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{:6.0} s  memory {:7} kB  descriptors {:4}  threads {:3}  disk {:8} kB  requests {:6}  \
-             p50 {:7.1} ms  p99 {:7.1} ms",
+            "{:6.0} s  memory {:7} kB  descriptors {:4}  threads {:3}  tasks {:4}  disk {:8} kB  \
+             requests {:6}  p50 {:7.1} ms  p99 {:7.1} ms",
             self.after.as_secs_f64(),
             self.memory_kilobytes,
             self.descriptors,
             self.threads,
+            self.tasks,
             self.disk_kilobytes,
             self.requests,
             self.median.as_secs_f64() * 1e3,

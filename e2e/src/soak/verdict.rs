@@ -6,10 +6,11 @@ use super::{Sample, Soak};
 
 /// How much more there may be at the end than at the start, in parts of a hundred.
 const GROWTH_MAX: f64 = 0.10;
-/// What may come on top of that: memory in kilobytes, descriptors, disk in kilobytes. Small servers
+/// What may come on top of that: memory in kilobytes, descriptors, tasks, disk in kilobytes. Small servers
 /// grow by large parts when they open a file more.
 const MEMORY_SLACK: f64 = 2.0 * 1024.0;
 const DESCRIPTORS_SLACK: f64 = 32.0;
+const TASKS_SLACK: f64 = 32.0;
 const DISK_SLACK: f64 = 32.0 * 1024.0;
 /// Of how many parts of the time the start and the end are averages.
 const PARTS: usize = 5;
@@ -63,7 +64,7 @@ fn float(number: u64) -> f64 {
 #[derive(Debug)]
 pub struct Verdict<'s> {
     soak: &'s Soak,
-    series: [Series; 3],
+    series: [Series; 5],
 }
 
 impl<'s> Verdict<'s> {
@@ -74,7 +75,14 @@ impl<'s> Verdict<'s> {
         let series = [
             Series::of("memory, kB", MEMORY_SLACK, &values(|sample| sample.memory_kilobytes)),
             Series::of("descriptors", DESCRIPTORS_SLACK, &values(|sample| sample.descriptors)),
+            Series::of("tasks", TASKS_SLACK, &values(|sample| sample.tasks)),
             Series::of("disk, kB", DISK_SLACK, &values(|sample| sample.disk_kilobytes)),
+            // Told and not judged: it follows what else the machine does.
+            Series::of(
+                "p50, µs",
+                f64::INFINITY,
+                &values(|sample| sample.median.as_micros() as u64),
+            ),
         ];
         Self { soak, series }
     }
@@ -121,6 +129,7 @@ mod tests {
             memory_kilobytes: memory(at),
             descriptors: 50,
             threads: 8,
+            tasks: 50,
             disk_kilobytes: 1000,
             median: Duration::ZERO,
             slowest: Duration::ZERO,
@@ -148,6 +157,13 @@ mod tests {
     fn one_wrong_answer_is_enough() {
         let mut soak = soak(|_| 100_000);
         soak.surprises.push("500 to a GET".to_owned());
+        assert!(!Verdict::on(&soak).is_good());
+    }
+
+    #[test]
+    fn tasks_that_never_end_are_seen_though_they_take_little_memory() {
+        let mut soak = soak(|_| 100_000);
+        soak.samples.iter_mut().for_each(|sample| sample.tasks += 2 * sample.after.as_secs());
         assert!(!Verdict::on(&soak).is_good());
     }
 }
