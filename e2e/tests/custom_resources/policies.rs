@@ -152,3 +152,33 @@ fn a_loop_sees_its_items_in_a_policy_without_variables() {
     refused(&running, &map("a", &json!({ "a": "1", "secret": "1" })));
     running.done("POST", MAPS, map("a", &json!({ "a": "1" })));
 }
+
+#[test]
+fn policies_see_objects_as_the_server_reads_them_whatever_a_client_spells_out() {
+    let running = Running::new();
+    let (accounts, sets) = (
+        "/api/v1/namespaces/default/serviceaccounts",
+        "/apis/apps/v1/namespaces/default/replicasets",
+    );
+    let (named, labels) = (json!({ "metadata": { "name": "a" } }), json!({ "a": "a" }));
+    let template = json!({ "metadata": { "labels": labels },
+        "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    let spec = json!({ "selector": { "matchLabels": labels }, "template": template });
+    running.done("POST", accounts, named.clone());
+    running.done("POST", sets, json!({ "metadata": { "name": "a" }, "spec": spec }));
+    let rule = json!({ "operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"],
+        "resources": ["serviceaccounts", "serviceaccounts/token", "replicasets/scale"] });
+    let spec = json!({ "matchConstraints": { "resourceRules": [rule] }, "validations": [
+        { "expression": "object.metadata.namespace == 'default'" },
+        { "expression": "oldObject == null || has(object.metadata.resourceVersion)" },
+        { "expression": "!object.?spec.replicas.hasValue()" },
+    ] });
+    let bound = json!({ "policyName": "seen", "validationActions": ["Deny"] });
+    define(&running, policy("seen", &spec), &[binding("seen", &bound)]);
+    deny_marked(&running);
+    running.done("POST", &format!("{accounts}/a/token"), json!({ "spec": {} }));
+    running.done("PUT", &format!("{accounts}/a"), named);
+    let scale =
+        |to: u8| running.merge(&format!("{sets}/a/scale"), json!({ "spec": { "replicas": to } })).0;
+    assert_eq!([2, 0].map(scale), [422, 200]);
+}

@@ -149,7 +149,11 @@ async fn admit(
     live: &Value,
     options: &WriteOptions,
 ) -> Result<Option<i64>, Status> {
-    let objects = Objects { object: Some(scale), old: Some(live) };
+    let mut shown = scale.clone();
+    if let Some(said) = shown.get_mut("spec") {
+        *said = spec(replicas(scale));
+    }
+    let objects = Objects { object: Some(&shown), old: Some(live) };
     let changed =
         call.admit_action(Operation::Update, "scale", kind(), objects, options.dry_run).await?;
     Ok(changed.as_ref().map(replicas).filter(|decided| *decided != replicas(scale)))
@@ -157,6 +161,11 @@ async fn admit(
 
 fn replicas(scale: &Value) -> i64 {
     scale["spec"]["replicas"].as_i64().unwrap_or(0)
+}
+
+/// Of no replicas a Scale says nothing.
+fn spec(replicas: i64) -> Value {
+    if replicas == 0 { json!({}) } else { json!({ "replicas": replicas }) }
 }
 
 fn with_replicas(mut scale: Value, replicas: Option<i64>) -> Value {
@@ -274,7 +283,7 @@ fn scale_of(resource: &Resource, object: &Value) -> Value {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
         "metadata": scaled["metadata"],
-        "spec": if wished == 0 { json!({}) } else { json!({ "replicas": wished }) },
+        "spec": spec(wished),
         "status": status,
     })
 }

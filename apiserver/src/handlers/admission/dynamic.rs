@@ -283,6 +283,12 @@ impl Call<'_> {
                 _ => options("CreateOptions", None, dry_run),
             },
         };
+        // A client cannot hide where it acts by leaving that to the path.
+        let mut placed = objects.object.filter(|_| operation == Operation::Create).cloned();
+        if let Some(object) = &mut placed {
+            metadata::set(object, "namespace", self.namespace.as_str().into());
+        }
+        let objects = Objects { object: placed.as_ref().or(objects.object), ..objects };
         Box::pin(self.server.admit_whole(&request, objects)).await
     }
 }

@@ -92,12 +92,12 @@ impl WriteContext<'_> {
         self.check_parameters(Some(live), &object)?;
         self.check_signer(Some(live), &object)?;
         self.warn(&object, Some(live));
+        metadata::set_resource_version(&mut object, existing.modified.0);
         self.admit_valid(&object, Some(live)).await?;
         self.resource.drop_empty(&mut object);
         // Nothing is stored of what once led to an object.
         metadata::set(&mut object, "selfLink", Value::Null);
 
-        metadata::set_resource_version(&mut object, existing.modified.0);
         keep_times_if_unchanged(live, &mut object);
         if self.may_go(&object) {
             return self.remove(key, existing.modified, object, raw).await;
