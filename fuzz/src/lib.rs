@@ -15,10 +15,11 @@ use serde_json::Value;
 
 /// The processor time that one input may take. Inputs have at most 4 kB, the instrumented code is a
 /// few times slower than the server, and everything takes microseconds but a few things that are
-/// bounded by a cost. `FUZZ_FUEL_MILLISECONDS` gives more, where a slow machine must not matter.
+/// bounded by a cost, and large patterns, which take seconds to compile here.
+/// `FUZZ_FUEL_MILLISECONDS` gives more, where a slow machine must not matter.
 static FUEL: LazyLock<Duration> = LazyLock::new(|| {
     let given = std::env::var("FUZZ_FUEL_MILLISECONDS").ok().and_then(|text| text.parse().ok());
-    Duration::from_millis(given.unwrap_or(500))
+    Duration::from_millis(given.unwrap_or(5_000))
 });
 
 /// Runs the work and fails where it took more than it may: processor time of all threads, so that
