@@ -164,9 +164,9 @@ fn condition_update(schema: &FlowSchema, found: bool) -> Option<ConditionUpdate>
     } else {
         ("True", "NotFound", "but there is no such object")
     };
-    let message = format!(
-        "This FlowSchema references the PriorityLevelConfiguration object named {name:?} {end}"
-    );
+    // The names of levels need no escapes.
+    let start = "This FlowSchema references the PriorityLevelConfiguration object named \"";
+    let message = [start, name, "\" ", end].concat();
     let current = schema.status.conditions.iter().find(|c| c.condition_type == "Dangling");
     if current.is_some_and(|c| c.status == status && c.reason == reason && c.message == message) {
         return None;

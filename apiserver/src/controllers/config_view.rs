@@ -62,9 +62,11 @@ impl<T: DeserializeOwned> View<T> {
                 self.events = self.kind.store.cache.subscribe_with_state();
                 return;
             };
-            let mut found = self.take(&event, matters);
+            self.count(&event);
+            let mut found = matters(&event);
             while let Ok(event) = self.events.events.try_recv() {
-                found |= self.take(&event, matters);
+                self.count(&event);
+                found = found || matters(&event);
             }
             if found {
                 return;
@@ -77,8 +79,7 @@ impl<T: DeserializeOwned> View<T> {
         !self.events.events.is_empty()
     }
 
-    fn take(&self, event: &Event<Object>, matters: fn(&Event<Object>) -> bool) -> bool {
+    fn count(&self, event: &Event<Object>) {
         self.metrics.sent(event.current.object.item_json().len());
-        matters(event)
     }
 }

@@ -48,7 +48,7 @@ impl Kind {
 
     /// A stored object; `None` if it cannot be read.
     pub(super) fn read<T: DeserializeOwned>(&self, object: &Object) -> Option<T> {
-        serde_json::from_value(object.value(&self.store.resource)).ok()
+        serde_json::from_slice(&object.full_json(&self.store.resource)).ok()
     }
 
     /// Writes as a field manager.
