@@ -7,6 +7,8 @@ use std::task::Poll;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
+use crate::handlers::Place;
+
 /// From how many bytes of JSON on it is long: some milliseconds' worth.
 pub(crate) const LONG_BYTES_MIN: usize = 256 * 1024;
 /// From how many objects on it is long.
@@ -16,11 +18,13 @@ pub(crate) const LONG_OBJECTS_MIN: usize = 200;
 const COMPILED_GROUPS: [&str; 2] = ["apiextensions.k8s.io", "admissionregistration.k8s.io"];
 
 /// Whether a request with a body of that size, if it is known, is a write that may be long.
-pub(crate) fn is_write(api_group: &str, body_bytes: Option<usize>) -> bool {
-    match body_bytes {
-        Some(0) => false,
-        Some(1..LONG_BYTES_MIN) => COMPILED_GROUPS.contains(&api_group),
-        _ => true,
+pub(crate) fn is_write(place: &Place, body_bytes: Option<usize>) -> bool {
+    match (body_bytes, place) {
+        (None | Some(LONG_BYTES_MIN..), _) => true,
+        (Some(1..), Place::Stored { resource, .. }) => {
+            resource.strategy.has_expressions() || COMPILED_GROUPS.contains(&&*resource.kind.group)
+        }
+        _ => false,
     }
 }
 
@@ -32,6 +36,15 @@ pub(crate) fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
         Some(Ok(RuntimeFlavor::MultiThread)) => tokio::task::block_in_place(work),
         _ => work(),
     }
+}
+
+/// Evaluates expressions of admission, which may take seconds and much memory however small the
+/// object is: two at a time.
+pub(crate) async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
+    // Not those of `drive`: a driven future that was given one could not get another to go on.
+    static TURNS: Semaphore = Semaphore::const_new(2);
+    let _turn = TURNS.acquire().await;
+    run(true, expressions)
 }
 
 /// Awaits a future of which any step may be long, such as the write of a large object. Only two take

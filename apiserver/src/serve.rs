@@ -374,7 +374,7 @@ async fn dispatch(
                 let watching = server.metrics.requests.watching(endpoint, Instant::now());
                 *request.record.watching.lock() = Some(watching);
             }
-            let is_long = long_work::is_write(&info.api_group, request.body.announced_bytes());
+            let is_long = long_work::is_write(&place, request.body.announced_bytes());
             let serving = pin!(handlers::serve(server, request, place));
             if is_long { long_work::drive(serving).await } else { serving.await }
         }

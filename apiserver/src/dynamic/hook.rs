@@ -12,6 +12,7 @@ use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use super::seen::Seen;
 use crate::codec::json as text;
+use crate::long_work;
 use crate::resources::Resource;
 use crate::webhook::{ConfigError, Webhook};
 
@@ -75,7 +76,7 @@ impl Hook {
             return Ok(Some(resource));
         }
         let seen = Seen::of(request, &resource, objects).await?;
-        match seen.subject().and_then(|subject| self.conditions.hold(&subject)) {
+        match long_work::evaluate(|| self.conditions.hold(&seen.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
             Err(_) if !self.fails => Ok(None),

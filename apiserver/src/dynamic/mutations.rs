@@ -15,6 +15,7 @@ use super::mutate::Mutated;
 use super::request::{Objects, Operation, Request};
 use super::round::Round;
 use super::seen::Seen;
+use crate::long_work;
 use crate::resources::Resource;
 
 /// All policies that are bound, in the order of their names.
@@ -190,7 +191,7 @@ impl Invocation<'_> {
         };
         let objects = Objects { object: object.as_ref(), old };
         let mut seen = Seen::of(request, &self.resource, objects).await?;
-        match self.subject(&seen).and_then(|subject| mutations.concerns(&subject)) {
+        match long_work::evaluate(|| mutations.concerns(&self.subject(&seen)?)).await {
             Ok(true) => {}
             Ok(false) => return Ok(Mutated::Unchanged),
             Err(why) => {
@@ -209,7 +210,8 @@ impl Invocation<'_> {
                 let objects = Objects { object: Some(current), old };
                 seen = Seen::of(request, &self.resource, objects).await?;
             }
-            let change = self.subject(&seen).and_then(|subject| mutations.change(index, &subject));
+            let change =
+                long_work::evaluate(|| mutations.change(index, &self.subject(&seen)?)).await;
             let changed = match change {
                 Ok(change) => apply::changed(request, &self.resource, current, change).await,
                 Err(why) => Err(ApplyError::Policy(why)),

@@ -10,6 +10,7 @@ use self::audit::{Failure, Notes};
 use super::bound::{self, Binding, Bound, Params};
 use super::request::{Objects, Request};
 use super::seen::Seen;
+use crate::long_work;
 
 /// All policies that are bound, in the order of their names.
 #[derive(Debug, Default)]
@@ -75,13 +76,16 @@ impl Bound<Policy> {
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
         let seen = Seen::of(request, &resource, objects).await?;
-        let subject = seen.subject().map_err(|why| Status::internal_error(&why))?;
-        let mut notes = Notes::default();
-        for binding in bindings {
-            self.check_binding(binding, request, &subject, verdict, &mut notes);
-        }
-        notes.publish(&self.name, request);
-        Ok(())
+        long_work::evaluate(|| {
+            let subject = seen.subject().map_err(|why| Status::internal_error(&why))?;
+            let mut notes = Notes::default();
+            for binding in bindings {
+                self.check_binding(binding, request, &subject, verdict, &mut notes);
+            }
+            notes.publish(&self.name, request);
+            Ok(())
+        })
+        .await
     }
 
     fn check_binding<'p>(

@@ -40,6 +40,11 @@ pub trait Strategy: Send + Sync {
         true
     }
 
+    /// Whether objects are validated by expressions in CEL, which may take long.
+    fn has_expressions(&self) -> bool {
+        false
+    }
+
     /// Why no object can be created for now, if so.
     fn creation_refusal(&self) -> Option<&'static str> {
         None

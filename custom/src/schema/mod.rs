@@ -165,6 +165,12 @@ impl Schema {
         errors
     }
 
+    /// Whether it has `x-kubernetes-validations` anywhere.
+    #[must_use]
+    pub fn has_rules(&self) -> bool {
+        self.rules.is_some()
+    }
+
     /// What rules in CEL say of a changed object and [`validate`](Self::validate) lets through, for it
     /// was so before.
     #[must_use]

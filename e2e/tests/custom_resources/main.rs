@@ -8,6 +8,7 @@
 mod admission;
 mod bounds;
 mod conversion;
+mod costly;
 mod definitions;
 mod documents;
 mod mutations;

@@ -24,7 +24,7 @@ pub(crate) fn binding(name: &str, spec: &Value) -> Value {
     json!({ "metadata": { "name": name }, "spec": spec })
 }
 
-fn define(running: &Running, policy: Value, bindings: &[Value]) {
+pub(crate) fn define(running: &Running, policy: Value, bindings: &[Value]) {
     running.done("POST", &format!("{GROUP}/validatingadmissionpolicies"), policy);
     for binding in bindings {
         let path = format!("{GROUP}/validatingadmissionpolicybindings");

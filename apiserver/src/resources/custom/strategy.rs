@@ -60,6 +60,10 @@ impl Strategy for CustomStrategy {
         false
     }
 
+    fn has_expressions(&self) -> bool {
+        self.schema.has_rules()
+    }
+
     fn creation_refusal(&self) -> Option<&'static str> {
         self.terminating
             .then_some("create not allowed while custom resource definition is terminating")
