@@ -16,11 +16,10 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// # Errors
 ///
 /// One line for people.
-pub(crate) async fn listen(config: &Config, pki: &Pki) -> Result<Listener, String> {
+pub(crate) fn listen(config: &Config, pki: &Pki) -> Result<Listener, String> {
     let tls = tls(config, pki).map_err(|error| error.to_string())?;
     let address = SocketAddr::new(config.bind_address, config.secure_port);
     let listener = Listener::bind(address, tls)
-        .await
         .map_err(|error| format!("cannot listen on {address}: {error}"))?;
     Ok(listener.with_bounds(config.connections))
 }

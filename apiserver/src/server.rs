@@ -154,7 +154,7 @@ pub async fn start_with_clock(
         })
     };
     let (pki, resources, ()) = tokio::try_join!(pki, resources, note_installation(&backend, now))?;
-    let listener = secure_serving::listen(config, &pki).await?;
+    let listener = secure_serving::listen(config, &pki)?;
     let address = listener.local_address().map_err(|error| error.to_string())?;
     let url = format!("https://{}", pki::reachable(address));
 

@@ -56,7 +56,7 @@ impl Connection for Documents {
 }
 
 impl Provider {
-    async fn start() -> Self {
+    fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let authority = Authority::load_or_make(directory.path()).unwrap();
         let subject =
@@ -67,7 +67,7 @@ impl Provider {
         let (certificate, key) = (file(pair.certificate), file(pair.key));
         let tls = Tls::try_new(&certificate, &key, Authorities::default()).unwrap();
         let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-        let listener = Listener::bind(anywhere, tls).await.unwrap();
+        let listener = Listener::bind(anywhere, tls).unwrap();
         let url = format!("https://localhost:{}", listener.local_address().unwrap().port());
         let provider = Self {
             name: Arc::new(ArcSwap::from_pointee(url.clone())),
@@ -113,14 +113,14 @@ async fn failure(config: &IssuerConfig) -> String {
 
 #[tokio::test]
 async fn keys_are_found_by_discovery() {
-    let provider = Provider::start().await;
+    let provider = Provider::start();
     assert!(Source::new(&provider.config(), &[]).fetch().await.unwrap().is_empty());
     assert_eq!(provider.fetched(), 1);
 }
 
 #[tokio::test]
 async fn issuers_that_cannot_be_trusted_give_no_keys() {
-    let (provider, other) = (Provider::start().await, Provider::start().await);
+    let (provider, other) = (Provider::start(), Provider::start());
     let config = provider.config();
     let strange =
         IssuerConfig { certificate_authority: Some(other.authority.clone()), ..config.clone() };
@@ -145,7 +145,7 @@ async fn issuers_that_cannot_be_trusted_give_no_keys() {
 
 #[tokio::test]
 async fn a_file_stands_in_for_the_issuer() {
-    let provider = Provider::start().await;
+    let provider = Provider::start();
     let directory = tempfile::tempdir().unwrap();
     let path: PathBuf = directory.path().join("keys.json");
     let source = Source::new(&provider.config(), &[(provider.url.clone(), path.clone())]);
@@ -157,7 +157,7 @@ async fn a_file_stands_in_for_the_issuer() {
 
 #[tokio::test]
 async fn requests_wait_for_keys_but_do_not_have_them_fetched_at_will() {
-    let provider = Provider::start().await;
+    let provider = Provider::start();
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
     assert!(issuers.catch_up(&provider.url).await, "the first keys are waited for");
     let fetched = provider.fetched();

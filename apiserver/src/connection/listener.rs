@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_util::task::TaskTracker;
 
 use super::places::Places;
@@ -38,9 +38,13 @@ impl Listener {
     /// # Errors
     ///
     /// That of the operating system, such as a port that is taken.
-    pub async fn bind(address: SocketAddr, tls: Tls) -> io::Result<Self> {
+    pub fn bind(address: SocketAddr, tls: Tls) -> io::Result<Self> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+        // A server that starts again need not wait until its old connections are forgotten.
+        socket.set_reuseaddr(true)?;
+        socket.bind(address)?;
         Ok(Self {
-            socket: TcpListener::bind(address).await?,
+            socket: socket.listen(limits::BACKLOG)?,
             tls: Arc::new(ArcSwap::from_pointee(tls)),
             places: Places::of(Bounds::default()),
             streams_max: Bounds::default().streams_max,

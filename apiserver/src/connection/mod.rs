@@ -80,6 +80,9 @@ pub mod limits {
     pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
     /// How long connections may go on when the server stops and all requests were answered.
     pub const DRAIN_MAX: Duration = Duration::from_secs(1);
+    /// How many connections may wait to be accepted, if the system allows so many. One more is not
+    /// answered, and tries again only after a second.
+    pub const BACKLOG: u32 = 4096;
     /// How long the server accepts nothing after it could not, for want of file descriptors.
     pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 }

@@ -187,9 +187,9 @@ struct Running {
 }
 
 impl Running {
-    async fn start(tls: Tls) -> Self {
+    fn start(tls: Tls) -> Self {
         let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-        Self::run(Listener::bind(anywhere, tls).await.unwrap())
+        Self::run(Listener::bind(anywhere, tls).unwrap())
     }
 
     fn run(listener: Listener) -> Self {

@@ -10,14 +10,14 @@ async fn seen(server: &Running, connector: &TlsConnector) -> String {
 #[tokio::test]
 async fn a_certificate_of_our_authority_is_verified() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     assert_eq!(seen(&server, &made.connector("http/1.1", Some(&made.client))).await, "verified");
 }
 
 #[tokio::test]
 async fn other_certificates_are_seen_and_not_verified() {
     let (made, other) = (make(), make());
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     for stranger in [&other.client, &other.server, &made.server] {
         let connector = made.connector("http/1.1", Some(stranger));
         assert_eq!(seen(&server, &connector).await, "unverified");
@@ -32,7 +32,7 @@ async fn without_client_authorities_no_certificate_is_verified() {
         &file("server.key", &made.server.key),
         Authorities::default(),
     );
-    let server = Running::start(tls.unwrap()).await;
+    let server = Running::start(tls.unwrap());
     assert_eq!(seen(&server, &made.connector("http/1.1", Some(&made.client))).await, "unverified");
 }
 
@@ -47,7 +47,7 @@ async fn certificates_of_front_proxies_have_an_authority_of_their_own() {
             front_proxies: Some(&file("proxies.crt", &proxies.authority)),
         },
     );
-    let server = Running::start(tls.unwrap()).await;
+    let server = Running::start(tls.unwrap());
     for (pair, expected) in [(&made.client, "verified"), (&proxies.client, "proxied")] {
         assert_eq!(seen(&server, &made.connector("http/1.1", Some(pair))).await, expected);
     }
@@ -56,7 +56,7 @@ async fn certificates_of_front_proxies_have_an_authority_of_their_own() {
 #[tokio::test]
 async fn reloaded_certificates_serve_the_next_connection() {
     let (made, other) = (make(), make());
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).await.unwrap();
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
     let reloader = listener.reloader();
     let server = Running::run(listener);
     let mut before = made.connect(&server, "http/1.1").await;

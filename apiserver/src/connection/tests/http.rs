@@ -4,7 +4,7 @@ use crate::connection::{MinVersion, Protocol};
 #[tokio::test]
 async fn http_1_requests_are_answered_one_after_the_other() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     for protocol in ["http/1.1", ""] {
         let mut stream = made.connect(&server, protocol).await;
         for _ in 0..2 {
@@ -19,7 +19,7 @@ async fn http_1_requests_are_answered_one_after_the_other() {
 #[tokio::test]
 async fn http_2_requests_share_a_connection() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let stream = made.connect(&server, "h2").await;
     let (client, connection) = h2::client::handshake(stream).await.unwrap();
     let driver = tokio::spawn(connection);
@@ -35,7 +35,7 @@ async fn http_2_requests_share_a_connection() {
 #[tokio::test]
 async fn a_request_may_end_its_connection() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut stream = made.connect(&server, "http/1.1").await;
     send_get(&mut stream, "/close").await;
     let answer = read_to_end(&mut stream).await;
@@ -55,7 +55,7 @@ async fn a_request_may_end_its_connection() {
 #[tokio::test]
 async fn plain_http_is_told_to_use_https() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut stream = server.socket().await;
     send_get(&mut stream, "/").await;
     assert_eq!(
@@ -67,7 +67,7 @@ async fn plain_http_is_told_to_use_https() {
 #[tokio::test]
 async fn garbage_closes_the_connection_and_nothing_else() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     for garbage in [&b"\x00\x01\x02\x03\x04\x05\x06\x07"[..], b"SSH-2.0-client\r\n", &[22, 3, 1]] {
         let mut stream = server.socket().await;
         stream.write_all(garbage).await.unwrap();
@@ -85,7 +85,7 @@ async fn garbage_closes_the_connection_and_nothing_else() {
 #[tokio::test]
 async fn a_head_that_is_too_long_is_refused() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let (mut reader, mut writer) = tokio::io::split(made.connect(&server, "http/1.1").await);
     let head = format!("GET / HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(300 * 1024));
     // The server may close before it has read all of it.
@@ -98,7 +98,7 @@ async fn a_head_that_is_too_long_is_refused() {
 #[tokio::test]
 async fn as_many_headers_as_somebody_in_many_groups_needs_are_taken() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     for (headers, expected) in [(900, "HTTP/1.1 200 "), (2_000, "HTTP/1.1 431 ")] {
         let mut stream = made.connect(&server, "http/1.1").await;
         let groups = "Impersonate-Group: g\r\n".repeat(headers);
@@ -112,7 +112,7 @@ async fn as_many_headers_as_somebody_in_many_groups_needs_are_taken() {
 #[tokio::test]
 async fn a_request_names_one_host() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     for (head, expected) in [
         ("GET /close HTTP/1.1\r\nHost: a\r\n", "HTTP/1.1 200 "),
         ("GET /close HTTP/1.1\r\nHost: a\r\nHost: b\r\n", "HTTP/1.1 400 "),
@@ -137,7 +137,7 @@ async fn the_streams_of_a_connection_and_the_version_of_tls_are_as_the_flags_say
         Authorities::default(),
     );
     let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-    let listener = Listener::bind(anywhere, tls.unwrap()).await.unwrap();
+    let listener = Listener::bind(anywhere, tls.unwrap()).unwrap();
     let server = Running::run(listener.with_bounds(Bounds { streams_max: 7, ..Bounds::default() }));
     let stream = made.connect(&server, "h2").await;
     assert_eq!(stream.get_ref().1.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
@@ -157,7 +157,7 @@ async fn the_streams_of_a_connection_and_the_version_of_tls_are_as_the_flags_say
 #[tokio::test]
 async fn what_proves_who_somebody_is_is_not_shown_when_headers_are() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut stream = made.connect(&server, "http/1.1").await;
     let headers = "Authorization: Bearer abc\r\nSec-WebSocket-Protocol: def\r\nX: y";
     let request = format!("GET /close HTTP/1.1\r\nHost: a\r\n{headers}\r\n\r\n");

@@ -188,3 +188,15 @@ async fn an_answer_of_which_nobody_takes_anything_ends_the_connection() {
         assert_eq!(take_some(bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
     }
 }
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_burst_of_connections_waits_to_be_accepted() {
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), make().tls()).unwrap();
+    let address = listener.local_address().unwrap();
+    let allowed = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+    // Those that were closed keep their places.
+    for _ in 0..allowed.trim().parse::<u32>().unwrap().min(500) {
+        std::net::TcpStream::connect_timeout(&address, HANDSHAKE_MAX).unwrap();
+    }
+}

@@ -6,7 +6,7 @@ use crate::connection::limits::DRAIN_MAX;
 #[tokio::test]
 async fn a_stopped_server_ends_idle_connections_and_closes_its_port() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let _silent = server.socket().await;
     let mut idle = made.connect(&server, "http/1.1").await;
     send_get(&mut idle, "/").await;
@@ -20,7 +20,7 @@ async fn a_stopped_server_ends_idle_connections_and_closes_its_port() {
 #[tokio::test]
 async fn a_busy_connection_gets_a_moment_and_no_more() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut busy = made.connect(&server, "http/1.1").await;
     send_get(&mut busy, "/wait").await;
     server.is_waiting().await;
@@ -37,7 +37,7 @@ async fn a_busy_connection_gets_a_moment_and_no_more() {
 #[tokio::test]
 async fn a_server_that_is_told_twice_waits_for_nobody() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut busy = made.connect(&server, "http/1.1").await;
     send_get(&mut busy, "/wait").await;
     server.is_waiting().await;
@@ -52,7 +52,7 @@ async fn a_server_that_is_told_twice_waits_for_nobody() {
 #[tokio::test]
 async fn a_full_server_closes_what_is_too_much_until_one_leaves() {
     let made = make();
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).await.unwrap();
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
     let listener = listener.with_bounds(Bounds { connections_max: 1, ..Bounds::default() });
     let places = listener.places.clone();
     let server = Running::run(listener);

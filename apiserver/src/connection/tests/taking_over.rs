@@ -17,7 +17,7 @@ async fn take_over(server: &Running, stream: &mut TlsStream<TcpStream>) {
 #[tokio::test]
 async fn a_connection_that_was_taken_over_keeps_its_place() {
     let made = make();
-    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).await.unwrap();
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
     let places = listener.places.clone();
     let server = Running::run(listener);
     let mut first = made.connect(&server, "http/1.1").await;
@@ -28,7 +28,7 @@ async fn a_connection_that_was_taken_over_keeps_its_place() {
 #[tokio::test]
 async fn a_connection_that_was_taken_over_ends_with_the_server() {
     let made = make();
-    let server = Running::start(made.tls()).await;
+    let server = Running::start(made.tls());
     let mut stream = made.connect(&server, "http/1.1").await;
     take_over(&server, &mut stream).await;
     tokio::time::pause();
