@@ -45,7 +45,7 @@ impl<T: Copy + PartialEq> Durations<T> {
         }
     }
 
-    /// `count` gets all values up to now, and for how many nanoseconds each held.
+    /// `count` gets all values up to now, and for how many nanoseconds each held, be it none.
     pub(crate) fn settle(&mut self, now: Instant, count: impl FnMut(T, u64)) {
         self.note(now);
         self.count(count);
@@ -53,11 +53,8 @@ impl<T: Copy + PartialEq> Durations<T> {
 
     fn note(&mut self, now: Instant) {
         let passed = nanos(now.saturating_duration_since(self.since));
-        if passed == 0 {
-            // Whoever asked the time first need not come first.
-            return;
-        }
-        self.since = now;
+        // Whoever asked the time first need not come first.
+        self.since = self.since.max(now);
         match self.noted.iter_mut().find(|(value, _)| *value == self.value) {
             Some((_, nanos)) => *nanos += passed,
             None => self.noted.push((self.value, passed)),
@@ -103,7 +100,6 @@ mod tests {
             durations.settle(at(passed + 5), |value, nanos| {
                 *counted.entry(value).or_insert(0) += nanos;
             });
-            expected.retain(|_, nanos| *nanos > 0);
             prop_assert_eq!(counted, expected);
         }
     }
@@ -116,6 +112,6 @@ mod tests {
         let mut counted = Vec::new();
         durations.change(at(0), 'b', |value, nanos| counted.push((value, nanos)));
         durations.settle(at(12), |value, nanos| counted.push((value, nanos)));
-        assert_eq!(counted, [('b', 2)]);
+        assert_eq!(counted, [('a', 0), ('b', 2)]);
     }
 }

@@ -1,12 +1,10 @@
 //! Statistics of a number that changes over time (spec: apf 5.2).
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-/// Watches a number over a period.
+/// Sums up what a number was over a period. It has no clock: it is told for how long, in any order.
 #[derive(Debug, Clone)]
-pub struct Integrator {
-    value: f64,
-    changed: Instant,
+pub(crate) struct Integrator {
     elapsed: Duration,
     integral: f64,
     integral_of_square: f64,
@@ -49,48 +47,26 @@ const SMOOTHING: f64 = 0.977;
 const SMOOTHING_COMPLEMENT: f64 = 0.023;
 
 impl Integrator {
-    /// Starts at zero.
-    #[must_use]
-    pub fn new(now: Instant) -> Self {
-        Self {
-            value: 0.0,
-            changed: now,
-            elapsed: Duration::ZERO,
-            integral: 0.0,
-            integral_of_square: 0.0,
-            min: 0.0,
-            max: 0.0,
-        }
+    /// A period in which nothing was counted yet.
+    pub(crate) const fn new() -> Self {
+        let (min, max) = (f64::INFINITY, f64::NEG_INFINITY);
+        Self { elapsed: Duration::ZERO, integral: 0.0, integral_of_square: 0.0, min, max }
     }
 
-    /// The number is `value` from now on.
-    pub fn set(&mut self, now: Instant, value: f64) {
-        self.advance(now);
-        self.value = value;
+    /// The number is `value` for so many nanoseconds.
+    pub(crate) fn count(&mut self, value: f64, nanos: u64) {
+        let elapsed = Duration::from_nanos(nanos);
+        let weighted = value * elapsed.as_secs_f64();
+        self.elapsed += elapsed;
+        self.integral += weighted;
+        self.integral_of_square += value * weighted;
         self.min = self.min.min(value);
         self.max = self.max.max(value);
     }
 
     /// Ends the period and starts the next one.
-    pub fn reset(&mut self, now: Instant) -> Statistics {
-        self.advance(now);
-        let statistics = self.statistics();
-        *self =
-            Self { value: self.value, min: self.value, max: self.value, ..Self::new(self.changed) };
-        statistics
-    }
-
-    fn advance(&mut self, now: Instant) {
-        let elapsed = now.saturating_duration_since(self.changed);
-        if elapsed.is_zero() {
-            // Whoever asked the clock first need not come first.
-            return;
-        }
-        self.changed = now;
-        self.elapsed += elapsed;
-        let weighted = self.value * elapsed.as_secs_f64();
-        self.integral += weighted;
-        self.integral_of_square += self.value * weighted;
+    pub(crate) fn reset(&mut self) -> Statistics {
+        std::mem::replace(self, Self::new()).statistics()
     }
 
     fn statistics(&self) -> Statistics {
@@ -124,6 +100,7 @@ impl SeatDemandStatistics {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::durations::Durations;
     use crate::test_support::{Json, epoch, seconds, vectors};
 
     fn assert_statistics(actual: &Statistics, expected: &Json, case: &Json) {
@@ -146,14 +123,17 @@ mod tests {
     fn integrals_are_as_recorded() {
         for case in vectors("integrator").as_array().unwrap() {
             let start = epoch();
-            let mut integrator = Integrator::new(start);
+            let (mut durations, mut integrator) = (Durations::new(start, 0.0), Integrator::new());
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);
-                integrator.set(at, event["set"].as_f64().unwrap());
+                let value = event["set"].as_f64().unwrap();
+                durations.change(at, value, |value, nanos| integrator.count(value, nanos));
             }
             let end = start + seconds(&case["resetAtSecond"]);
-            assert_statistics(&integrator.reset(end), &case["result"], case);
-            assert_statistics(&integrator.reset(end), &case["immediatelyAfterReset"], case);
+            for period in ["result", "immediatelyAfterReset"] {
+                durations.settle(end, |value, nanos| integrator.count(value, nanos));
+                assert_statistics(&integrator.reset(), &case[period], case);
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use parking_lot::Mutex;
 
 use crate::digest::RequestKind;
 use crate::durations::Durations;
+use crate::integrator::{Integrator, Statistics};
 use crate::queueset::Totals;
 use crate::timing_histogram::{HistogramSnapshot, TimingHistogram};
 
@@ -21,24 +22,25 @@ pub const SEAT_BOUNDS: &[f64] =
 pub const KIND_BOUNDS: &[f64] =
     &[0.0, 0.001, 0.01, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7, 0.8, 0.9, 0.95, 0.99, 1.0];
 
-/// The ratios of a level.
+/// The ratios of a level, and its demand for seats.
 #[derive(Debug, Clone)]
 pub(crate) struct LevelRatios {
     durations: Durations<Numerators>,
     histograms: Box<LevelHistograms>,
 }
 
-/// What a level has of which ratios are made.
+/// What a level has of which ratios are made. Small, so that several share a line of memory.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 struct Numerators {
-    waiting: u64,
-    executing: u64,
-    seats_in_use: u64,
-    seats_waiting: u64,
+    waiting: u32,
+    executing: u32,
+    seats_in_use: u32,
+    demand: u32,
 }
 
 #[derive(Debug, Clone)]
 struct LevelHistograms {
+    demand_of_period: Integrator,
     demand: TimingHistogram,
     waiting: TimingHistogram,
     executing: TimingHistogram,
@@ -47,11 +49,11 @@ struct LevelHistograms {
 
 impl LevelHistograms {
     fn count(&mut self, level: Numerators, nanos: u64) {
-        let demand = level.seats_in_use + level.seats_waiting;
-        self.demand.count(demand as f64, nanos);
-        self.waiting.count(level.waiting as f64, nanos);
-        self.executing.count(level.executing as f64, nanos);
-        self.seats.count(level.seats_in_use as f64, nanos);
+        self.demand_of_period.count(level.demand.into(), nanos);
+        self.demand.count(level.demand.into(), nanos);
+        self.waiting.count(level.waiting.into(), nanos);
+        self.executing.count(level.executing.into(), nanos);
+        self.seats.count(level.seats_in_use.into(), nanos);
     }
 }
 
@@ -75,6 +77,7 @@ impl LevelRatios {
         Self {
             durations: Durations::new(now, Numerators::default()),
             histograms: Box::new(LevelHistograms {
+                demand_of_period: Integrator::new(),
                 demand: TimingHistogram::new(DEMAND_BOUNDS),
                 waiting: TimingHistogram::new(REQUEST_BOUNDS),
                 executing: TimingHistogram::new(REQUEST_BOUNDS),
@@ -92,9 +95,20 @@ impl LevelRatios {
 
     pub(crate) fn set(&mut self, now: Instant, totals: &Totals) {
         let Totals { waiting, executing, seats_in_use, seats_waiting, .. } = *totals;
-        let numerators = Numerators { waiting, executing, seats_in_use, seats_waiting };
+        let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
+        let numerators = Numerators {
+            waiting: small(waiting),
+            executing: small(executing),
+            seats_in_use: small(seats_in_use),
+            demand: small(seats_in_use + seats_waiting),
+        };
         let Self { durations, histograms } = self;
         durations.change(now, numerators, |level, nanos| histograms.count(level, nanos));
+    }
+
+    /// What the demand for seats has been since the last call.
+    pub(crate) fn end_period(&mut self, now: Instant) -> Statistics {
+        self.settled(now).demand_of_period.reset()
     }
 
     pub(crate) fn set_denominators(&mut self, now: Instant, waiting: u64, concurrency: u64) {

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, oneshot};
 
 use crate::classify::DistinguisherMethod;
 use crate::estimate::WorkEstimate;
-use crate::integrator::{Integrator, SeatDemandStatistics};
+use crate::integrator::SeatDemandStatistics;
 use crate::observe::LevelObserver;
 use crate::queueset::{
     Arrival, Arrived, Configuration, Effect, Effects, Finished, QueueSet, RejectReason, RequestId,
@@ -37,9 +37,10 @@ pub(crate) fn now() -> Instant {
 }
 
 /// The gate of a priority level.
+#[repr(C)] // The lock next to the reference count: every request writes both.
 pub(crate) struct Gate {
-    started: Instant,
     state: Mutex<State>,
+    started: Instant,
     surroundings: Surroundings,
 }
 
@@ -51,13 +52,13 @@ pub(crate) struct Surroundings {
     pub(crate) idle: Arc<Notify>,
 }
 
+#[repr(C)] // What every request writes comes first, as in the queue set.
 struct State {
+    ratios: LevelRatios,
     queue_set: QueueSet<Guest>,
-    demand: Integrator,
     statistics: SeatDemandStatistics,
     retry_after: RetryAfter,
     standing: Standing,
-    ratios: LevelRatios,
 }
 
 /// Whether a level is wanted.
@@ -99,7 +100,6 @@ impl Gate {
         let started = now();
         let state = Mutex::new(State {
             queue_set: QueueSet::new(started, configuration),
-            demand: Integrator::new(started),
             statistics: SeatDemandStatistics::default(),
             retry_after: RetryAfter::default(),
             standing: Standing::Wanted,
@@ -206,13 +206,11 @@ impl Gate {
 
     /// Tells everyone what happened. Every operation ends here.
     fn settle(&self, mut state: MutexGuard<'_, State>, now: Instant, effects: &mut Effects<Guest>) {
-        let State { queue_set, ratios, demand, standing, .. } = &mut *state;
+        let State { queue_set, ratios, standing, .. } = &mut *state;
         for effect in effects.drain(..) {
             self.tell(effect, queue_set, now);
         }
-        let totals = *queue_set.totals();
-        demand.set(now, (totals.seats_in_use + totals.seats_waiting) as f64);
-        ratios.set(now, &totals);
+        ratios.set(now, queue_set.totals());
         let unwanted_and_idle = *standing == Standing::Quiescing && queue_set.is_idle();
         drop(state);
         if unwanted_and_idle {
@@ -288,7 +286,7 @@ impl Gate {
     pub(crate) fn end_period(&self) -> SeatDemandStatistics {
         let now = now();
         let mut state = self.state.lock();
-        let period = state.demand.reset(now);
+        let period = state.ratios.end_period(now);
         state.statistics.update(&period);
         state.statistics
     }

@@ -86,27 +86,30 @@ pub struct Totals {
 
 /// The queues and requests of one priority level. `T` is what the shell keeps with each request.
 #[derive(Debug)]
+// What every request writes stands together, and apart from what it only reads: each line of memory
+// that was written has to come from the processor that served the last request.
+#[repr(C)]
 pub struct QueueSet<T> {
-    configuration: Configuration,
-    /// The last limit there was; it outlives the queues it was for.
-    queue_length_limit: u64,
-    requests: Slab<Request<T>>,
-    queues: Vec<Queue>,
-    /// The indexes of the queues in which requests wait.
-    occupied: Occupied,
+    totals: Totals,
     active_queues: u64,
     /// The seats in use of all queues; requests without queue do not count.
     queues_seats_in_use: u64,
-    totals: Totals,
-    lingering: BTreeMap<(Instant, u64), RequestId>,
-    lingering_counter: u64,
     progress: SeatSeconds,
     synced: Instant,
     /// The queue that was dispatched from last; -1 if the queue 0 that was is gone.
     robin_index: isize,
     enqueues: u64,
+    requests: Slab<Request<T>>,
     /// How the last dispatch was decided.
     order: Option<DispatchOrder>,
+    /// The indexes of the queues in which requests wait.
+    occupied: Occupied,
+    lingering: BTreeMap<(Instant, u64), RequestId>,
+    lingering_counter: u64,
+    /// The last limit there was; it outlives the queues it was for.
+    queue_length_limit: u64,
+    configuration: Configuration,
+    queues: Vec<Queue>,
 }
 
 impl<T> QueueSet<T> {

@@ -6,7 +6,9 @@ use std::time::{Duration, Instant};
 use super::{Json, epoch, seconds};
 use crate::borrowing::{Borrower, adjust};
 use crate::config::{self, LevelInUse, Limits, share_sum};
-use crate::integrator::{Integrator, SeatDemandStatistics};
+use crate::integrator::SeatDemandStatistics;
+use crate::queueset::Totals;
+use crate::ratios::LevelRatios;
 
 pub(crate) struct LevelsModel {
     server_concurrency_limit: u64,
@@ -18,7 +20,7 @@ pub(crate) struct LevelsModel {
 struct State {
     limits: Limits,
     current: u64,
-    integrator: Integrator,
+    ratios: LevelRatios,
     demand: SeatDemandStatistics,
 }
 
@@ -54,7 +56,7 @@ impl LevelsModel {
             let state = self.states.entry(name.clone()).or_insert_with(|| State {
                 limits,
                 current: 0,
-                integrator: Integrator::new(self.now),
+                ratios: LevelRatios::new(self.now),
                 demand: SeatDemandStatistics::default(),
             });
             state.limits = limits;
@@ -80,12 +82,13 @@ impl LevelsModel {
     }
 
     fn set_demand(&mut self, at: Instant, name: &str, demand: &Json) {
-        self.states.get_mut(name).unwrap().integrator.set(at, demand.as_f64().unwrap());
+        let totals = Totals { seats_waiting: demand.as_u64().unwrap(), ..Totals::default() };
+        self.states.get_mut(name).unwrap().ratios.set(at, &totals);
     }
 
     pub(crate) fn adjust(&mut self) {
         for state in self.states.values_mut() {
-            state.demand.update(&state.integrator.reset(self.now));
+            state.demand.update(&state.ratios.end_period(self.now));
         }
         let borrowers: Vec<Borrower> = self
             .states
