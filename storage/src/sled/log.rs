@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use super::journal::Stored;
 use super::layout::{CHUNK_BYTES_MAX, Record, chunk_key, chunk_revision};
+use super::leftovers;
 use super::recovery::{Recovered, recover};
 use super::tip::Tip;
 use crate::backend::{Error, Revision};
@@ -205,6 +206,7 @@ pub(super) fn open_db(directory: &Path) -> Result<sled::Db, Error> {
         .flush_every_ms(None);
     let mut tries = 0;
     loop {
+        leftovers::remove(directory).map_err(|error| unusable(directory, &error))?;
         match config.open() {
             Ok(db) => return Ok(db),
             Err(error) if is_locked(&error) && tries < OPEN_TRIES => {

@@ -11,6 +11,7 @@ mod healing;
 mod inspection;
 mod journal;
 mod layout;
+mod leftovers;
 mod log;
 mod recovery;
 mod tip;
