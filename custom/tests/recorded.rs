@@ -5,7 +5,9 @@
 
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 
+use custom::cel::{self, ListType, Program, Type, Variable};
 use custom::schema::KindName;
 use custom::{Schema, validate_create};
 use serde_json::{Value, json};
@@ -214,4 +216,54 @@ fn rules_say_of_objects_what_is_recorded() {
         differing.compare(&case.to_string(), &said, &texts(&case["object"]));
     }
     differing.assert_none();
+}
+
+/// From here on an estimate only says that there is no bound.
+const UNBOUNDED: u64 = 1 << 60;
+
+/// A rule about a `text` of at most 64 bytes and a `list` of at most eight numbers.
+fn compile_costly(case: &Value) -> Program {
+    let numbers = ListType { item: Type::Int, max: 8, keys: None, declared: true };
+    let variables = [("text", Type::Text(64)), ("list", Type::List(Arc::new(numbers)))];
+    let variables = variables.map(|(name, value_type)| Variable { name: name.into(), value_type });
+    Program::compile(case["rule"].as_str().unwrap(), &variables).unwrap()
+}
+
+/// Compares a number of each case of `costs.jsonl` with ours, but for the rules that are known to differ.
+fn compare_costs(member: &str, known: &[&str], ours: impl Fn(&Program) -> u64) {
+    let differing = lines("costs.jsonl").into_iter().filter_map(|case| {
+        let both = [ours(&compile_costly(&case)), case[member].as_u64().unwrap()];
+        let [ours, theirs] = both.map(|cost| cost.min(UNBOUNDED));
+        (ours != theirs).then(|| (case["rule"].as_str().unwrap().to_owned(), ours, theirs))
+    });
+    let differing: Vec<_> = differing.collect();
+    let rules: Vec<_> = differing.iter().map(|(rule, ..)| rule).collect();
+    assert_eq!(rules, known, "rule, ours, theirs: {differing:?}");
+}
+
+#[test]
+fn costs_are_estimated_as_recorded() {
+    compare_costs("estimate", &[], |program| program.cost_max);
+}
+
+#[test]
+fn evaluations_cost_what_was_recorded() {
+    let text = cel::Value::Text("a.b-c/1:d?".into());
+    let list = cel::Value::List(Arc::new((0..8).map(cel::Value::Int).collect()));
+    // The first is charged more here, for what it copies. The others differ by 4 at the most: by how
+    // the reference writes macros out, rounds, or counts a variable.
+    let known = [
+        "list + list",
+        "lists.range(-1)",
+        "optional.of(1).optMap(x, x + 1)",
+        "text.size() > 1 ? text : ''",
+        "list.sortBy(x, text)",
+        "[text, text, text, text, text].sort()",
+        "list.all(x, x < 3)",
+        "list.exists(x, x == 3)",
+        "optional.of(1).optFlatMap(x, optional.of(x))",
+    ];
+    compare_costs("cost", &known, |program| {
+        program.evaluate(vec![text.clone(), list.clone()], 1_000_000).1
+    });
 }

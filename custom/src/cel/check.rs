@@ -13,7 +13,7 @@ use std::collections::BTreeSet;
 use super::Variable;
 use super::cost::{self, UNKNOWN};
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
-use super::literals::Agreed;
+use super::literals::{self, Agreed};
 use super::made::{self, Dialect};
 use super::names;
 use super::signature::{self, Overload};
@@ -281,7 +281,7 @@ impl<'p> Checker<'p> {
         self.formatted = types;
         let max = u64::try_from(items.len()).unwrap_or(UNKNOWN);
         let ty = Type::list(item_type.unwrap_or_else(Type::anything), max);
-        Some(Checked { expr: Expr::List(items), ty, cost })
+        Some(Checked { expr: literals::list(items), ty, cost })
     }
 
     fn map(&mut self, map: &MapExpr) -> Option<Checked> {
@@ -403,12 +403,11 @@ impl<'p> Checker<'p> {
         let differs = |(_, other): &(&Overload, Type)| !other.accepts(result, &mut []);
         let ty = if matching.iter().any(differs) { Type::anything() } else { result.clone() };
         let model = first.model;
-        let sizes = sizes_of(model, &types);
         let own = matching
             .iter()
-            .map(|(overload, _)| cost::of_call(overload.model, &sizes_of(overload.model, &types)))
+            .map(|(overload, _)| cost::of_call(overload.model, &sizes_of(overload.model, &args)))
             .max();
-        let (native, ty) = (first.native, sized(ty, model, name, &sizes));
+        let (native, ty) = (first.native, sized(ty, model, name, &args));
         let cost = args.iter().fold(own.unwrap_or(1), |sum, arg| sum.saturating_add(arg.cost));
         match (name, args.len()) {
             (operators::LOGICAL_AND, 2) => Some(both(args, Expr::And)),

@@ -7,6 +7,7 @@ use super::cost::{self, Model};
 use super::effort::{self, Allowance};
 use super::expr::{Access, Expr, Fold, Quantifier};
 use super::made;
+use super::signature::Native;
 use super::value::Value;
 
 /// The most bytes that a text may have that is computed, and the most items of a list.
@@ -57,12 +58,14 @@ pub(super) fn evaluate<'v>(
 
 /// What a call costs, by the values it is given.
 fn called(model: Model, values: &[Value<'_>]) -> u64 {
+    let size = |value: &Value<'_>| match value {
+        Value::Int(count) if model.counts_numbers() => u64::try_from(*count).unwrap_or(0),
+        other => other.size(),
+    };
     match (model, values) {
-        (Model::Range, [Value::Int(count)]) => u64::try_from(*count).unwrap_or(0),
-        (Model::Join, [list, ..]) => list.size(),
         (Model::Items, [list, ..]) => list.size(),
         _ => {
-            let sizes: Vec<u64> = values.iter().map(Value::size).collect();
+            let sizes: Vec<u64> = values.iter().map(size).collect();
             cost::of_call(model, &sizes)
         }
     }
@@ -79,10 +82,12 @@ struct Evaluator<'v> {
 impl<'v> Evaluator<'v> {
     fn spend(&mut self, cost: u64) -> Result<(), EvalError> {
         self.spent = self.spent.saturating_add(cost);
-        if self.spent > self.max { Err(EvalError::TooCostly) } else { effort::take(1) }
+        if self.spent > self.max { Err(EvalError::TooCostly) } else { Ok(()) }
     }
 
     fn value(&mut self, expression: &'v Expr) -> Evaluated<'v> {
+        // Also for what costs nothing, of which an expression may have tens of thousands.
+        effort::take(1)?;
         match expression {
             Expr::Constant(value) => Ok(value.clone()),
             Expr::Variable(index) => {
@@ -95,14 +100,12 @@ impl<'v> Evaluator<'v> {
                 for arg in args {
                     values.push(self.value(arg)?);
                 }
-                self.spend(called(*model, &values).max(1))?;
-                native(&values)
+                self.call(*native, *model, &values)
             }
             Expr::Otherwise(native, pair) => {
                 let first = self.value(&pair[0])?;
                 let is_needed = matches!(first, Value::Optional(None));
                 let second = if is_needed { self.value(&pair[1])? } else { Value::Null };
-                self.spend(1)?;
                 native(&[first, second])
             }
             Expr::And(pair) => self.both(&pair.0, &pair.1, false),
@@ -137,6 +140,17 @@ impl<'v> Evaluator<'v> {
                 _ => Err(EvalError::NoSuchOverload),
             },
         }
+    }
+
+    fn call(&mut self, native: Native, model: Model, values: &[Value<'v>]) -> Evaluated<'v> {
+        if model == Model::Join {
+            // By what it wrote, which is bounded.
+            let joined = native(values)?;
+            self.spend(cost::of_call(Model::ReadTwice, &[joined.size()]))?;
+            return Ok(joined);
+        }
+        self.spend(called(model, values))?;
+        native(values)
     }
 
     /// The value of an expression for which further variables are bound.
@@ -257,13 +271,17 @@ impl<'v> Evaluator<'v> {
     fn quantify(&mut self, quantifier: Quantifier, fold: &'v Fold) -> Evaluated<'v> {
         let mut failure = None;
         let mut holding = 0_usize;
+        let (around, result) = quantifier.costs();
+        self.spend(result)?;
         for bound in self.each(fold)? {
-            self.spend(2)?;
             let holds = match self.with(bound, &fold.body) {
                 Ok(Value::Bool(holds)) => Ok(holds),
                 Ok(_) => Err(EvalError::NoSuchOverload),
                 Err(error) => Err(error),
             };
+            // To count, nothing is done for an item that does not hold.
+            let is_free = quantifier == Quantifier::One && holds == Ok(false);
+            self.spend(if is_free { 0 } else { around })?;
             match (quantifier, holds) {
                 (_, Err(EvalError::TooCostly)) => return Err(EvalError::TooCostly),
                 (Quantifier::All, Ok(false)) => return Ok(Value::Bool(false)),
@@ -284,13 +302,13 @@ impl<'v> Evaluator<'v> {
     }
 
     fn gather(&mut self, fold: &'v Fold, filter: Option<&'v Expr>) -> Evaluated<'v> {
-        self.spend(cost::LIST)?;
+        self.spend(1)?;
         let mut items = Vec::new();
         for bound in self.each(fold)? {
             if !self.passes(&bound, filter)? {
                 continue;
             }
-            self.spend(cost::LIST + 2)?;
+            self.spend(cost::APPENDING)?;
             items.push(self.with(bound, &fold.body)?);
         }
         Ok(Value::list(items))
@@ -299,7 +317,6 @@ impl<'v> Evaluator<'v> {
     /// Whether the filter holds for what is bound, if there is one.
     fn passes(&mut self, bound: &[Value<'v>], filter: Option<&'v Expr>) -> Result<bool, EvalError> {
         let Some(filter) = filter else { return Ok(true) };
-        self.spend(1)?;
         match self.with(bound.to_vec(), filter)? {
             Value::Bool(holds) => Ok(holds),
             _ => Err(EvalError::NoSuchOverload),
@@ -312,19 +329,19 @@ impl<'v> Evaluator<'v> {
         filter: Option<&'v Expr>,
         whole: bool,
     ) -> Evaluated<'v> {
-        self.spend(cost::MAP)?;
+        self.spend(1)?;
         let mut entries: Vec<(Value<'v>, Value<'v>)> = Vec::new();
         for bound in self.each(fold)? {
             if !self.passes(&bound, filter)? {
                 continue;
             }
-            self.spend(2)?;
+            self.spend(cost::inserting(whole))?;
             let key = bound.first().cloned().ok_or(EvalError::NoSuchOverload)?;
             let value = self.with(bound, &fold.body)?;
             let added = if whole { pairs(&value)? } else { vec![(key, value)] };
             for (key, value) in added {
-                // Looking for the key in what there is already is paid for.
-                self.spend(u64::try_from(entries.len()).unwrap_or(u64::MAX) / 10)?;
+                // The key is looked for in all that there is already.
+                effort::take(entries.len())?;
                 if entries.iter().any(|(known, _)| known.equals(&key)) {
                     let text = super::functions::text(&key).unwrap_or_default();
                     return Err(EvalError::message(format!(
@@ -338,13 +355,15 @@ impl<'v> Evaluator<'v> {
     }
 
     fn sort(&mut self, fold: &'v Fold) -> Evaluated<'v> {
-        self.spend(cost::LIST)?;
+        self.spend(3)?;
         let mut keyed = Vec::new();
         for bound in self.each(fold)? {
-            self.spend(cost::LIST + 2)?;
+            self.spend(cost::APPENDING)?;
             let item = bound.first().cloned().ok_or(EvalError::NoSuchOverload)?;
             keyed.push((self.with(bound, &fold.body)?, item));
         }
+        let are_texts = matches!(keyed.first(), Some((Value::Text(_) | Value::Bytes(_), _)));
+        self.spend(cost::of_call(Model::squared(are_texts), &[keyed.len() as u64]))?;
         sorted(keyed).map(Value::list)
     }
 }

@@ -62,6 +62,17 @@ pub(super) enum Quantifier {
     One,
 }
 
+impl Quantifier {
+    /// What an item costs beside the body, and what the result costs.
+    pub(super) fn costs(self) -> (u64, u64) {
+        match self {
+            Self::All => (3, 1),
+            Self::Exists => (4, 1),
+            Self::One => (2, 2),
+        }
+    }
+}
+
 /// An expression that was found right.
 pub(super) struct Checked {
     pub(super) expr: Expr,

@@ -119,6 +119,10 @@ impl Checker<'_> {
                 }
             }
         }
+        // The reference looks into a set, for nothing.
+        if let (Model::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
+            return Expr::Call(native, args, Model::Free);
+        }
         if matches!(name, "or" | "orValue") {
             match args.try_into() {
                 Ok(pair) => return Expr::Otherwise(native, pair),
@@ -126,6 +130,18 @@ impl Checker<'_> {
             }
         }
         Expr::Call(native, args, model)
+    }
+}
+
+/// A list; one of constants is made at once, and costs nothing later.
+pub(super) fn list(items: Vec<(Expr, bool)>) -> Expr {
+    let constants = items.iter().map(|item| match item {
+        (Expr::Constant(value), false) => Some(value.clone()),
+        _ => None,
+    });
+    match constants.collect() {
+        Some(values) => Expr::Constant(Value::list(values)),
+        None => Expr::List(items),
     }
 }
 

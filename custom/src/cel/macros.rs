@@ -7,8 +7,9 @@ use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, ComprehensionExpr, Expr as Parsed, LiteralValue, operators};
 
 use super::check::{Checker, Stage};
-use super::cost::{self, UNKNOWN};
+use super::cost::{self, Model, UNKNOWN};
 use super::expr::{Checked, Expr, Fold, Quantifier};
+use super::sizes;
 use super::types::Type;
 
 /// What macros that are written out keep their result in.
@@ -202,11 +203,7 @@ impl Checker<'_> {
             Quantifier::One => self.condition(id, body, &Type::Int),
         };
         self.scope.truncate(depth);
-        let (around, result) = match quantifier {
-            Quantifier::All => (3, 1),
-            Quantifier::Exists => (4, 1),
-            Quantifier::One => (2, 2),
-        };
+        let (around, result) = quantifier.costs();
         let cost = folded(range.cost, size, checked.cost.saturating_add(around), result);
         let two = each.names.len() == 2;
         let fold = Fold { range: range.expr, two, body: checked.expr };
@@ -223,8 +220,7 @@ impl Checker<'_> {
         let made = |_: &Type, item: &Type| Type::list(item.clone(), UNKNOWN);
         let Passing { range, size, filter, body: item, step, .. } =
             self.passing(id, each, filter, item, made);
-        // Appending: the list so far, a list of the item, and both together.
-        let step = step.saturating_add(cost::LIST + 2);
+        let step = step.saturating_add(cost::APPENDING);
         let cost = folded(range.cost, size, step, 1).saturating_add(cost::LIST);
         let ty = Type::list(item.ty, size);
         let fold = Fold { range: range.expr, two: each.names.len() == 2, body: item.expr };
@@ -282,7 +278,8 @@ impl Checker<'_> {
                 Type::map(Type::anything(), Type::anything(), size)
             }
         };
-        let cost = folded(range.cost, size, step.saturating_add(3), 1).saturating_add(cost::MAP);
+        let step = step.saturating_add(cost::inserting(whole));
+        let cost = folded(range.cost, size, step, 1).saturating_add(cost::MAP);
         let fold = Fold { range: range.expr, two: true, body: item.expr };
         Some(Checked { expr: Expr::GatherMap(Box::new(fold), filter, whole), ty, cost })
     }
@@ -338,11 +335,17 @@ impl Checker<'_> {
             );
             return self.fail(id, problem);
         };
-        // Keys are made once, and compared with each other.
-        let step = key.cost.saturating_add(cost::LIST + 2).saturating_add(size);
-        let cost = folded(range.cost, size, step, 1).saturating_add(cost::LIST);
+        // The list is given a name, its keys are gathered, and they are compared with each other.
+        let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
+        let step = key.cost.saturating_add(cost::APPENDING);
+        let cost = folded(range.cost, size, step, 2 * cost::LIST + 3)
+            .saturating_add(cost::of_call(Model::squared(are_texts), &[size]));
         let fold = Fold { range: range.expr, two: false, body: key.expr };
-        Some(Checked { expr: Expr::Sort(Box::new(fold)), ty: range.ty, cost })
+        let ty = match range.ty {
+            Type::List(list) => sizes::of_sorted(&list.item, size),
+            other => other,
+        };
+        Some(Checked { expr: Expr::Sort(Box::new(fold)), ty, cost })
     }
 
     fn if_present(
@@ -387,7 +390,7 @@ impl Checker<'_> {
             .cost
             .saturating_mul(2)
             .saturating_add(checked.cost)
-            .saturating_add(cost::LIST + 5);
+            .saturating_add(cost::LIST + 2 + u64::from(!flat));
         let expr = Expr::IfPresent(Box::new((target.expr, checked.expr)), flat);
         Some(Checked { expr, ty, cost })
     }

@@ -3,42 +3,74 @@
 use ::cel::common::ast::operators;
 
 use super::cost::{self, Model, UNKNOWN};
+use super::expr::{Checked, Expr};
 use super::types::Type;
+use super::value::Value;
 
 /// The sizes of arguments, as the function that is called looks at them.
-pub(super) fn sizes_of(model: Model, types: &[&Type]) -> Vec<u64> {
-    let size = |index: usize| types.get(index).map_or(0, |ty| ty.size_max());
-    let item = types.first().map_or(0, |ty| ty.item_size_max());
+pub(super) fn sizes_of(model: Model, args: &[Checked]) -> Vec<u64> {
+    let size = |index: usize| args.get(index).map_or(0, |arg| arg.ty.size_max());
+    let item = args.first().map_or(0, |arg| arg.ty.item_size_max());
     match model {
         Model::Items => vec![size(0), item],
         Model::Join => vec![size(0), size(1), item],
-        _ => types.iter().map(|ty| ty.size_max()).collect(),
+        _ if model.counts_numbers() => args.iter().map(count_max).collect(),
+        _ => args.iter().map(|arg| arg.ty.size_max()).collect(),
+    }
+}
+
+/// The size of an argument; of a number, the most that it says.
+fn count_max(arg: &Checked) -> u64 {
+    match (&arg.expr, &arg.ty) {
+        (Expr::Constant(Value::Int(count)), _) => u64::try_from(*count).unwrap_or(0),
+        (_, Type::Int) => UNKNOWN,
+        (_, other) => other.size_max(),
     }
 }
 
 /// What is known of the size of a call's result.
-pub(super) fn sized(ty: Type, model: Model, name: &str, sizes: &[u64]) -> Type {
+pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Type {
+    let sizes = sizes_of(model, args);
     let size = |index: usize| sizes.get(index).copied().unwrap_or(UNKNOWN);
     let sum = size(0).saturating_add(size(1));
-    let grows = matches!(name, "replace" | "format");
     match (ty, model) {
+        (Type::Text(_), _) if name == "replace" => Type::Text(replaced(args)),
+        (Type::Text(_), _) if name == "strings.quote" => {
+            Type::Text(size(0).saturating_mul(2).saturating_add(2))
+        }
         (Type::Text(_), Model::Concat) => Type::Text(sum),
         (Type::Bytes(_), Model::Concat) => Type::Bytes(sum),
-        (Type::Text(_), Model::Read | Model::ReadTwice | Model::Regex) if !grows => {
-            Type::Text(size(0))
-        }
+        (Type::Text(_), Model::Read | Model::Regex) if name != "format" => Type::Text(size(0)),
         (Type::List(list), Model::ReadTwice | Model::Regex) => {
             Type::list(Type::Text(size(0)), size(0).min(list.max))
         }
-        (Type::Text(_), Model::Join) => Type::Text(cost::joined(sizes)),
-        (Type::Text(max), Model::ReadTwice) if name == "replace" => {
-            // Only a replacement that is no longer than what it replaces keeps the size.
-            Type::Text(if size(2) <= size(1) { size(0) } else { max })
+        (Type::Text(_), Model::Join) => Type::Text(cost::joined(&sizes)),
+        (Type::List(list), Model::Items | Model::Make | Model::Flatten) => {
+            Type::list(list.item.clone(), size(0))
         }
-        (Type::List(list), Model::Items | Model::Squared) => Type::list(list.item.clone(), size(0)),
+        (Type::List(list), Model::Squared | Model::SquaredTexts) => of_sorted(&list.item, size(0)),
+        (Type::List(list), Model::Slice) => Type::list(list.item.clone(), cost::sliced(&sizes)),
         (Type::List(list), Model::One) if name == operators::ADD => {
             Type::list(list.item.clone(), sum)
         }
         (ty, _) => ty,
+    }
+}
+
+/// What comes of sorting so many items: as many as comparisons, says the reference.
+pub(super) fn of_sorted(item: &Type, size: u64) -> Type {
+    Type::list(item.clone(), size.saturating_mul(size))
+}
+
+/// How long a text is at the most when one thing in it is replaced by another.
+fn replaced(args: &[Checked]) -> u64 {
+    let [text, old, new, ..] = args else { return UNKNOWN };
+    let (text, new) = (text.ty.size_max(), new.ty.size_max());
+    let old_min = if let Expr::Constant(old) = &old.expr { old.size() } else { 0 };
+    match old_min {
+        // Nothing is found before each character, and at the end.
+        0 => text.saturating_add(1).saturating_mul(new).saturating_add(text),
+        old if new <= old => text,
+        old => text.div_ceil(old).saturating_mul(new),
     }
 }

@@ -347,6 +347,8 @@ fn work_that_costs_do_not_see_ends_an_evaluation_too() {
         shared,
         format!("[[1]]{}.size()", ".map(a, a + a + a + a)".repeat(10)),
         "lists.range(100).all(n, !''.matches(string(n)))".to_owned(),
+        format!("lists.range(500).all(n, true{})", " && true".repeat(1000)),
+        format!("lists.range(500).all(n, [n{}].size() > 0)", ", 1".repeat(1000)),
     ] {
         let program = compile(&text).unwrap();
         let (value, cost) = program.evaluate(vec![Value::Null], 10_000);

@@ -44,7 +44,8 @@ fn created(case: &Value, seeds: &mut Seeds) {
 
 fn custom(folder: &Path, seeds: &mut Seeds) -> io::Result<()> {
     let mut subject = Value::Null;
-    for case in lines(&folder.join("expressions.jsonl"))? {
+    let rules = [lines(&folder.join("expressions.jsonl"))?, lines(&folder.join("costs.jsonl"))?];
+    for case in rules.concat() {
         if !case["spec"].is_null() {
             subject.clone_from(&case["spec"]);
         }

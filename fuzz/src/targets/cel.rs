@@ -2,14 +2,12 @@
 
 use std::sync::Arc;
 
-use custom::cel::{ListType, Program, Type, UNKNOWN, Value, Variable};
+use custom::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
 
 use crate::{bounded, json, texts};
 
 /// What an evaluation may cost: the reference's limit for one call.
 const COST_MAX: u64 = 1_000_000;
-/// What the last step may cost beyond that; results have at most ten million bytes.
-const LAST_STEP: u64 = 20_000_000;
 const TEXT_BYTES_MAX: usize = 64;
 const ITEMS_MAX: usize = 8;
 
@@ -20,18 +18,21 @@ pub(super) fn run(data: &[u8]) {
     let variables = variables();
     bounded(|| {
         let Ok(program) = Program::compile(expression, &variables) else { return };
-        let run = || {
+        let run = |cost_max| {
             let values = [&object].map(|object| Value::of_json(object, &variables[0].value_type));
             let [Ok(object)] = values else { return None };
-            Some(program.evaluate(vec![object, text(), list()], COST_MAX))
+            Some(program.evaluate(vec![object, text(), list()], cost_max))
         };
-        let (Some((first, cost)), Some((second, same_cost))) = (run(), run()) else { return };
-        assert!(cost <= COST_MAX + LAST_STEP, "{cost}");
-        assert_eq!(cost, same_cost);
-        assert_eq!(first.is_ok(), second.is_ok());
-        // What was estimated is enough.
-        if first.is_ok() && !program.uses(0) {
-            assert!(cost <= program.cost_max, "{cost} {}", program.cost_max);
+        let outcome = |cost_max| run(cost_max).map(|(value, cost)| (value.err(), cost));
+        let Some((error, cost)) = outcome(COST_MAX) else { return };
+        if error == Some(EvalError::TooCostly) {
+            return assert_eq!(outcome(COST_MAX), Some((error, cost)));
+        }
+        // What is told is what it takes, no more and no less. Estimates are no bound (`cel::cost`).
+        assert!(cost <= COST_MAX, "{cost}");
+        assert_eq!(outcome(cost), Some((error, cost)));
+        if let Some((error, _)) = cost.checked_sub(1).and_then(outcome) {
+            assert_eq!(error, Some(EvalError::TooCostly), "{cost}");
         }
     });
 }

@@ -253,8 +253,8 @@ pub(super) const TABLE: &[(&str, Native, Model)] = &[
         strings::join,
         Model::Join,
     ),
-    (":strings.quote(string) string", strings::quote, Model::ReadTwice),
-    ("string.format(list<dyn>) string", text_format::format, Model::ReadTwice),
+    (":strings.quote(string) string", strings::quote, Model::Read),
+    ("string.format(list<dyn>) string", text_format::format, Model::Read),
     ("string.matches(string) bool; matches(string, string) bool", regex::matches, Model::Regex),
     ("string.find(string) string", regex::find, Model::Regex),
     (
@@ -291,21 +291,25 @@ pub(super) const TABLE: &[(&str, Native, Model)] = &[
     ),
     ("list<A>.indexOf(A) int", lists::index_of, Model::Items),
     ("list<A>.lastIndexOf(A) int", lists::last_index_of, Model::Items),
-    ("list<A>.reverse() list<A>", lists::reverse, Model::Items),
-    ("list<A>.slice(int, int) list<A>", lists::slice, Model::Items),
-    ("list<list<A>>.flatten() list<A>; list<dyn>.flatten(int) list<dyn>", lists::flatten, Model::Items),
+    ("list<A>.reverse() list<A>", lists::reverse, Model::Make),
+    ("list<A>.slice(int, int) list<A>", lists::slice, Model::Slice),
+    ("list<list<A>>.flatten() list<A>; list<dyn>.flatten(int) list<dyn>", lists::flatten, Model::Flatten),
     ("list<A>.distinct() list<A>", lists::distinct, Model::Squared),
     (
         "list<int>.sort() list<int>; list<uint>.sort() list<uint>; list<double>.sort() list<double>;
-         list<string>.sort() list<string>; list<bytes>.sort() list<bytes>;
          list<bool>.sort() list<bool>; list<duration>.sort() list<duration>;
          list<timestamp>.sort() list<timestamp>",
         lists::sort,
-        Model::Items,
+        Model::Squared,
     ),
-    (":lists.range(int) list<int>", lists::range, Model::Range),
+    (
+        "list<string>.sort() list<string>; list<bytes>.sort() list<bytes>",
+        lists::sort,
+        Model::SquaredTexts,
+    ),
+    (":lists.range(int) list<int>", lists::range, Model::Make),
     (":sets.contains(list<A>, list<A>) bool", lists::contains, Model::Pairs),
-    (":sets.equivalent(list<A>, list<A>) bool", lists::equivalent, Model::Pairs),
+    (":sets.equivalent(list<A>, list<A>) bool", lists::equivalent, Model::PairsTwice),
     (":sets.intersects(list<A>, list<A>) bool", lists::intersects, Model::Pairs),
     ("quantity(string) quantity", quantity::quantity, Model::Read),
     ("isQuantity(string) bool", quantity::is_quantity, Model::Read),

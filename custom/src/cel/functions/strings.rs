@@ -1,6 +1,7 @@
 //! Text. Places in it are counted in characters.
 
 use super::{Evaluated, mismatch};
+use crate::cel::effort;
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::value::Value;
 use validation::text::go_quote;
@@ -159,6 +160,7 @@ pub(super) fn join<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let mut joined = String::new();
     for (index, item) in list.elements()?.iter().enumerate() {
         let Value::Text(text) = item else { return mismatch() };
+        effort::copy(separator.len() + text.len())?;
         if index > 0 {
             joined.push_str(separator);
         }
