@@ -2,6 +2,7 @@
 //! whatever else the machine does happens to both.
 
 use std::fmt;
+use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
@@ -10,9 +11,12 @@ use super::{Plan, load};
 use crate::error::Error;
 use crate::server::{Backend, Launch, Server};
 
-/// How often both have their turn; odd, so that there is one in the middle. Many short turns: the speed
-/// of a shared machine changes within seconds by more than what is measured here.
-const ROUNDS: u32 = 101;
+/// How often both are started. Two processes of one program may differ by two per cent for as long
+/// as they live, which is half of what is measured here.
+const STARTS: u32 = 21;
+/// How often both have their turn after a start. Many short turns: the speed of a shared machine changes
+/// within seconds. All of them are odd in number, so that there is one in the middle.
+const ROUNDS: u32 = 9;
 /// The part of the time for one kind of request that a turn takes.
 const PART: u32 = 20;
 
@@ -60,6 +64,15 @@ impl fmt::Display for Cost {
 }
 
 pub(super) fn measure(plan: &Plan) -> Result<Cost, Error> {
+    let mut rounds = Vec::new();
+    for start in 0..STARTS {
+        rounds.extend(rounds_of_two(plan, start * ROUNDS..(start + 1) * ROUNDS)?);
+    }
+    Ok(Cost { rounds })
+}
+
+/// The rounds of these numbers, between two servers that are started for them.
+fn rounds_of_two(plan: &Plan, numbers: Range<u32>) -> Result<Vec<Round>, Error> {
     let folders = [folder()?, folder()?];
     let [with, without] = &folders;
     let with = start(plan, with.path(), "true")?;
@@ -73,7 +86,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Cost, Error> {
     per_second(&with, turn)?;
     per_second(&without, turn)?;
     let mut rounds = Vec::new();
-    for number in 0..ROUNDS {
+    for number in numbers {
         // Nobody is always the first.
         let round = if number % 2 == 0 {
             let with = per_second(&with, turn)?;
@@ -84,7 +97,7 @@ pub(super) fn measure(plan: &Plan) -> Result<Cost, Error> {
         };
         rounds.push(round);
     }
-    Ok(Cost { rounds })
+    Ok(rounds)
 }
 
 fn start(plan: &Plan, folder: &Path, on: &str) -> Result<Server, Error> {

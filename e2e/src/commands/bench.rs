@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use clap::ValueEnum as _;
 use e2e::bench::{self, Baseline, Plan};
 use e2e::{Error, binary};
 
@@ -41,6 +42,22 @@ pub(crate) struct Bench {
     /// Events for each watch.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     events: u32,
+    /// Measure only these parts.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    only: Vec<Part>,
+}
+
+/// What can be measured by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Part {
+    /// Start-up, memory, and each kind of request.
+    Load,
+    /// GETs with Priority and Fairness and without.
+    FlowControl,
+    /// Lists of many objects.
+    Lists,
+    /// Events to many watchers.
+    FanOut,
 }
 
 impl Bench {
@@ -61,19 +78,33 @@ impl Bench {
             "{cores} cores, {} connections, client and server together",
             plan.connections
         ));
-        let reports = bench::run(&plan)?;
-        for report in &reports {
-            say(&report.to_string());
-        }
-        if let [ours, reference] = &reports[..] {
-            say(&ours.beside(reference));
-        }
-        say(&bench::flow_control_cost(&plan)?.to_string());
-        say(&bench::lists(&plan)?.to_string());
-        for fan_out in bench::fan_out(&plan)? {
-            say(&fan_out.to_string());
-        }
+        let parts = if self.only.is_empty() { Part::value_variants() } else { &self.only };
+        parts.iter().try_for_each(|part| part.measure(&plan))?;
         Ok(ExitCode::SUCCESS)
+    }
+}
+
+impl Part {
+    fn measure(self, plan: &Plan) -> Result<(), Error> {
+        match self {
+            Self::Load => {
+                let reports = bench::run(plan)?;
+                for report in &reports {
+                    say(&report.to_string());
+                }
+                if let [ours, reference] = &reports[..] {
+                    say(&ours.beside(reference));
+                }
+            }
+            Self::FlowControl => say(&bench::flow_control_cost(plan)?.to_string()),
+            Self::Lists => say(&bench::lists(plan)?.to_string()),
+            Self::FanOut => {
+                for fan_out in bench::fan_out(plan)? {
+                    say(&fan_out.to_string());
+                }
+            }
+        }
+        Ok(())
     }
 }
 
