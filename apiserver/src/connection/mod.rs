@@ -24,9 +24,8 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
-use auth::authenticate::PeerCertificate;
+use auth::authenticate::{Holder, PeerCertificate};
 use parking_lot::Mutex;
-use rustls_pki_types::CertificateDer;
 use tokio_util::sync::CancellationToken;
 
 use pace::Pace;
@@ -145,8 +144,8 @@ impl fmt::Debug for Next {
 /// A certificate that a client showed and whose key it holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientCertificate {
-    /// The certificate.
-    pub der: CertificateDer<'static>,
+    /// What it says.
+    pub holder: Holder,
     /// Whether the client CA signed it, for clients, and it was valid at the handshake.
     pub verified: bool,
     /// Whether the front proxies' CA did, in the same way.
@@ -161,7 +160,7 @@ impl ClientCertificate {
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
         let holds = now_unix_seconds <= self.not_after_unix_seconds;
         PeerCertificate {
-            der: &self.der,
+            holder: &self.holder,
             is_client: self.verified && holds,
             is_front_proxy: self.front_proxy && holds,
         }

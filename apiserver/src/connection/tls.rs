@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use auth::authenticate::Holder;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -110,10 +111,10 @@ impl Tls {
         stream: &TlsStream<IO>,
     ) -> Option<ClientCertificate> {
         let chain = stream.get_ref().1.peer_certificates()?;
-        let der = chain.first()?.clone().into_owned();
+        let holder = Holder::of(chain.first()?);
         let now = UnixTime::now();
         Some(ClientCertificate {
-            der,
+            holder,
             verified: verify(self.clients.trusted.as_ref(), chain, now),
             front_proxy: verify(self.clients.proxies.as_ref(), chain, now),
             not_after_unix_seconds: first_end(chain, now),

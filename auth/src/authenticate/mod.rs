@@ -36,7 +36,7 @@ pub use token::{Known, TokenAuthenticator, TokenUser};
 pub use token_cache::TokenCache;
 pub use token_file::{TokenFile, TokenFileError};
 pub use web_socket::{WebSocketTokenError, is_web_socket};
-pub use x509::{CertificateError, certificate_user, requested_subject};
+pub use x509::{CertificateError, Holder, requested_subject};
 
 use crate::user::User;
 use bearer::Bearer;
@@ -60,8 +60,8 @@ pub struct Credentials<'a> {
 /// A TLS client's certificate, and which authorities vouch for it now, for client authentication.
 #[derive(Debug, Clone, Copy)]
 pub struct PeerCertificate<'a> {
-    /// The leaf in DER.
-    pub der: &'a [u8],
+    /// What the leaf says.
+    pub holder: &'a Holder,
     /// Whether it chains to `--client-ca-file`.
     pub is_client: bool,
     /// Whether it chains to `--requestheader-client-ca-file`.
@@ -163,8 +163,8 @@ impl Authenticator {
         let warnings = bearer.warning().into_iter().collect();
         let found = self
             .try_front_proxy(credentials, &mut error)
-            .or_else(|| self.try_certificate(credentials, &mut error))
             .map(|user| TokenUser::without_audiences(user).into())
+            .or_else(|| self.try_certificate(credentials, &mut error))
             .or_else(|| self.try_bearer(bearer.token()?, now_unix_seconds, &mut error))
             .or_else(|| self.try_web_socket(credentials.headers, now_unix_seconds, &mut error));
         let Some(Known { user, audiences }) = found else {
@@ -227,11 +227,9 @@ impl Authenticator {
             error.push(UNKNOWN_AUTHORITY);
             return None;
         }
-        x509::common_name(certificate.der)
-            .map_err(|e| e.to_string())
-            .and_then(|name| {
-                front_proxy.user(&name, credentials.headers).map_err(|e| e.to_string())
-            })
+        let name = certificate.holder.common_name.as_ref();
+        name.map_err(ToString::to_string)
+            .and_then(|name| front_proxy.user(name, credentials.headers).map_err(|e| e.to_string()))
             .unwrap_or_else(|text| {
                 error.push(text);
                 None
@@ -242,14 +240,14 @@ impl Authenticator {
         &self,
         credentials: &Credentials<'_>,
         error: &mut AuthenticationError,
-    ) -> Option<User> {
+    ) -> Option<Known> {
         let certificate = credentials.certificate.filter(|_| self.client_certificates)?;
         if !certificate.is_client {
             error.push(UNKNOWN_AUTHORITY);
             return None;
         }
-        match certificate_user(certificate.der) {
-            Ok(user) => user,
+        match &certificate.holder.user {
+            Ok(user) => user.clone(),
             Err(why) => {
                 error.push(why.to_string());
                 None

@@ -30,11 +30,11 @@ fn bearer(value: &str) -> HeaderMap {
     headers(&[(AUTHORIZATION, value)])
 }
 
-fn certificate(common_name: &str) -> Vec<u8> {
+fn certificate(common_name: &str) -> Holder {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, common_name);
-    params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec()
+    Holder::of(params.self_signed(&KeyPair::generate().unwrap()).unwrap().der())
 }
 
 fn authenticate(
@@ -98,8 +98,9 @@ fn anonymous_requests_can_be_forbidden_or_kept_to_paths() {
 
 #[test]
 fn certificates_come_before_tokens_and_bad_ones_do_not_spoil_good_tokens() {
-    let der = certificate("carol");
-    let shown = |is_client| Some(PeerCertificate { der: &der, is_client, is_front_proxy: false });
+    let holder = certificate("carol");
+    let shown =
+        |is_client| Some(PeerCertificate { holder: &holder, is_client, is_front_proxy: false });
     let alice = bearer("Bearer alicetoken");
     let name = |headers: &HeaderMap, certificate| {
         name(authenticate(&authenticator(), headers, certificate).outcome)
@@ -115,8 +116,8 @@ fn certificates_come_before_tokens_and_bad_ones_do_not_spoil_good_tokens() {
 
 #[test]
 fn certificates_mean_nothing_without_a_client_authority() {
-    let der = certificate("carol");
-    let shown = PeerCertificate { der: &der, is_client: false, is_front_proxy: false };
+    let holder = certificate("carol");
+    let shown = PeerCertificate { holder: &holder, is_client: false, is_front_proxy: false };
     let authenticator = Authenticator { client_certificates: false, ..authenticator() };
     let found = authenticate(&authenticator, &HeaderMap::new(), Some(shown));
     assert_eq!(found.outcome, Outcome::Anonymous);
@@ -147,8 +148,8 @@ fn a_front_proxy_speaks_for_its_users() {
                 .to_owned()),
         ),
     ] {
-        let der = certificate(cn);
-        let shown = PeerCertificate { der: &der, is_client, is_front_proxy };
+        let holder = certificate(cn);
+        let shown = PeerCertificate { holder: &holder, is_client, is_front_proxy };
         let found = authenticate(&with_front_proxy(), &remote(), Some(shown));
         assert_eq!(name(found.outcome), expected, "{cn}");
     }

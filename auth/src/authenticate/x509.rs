@@ -11,6 +11,7 @@ use x509_parser::prelude::{
     AttributeTypeAndValue, FromDer, X509Certificate, X509CertificationRequest, X509Name,
 };
 
+use super::token::{Known, TokenUser};
 use crate::user::{CREDENTIAL_ID_KEY, User};
 
 /// The subject attribute that carries a uid, `1.3.6.1.4.1.57683.2`.
@@ -27,12 +28,31 @@ pub enum CertificateError {
     BadUid,
 }
 
+/// What a client's certificate says of its holder. It is read once for a connection: that takes
+/// longer than all else that a small request needs.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Holder {
+    /// Empty if there is none.
+    pub(super) common_name: Result<String, CertificateError>,
+    /// `None` without a common name.
+    pub(super) user: Result<Option<Known>, CertificateError>,
+}
+
+impl Holder {
+    /// Reads a certificate. Whether it is to be believed is not asked here.
+    #[must_use]
+    pub fn of(der: &[u8]) -> Self {
+        let known = |user| TokenUser::without_audiences(user).into();
+        Self {
+            common_name: parse(der).map(|certificate| last_common_name(certificate.subject())),
+            user: certificate_user(der).map(|user| user.map(known)),
+        }
+    }
+}
+
 /// The user of a verified certificate: the common name is the name, organizations are groups.
 /// `None` without a common name.
-///
-/// # Errors
-/// [`CertificateError`]
-pub fn certificate_user(der: &[u8]) -> Result<Option<User>, CertificateError> {
+fn certificate_user(der: &[u8]) -> Result<Option<User>, CertificateError> {
     let certificate = parse(der)?;
     let subject = certificate.subject();
     let mut user = named(subject);
@@ -59,11 +79,6 @@ pub fn requested_subject(request: &str) -> Result<User, String> {
 
 fn named(subject: &X509Name<'_>) -> User {
     User::new(last_common_name(subject)).with_groups(subject.iter_organization().filter_map(text))
-}
-
-/// The common name of a verified certificate; empty if it has none.
-pub(super) fn common_name(der: &[u8]) -> Result<String, CertificateError> {
-    Ok(last_common_name(parse(der)?.subject()))
 }
 
 fn parse(der: &[u8]) -> Result<X509Certificate<'_>, CertificateError> {
