@@ -49,6 +49,7 @@ impl Asker {
         });
         Request {
             digest: RequestDigest { user_name: self.user_name, groups: &self.groups, target },
+            precedent: None,
             query: "",
             arrived: tokio::time::Instant::now().into_std(),
             wait_deadline: (tokio::time::Instant::now() + Duration::from_secs(3600)).into_std(),

@@ -23,6 +23,7 @@
 //!         groups: &["system:authenticated".to_owned()],
 //!         target: Target::NonResource { verb: "get", path: "/version" },
 //!     },
+//!     precedent: None,
 //!     query: "",
 //!     arrived: now,
 //!     wait_deadline: apf::queue_wait_limit::queue_wait_deadline(

@@ -26,8 +26,6 @@ use crate::request::Record;
 /// Bodies from this size on are compressed for clients that take it.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
 
-const FLOW_SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
-const PRIORITY_LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
 pub(crate) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
 /// The Status of a request whose time is up, as it is written where nobody knows its kind.
@@ -196,8 +194,9 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
     let headers = response.headers_mut();
     insert_usual(headers, record);
     if let Some(turn) = record.turn.get() {
-        insert_text(headers, FLOW_SCHEMA_UID, turn.classification.flow_schema_uid());
-        insert_text(headers, PRIORITY_LEVEL_UID, turn.classification.priority_level_uid());
+        for (name, value) in &*turn.headers {
+            headers.insert(name.clone(), value.clone());
+        }
     }
     for warning in record.warnings() {
         if let Ok(value) = HeaderValue::from_str(&warning) {

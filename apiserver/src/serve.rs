@@ -333,6 +333,7 @@ fn applicant(acting: &Acting, now: Instant) -> Applicant<'_> {
         query: bounded.received.parts.uri.query().unwrap_or_default(),
         user,
         record: &bounded.received.record,
+        last: &bounded.received.connection.last_request,
         received: bounded.received.at.into_std(),
         now: now.into_std(),
         deadline: bounded.deadline.map(Instant::into_std),

@@ -16,6 +16,16 @@ pub struct Classifier {
     subjects: Subjects,
 }
 
+/// The FlowSchema that claims a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Claim {
+    /// Its position.
+    pub position: usize,
+    /// Whether it claims all requests of this user for resources, as this one is: no rule on the way
+    /// looked at what is asked for.
+    pub of_all_resources: bool,
+}
+
 /// Rules in matching order.
 type Rules = Vec<Rule>;
 
@@ -71,18 +81,22 @@ impl Classifier {
         Self { schemas, subjects }
     }
 
-    /// The position of the first FlowSchema that claims a request: one of its rules has to match.
-    /// Without rules it claims none.
+    /// The first FlowSchema that claims a request: one of its rules has to match. Without rules it
+    /// claims none.
     #[must_use]
-    pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<usize> {
+    pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Claim> {
         let mut first = None;
+        let mut of_all_resources = matches!(digest.target, Target::Resource(_));
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
             let mut earlier =
                 rules.iter().take_while(|rule| first.is_none_or(|first| rule.schema < first));
-            let found = earlier.find(|rule| self.matches(rule, &digest.target));
+            let found = earlier.find(|rule| {
+                of_all_resources &= rule.of_resources.is_some();
+                self.matches(rule, &digest.target)
+            });
             first = found.map(|rule| rule.schema).or(first);
         }
-        first
+        first.map(|position| Claim { position, of_all_resources })
     }
 
     fn matches(&self, rule: &Rule, target: &Target<'_>) -> bool {
@@ -206,7 +220,8 @@ mod tests {
             let target = Target::NonResource { verb: "get", path: "/here" };
             let digest = RequestDigest { user_name, groups: &groups, target };
             let expected = looked_through(&schemas, &digest);
-            prop_assert_eq!(Classifier::new(schemas).classify(&digest), expected);
+            let claim = Classifier::new(schemas).classify(&digest);
+            prop_assert_eq!(claim.map(|claim| claim.position), expected);
         }
     }
 }

@@ -10,7 +10,7 @@ use api::flowcontrol::v1::{
 
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 
-pub use classifier::Classifier;
+pub use classifier::{Claim, Classifier};
 
 /// Stands for everything in the lists of rules and in subjects' names.
 const ALL: &str = "*";

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::snapshot::SchemaInUse;
-use super::{Classification, FlowController};
+use super::{Classification, FlowController, Precedent};
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
 use crate::gate::{Entered, RequestDetails, Retired, Seats, Visitor, now};
@@ -15,6 +15,9 @@ use crate::queueset::RejectReason;
 pub struct Request<'a> {
     /// Who sends it and what it asks for.
     pub digest: RequestDigest<'a>,
+    /// Where an earlier request went whose user had the same name and groups. It saves time, and
+    /// changes nothing else.
+    pub precedent: Option<Precedent>,
     /// Its raw query, without the question mark.
     pub query: &'a str,
     /// When it asks: from here on it waits.
@@ -92,8 +95,8 @@ impl FlowController {
     fn enter(&self, now: Instant, request: &Request<'_>) -> AtLevel {
         loop {
             let in_use = self.in_use.load();
-            let schema = in_use.classify(&request.digest);
-            if let Some(Ok(at_level)) = schema.map(|schema| self.enter_level(now, schema, request))
+            if let Some((schema, classified)) = in_use.classify(&request.digest, request.precedent)
+                && let Ok(at_level) = self.enter_level(now, schema, classified, request)
             {
                 return at_level;
             }
@@ -107,13 +110,12 @@ impl FlowController {
         &self,
         now: Instant,
         schema: &SchemaInUse,
+        classification: Classification,
         request: &Request<'_>,
     ) -> Result<AtLevel, Retired> {
-        let digest = &request.digest;
-        let verb = digest.verb();
-        let (distinguished, hash) = schema.flow_of(digest);
+        let verb = request.digest.verb();
+        let Precedent { distinguished, flow_hash, .. } = classification.precedent();
         let work = self.estimate(schema, request);
-        let classification = schema.classification();
         let visitor = Visitor {
             flow: Arc::clone(&schema.flow),
             distinguished,
@@ -121,7 +123,7 @@ impl FlowController {
             execution: ExecutionType::of_verb(verb),
             details: Arc::clone(&request.details),
         };
-        let entered = schema.gate.enter(now, visitor, hash, work)?;
+        let entered = schema.gate.enter(now, visitor, flow_hash, work)?;
         Ok(AtLevel { classification, work, entered })
     }
 

@@ -30,7 +30,7 @@ use crate::watch_tracker::{WatchRegistration, WatchTracker};
 
 pub use self::admission::{Admitted, Rejected, Request};
 pub use self::reconfigure::LevelLimits;
-pub use self::snapshot::Classification;
+pub use self::snapshot::{Classification, Precedent};
 
 /// The period of [`FlowController::adjust`], measured from the end of one run to the next.
 pub const ADJUSTMENT_PERIOD: std::time::Duration = std::time::Duration::from_secs(10);
@@ -111,7 +111,7 @@ impl FlowController {
     /// Which FlowSchema claims a request and which level would serve it.
     #[must_use]
     pub fn classify(&self, digest: &RequestDigest<'_>) -> Option<Classification> {
-        self.in_use.load().classify(digest).map(snapshot::SchemaInUse::classification)
+        self.in_use.load().classify(digest, None).map(|(_, classification)| classification)
     }
 
     /// Waits until a level that is no longer wanted has become idle, so that objects should be

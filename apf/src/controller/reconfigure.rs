@@ -167,7 +167,7 @@ impl FlowController {
                 object,
             })
         });
-        InUse::new(schemas.collect())
+        before.followed_by(schemas.collect())
     }
 
     fn new_flow(&self, object: &FlowSchema, priority_level: NameAndUid) -> Flow {

@@ -44,13 +44,53 @@ fn requests_are_classified_as_recorded() {
         let classification = controller.classify(&digest).unwrap();
         assert_eq!(classification.flow_schema_name(), case["flowSchema"], "{case}");
         assert_eq!(classification.priority_level_name(), case["priorityLevel"], "{case}");
-        let in_use = controller.in_use.load();
-        let schema = in_use.classify(&digest).unwrap();
-        let (distinguished, hash) = schema.flow_of(&digest);
+        let Precedent { distinguished, flow_hash: hash, .. } = classification.precedent();
         assert_eq!(distinguished.distinguisher(&digest), case["flowDistinguisher"], "{case}");
         let queued = !matches!(classification.priority_level_name(), "exempt" | "catch-all");
         assert_eq!(hash != 0, queued, "{case}");
     }
+}
+
+/// Where a request goes, with a precedent or without.
+fn decided(
+    controller: &FlowController,
+    digest: &RequestDigest<'_>,
+    earlier: Option<Precedent>,
+) -> Precedent {
+    controller.in_use.load().classify(digest, earlier).unwrap().1.precedent()
+}
+
+#[test]
+fn a_precedent_changes_nothing_whatever_the_user_asked_before() {
+    let controller = with_defaults(Options::default());
+    let recorded = vectors("classification");
+    let cases = recorded["defaultConfig"].as_array().unwrap();
+    let read = |case: &serde_json::Value| {
+        RequestInfo::read(case["method"].as_str().unwrap(), case["url"].as_str().unwrap())
+    };
+    let asked: Vec<_> = cases.iter().map(read).collect();
+    for case in cases {
+        let (user_name, groups) = (case["user"].as_str().unwrap(), &strings(&case["groups"]));
+        let digests =
+            || asked.iter().map(|info| RequestDigest { user_name, groups, target: info.target() });
+        let alone: Vec<_> = digests().map(|digest| decided(&controller, &digest, None)).collect();
+        for (digest, expected) in digests().zip(&alone) {
+            for earlier in &alone {
+                assert_eq!(decided(&controller, &digest, Some(*earlier)), *expected, "{digest:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_precedent_does_not_outlast_its_configuration() {
+    let controller = Harness::with_one_seat(1, &["alice"]).controller;
+    let ask = Ask::by("alice");
+    let earlier = decided(&controller, &ask.digest(), None);
+    let schemas = ["aaron", "alice"].map(|user| schema_for_user(user, "narrow"));
+    drop(controller.digest(schemas.into(), vec![reject_level("narrow", 5)]));
+    let expected = decided(&controller, &ask.digest(), None);
+    assert_eq!(decided(&controller, &ask.digest(), Some(earlier)), expected);
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl Ask {
         ResourceTarget { verb: self.verb, resource: "things", ..ResourceTarget::default() }
     }
 
-    fn digest(&self) -> RequestDigest<'_> {
+    pub(crate) fn digest(&self) -> RequestDigest<'_> {
         let target = Target::Resource(self.target());
         RequestDigest { user_name: &self.user, groups: &[], target }
     }
@@ -69,6 +69,7 @@ impl Harness {
     pub(crate) async fn admit(&self, ask: &Ask) -> Result<Admitted, Rejected> {
         let request = Request {
             digest: ask.digest(),
+            precedent: None,
             query: "",
             arrived: crate::gate::now(),
             wait_deadline: crate::gate::now() + ask.wait,

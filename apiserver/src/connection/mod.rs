@@ -28,6 +28,7 @@ use auth::authenticate::{Holder, PeerCertificate};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use crate::flow_control::LastRequest;
 use pace::Pace;
 
 pub use arriving::Arriving;
@@ -127,6 +128,8 @@ pub struct ConnectionInfo {
     pub peer: SocketAddr,
     /// The certificate it showed, if any.
     pub certificate: Option<ClientCertificate>,
+    /// What flow control remembers of it.
+    pub last_request: LastRequest,
     closing: CancellationToken,
     pace: Pace,
     next: Mutex<Option<Next>>,
@@ -174,6 +177,7 @@ impl ConnectionInfo {
         Self {
             peer,
             certificate,
+            last_request: LastRequest::default(),
             closing: CancellationToken::new(),
             pace: Pace::default(),
             next: Mutex::default(),

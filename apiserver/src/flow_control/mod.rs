@@ -1,5 +1,7 @@
 //! API Priority and Fairness on requests: here they are classified and get their seats.
 
+mod last_request;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -20,6 +22,7 @@ use auth::request_info::RequestInfo;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
+pub use self::last_request::{ClassificationHeaders, LastRequest};
 use crate::metrics::{Counting, Metrics};
 use crate::options::Config;
 use crate::reply::Failure;
@@ -94,6 +97,8 @@ pub struct Applicant<'a> {
     pub user: &'a Arc<User>,
     /// What is noted about it.
     pub record: &'a Record,
+    /// The one before it on its connection.
+    pub last: &'a LastRequest,
     /// When it came in.
     pub received: Instant,
     /// When it asks to be admitted.
@@ -233,13 +238,14 @@ impl FlowControl {
         controller: &FlowController,
         applicant: Applicant<'_>,
     ) -> Result<Seats, Failure> {
-        let Applicant { info, query, user, record, received, now, deadline } = applicant;
+        let Applicant { info, query, user, record, last, received, now, deadline } = applicant;
         let request = Request {
             digest: RequestDigest {
                 user_name: &user.name,
                 groups: &user.groups,
                 target: target(info),
             },
+            precedent: last.precedent_for(user),
             query,
             arrived: now,
             wait_deadline: queue_wait_deadline(now, Some(received), deadline, self.default_wait),
@@ -247,7 +253,8 @@ impl FlowControl {
         };
         // A request is classified once, and waits once.
         let note = |classification, work, waited| {
-            let _first = record.turn.set(Turn { classification, work, waited });
+            let headers = last.note(user, &classification);
+            let _first = record.turn.set(Turn { classification, headers, work, waited });
         };
         match controller.admit(&request).await {
             Ok(Admitted { classification, work, waited, seats }) => {
