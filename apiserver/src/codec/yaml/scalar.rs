@@ -22,7 +22,8 @@ pub(super) struct Place {
 impl Place {
     /// Where long lines are broken.
     pub(super) fn new(column: usize, indent: usize) -> Self {
-        Self { column, indent, width: WIDTH }
+        // A document that is nothing but text is indented as well.
+        Self { column, indent: indent.max(2), width: WIDTH }
     }
 
     /// In front of a colon: a key that has no sign in front of it stays on its line.
@@ -229,8 +230,6 @@ fn literal(out: &mut String, text: &str, indent: usize) {
     } else if text == "\n" || text.ends_with("\n\n") {
         out.push('+');
     }
-    // A document that is nothing but text is indented as well.
-    let indent = indent.max(2);
     let body = text.strip_suffix('\n').unwrap_or(text);
     for line in body.split('\n') {
         out.push('\n');

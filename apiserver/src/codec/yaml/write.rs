@@ -43,9 +43,7 @@ fn inline(out: &mut String, value: &Value, indent: usize) {
 }
 
 fn mapping(out: &mut String, members: &Map<String, Value>, indent: usize) {
-    let mut members: Vec<_> = members.iter().collect();
-    members.sort_by(|(a, _), (b, _)| natural_order(a, b));
-    for (at, (key, value)) in members.into_iter().enumerate() {
+    for (at, (key, value)) in by_key(members.iter().collect()).into_iter().enumerate() {
         if at > 0 {
             new_line(out, indent);
         }
@@ -96,6 +94,23 @@ fn new_line(out: &mut String, indent: usize) {
     out.extend(std::iter::repeat_n(' ', indent));
 }
 
+/// Sorts by merging. The order goes in circles (`1a`, `2`, `12`, `1a`), at which `sort_by` panics.
+fn by_key<'a>(mut members: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
+    if members.len() < 2 {
+        return members;
+    }
+    let mut sorted = Vec::with_capacity(members.len());
+    let mut back = by_key(members.split_off(members.len() / 2)).into_iter().peekable();
+    for member in by_key(members) {
+        while let Some(earlier) = back.next_if(|(key, _)| natural_order(key, member.0).is_lt()) {
+            sorted.push(earlier);
+        }
+        sorted.push(member);
+    }
+    sorted.extend(back);
+    sorted
+}
+
 /// Keys in the reference's order: letters behind other characters, digits by their number.
 fn natural_order(a: &str, b: &str) -> Ordering {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
@@ -109,7 +124,11 @@ fn natural_order(a: &str, b: &str) -> Ordering {
         (false, true) => Ordering::Less,
         (false, false) => {
             let (first, second) = (digits(&a[at..]), digits(&b[at..]));
-            number(first).cmp(&number(second)).then(first.len().cmp(&second.len())).then(x.cmp(&y))
+            // A zero counts where it is inside of a number: `100` is behind `19`.
+            let mut before = a[..at].iter().rev().take_while(|c| c.is_ascii_digit());
+            let lead = u128::from((x == '0' || y == '0') && before.any(|digit| *digit != '0'));
+            let by_number = number(lead, first).cmp(&number(lead, second));
+            by_number.then(first.len().cmp(&second.len())).then(x.cmp(&y))
         }
     }
 }
@@ -119,11 +138,11 @@ fn digits(text: &[char]) -> &[char] {
     &text[..end]
 }
 
-fn number(digits: &[char]) -> u128 {
+fn number(lead: u128, digits: &[char]) -> u128 {
     digits
         .iter()
         .take(30)
-        .fold(0, |sum, digit| sum * 10 + u128::from(digit.to_digit(10).unwrap_or(0)))
+        .fold(lead, |sum, digit| sum * 10 + u128::from(digit.to_digit(10).unwrap_or(0)))
 }
 
 #[cfg(test)]
@@ -141,6 +160,34 @@ mod tests {
             String::from_utf8(to_vec(&value)).unwrap(),
             "e: {}\nkind: APIGroup\nl: []\nversions:\n- groupVersion: g/v1\n  version: v1\n"
         );
+    }
+
+    fn keys_as_written(keys: impl IntoIterator<Item = String>) -> Vec<String> {
+        let value: Value = keys.into_iter().map(|key| (key, 0)).collect();
+        let text = String::from_utf8(to_vec(&value)).unwrap();
+        text.lines().map(|line| line.trim_end_matches(": 0").to_owned()).collect()
+    }
+
+    #[test]
+    fn numbers_in_keys_are_in_order_also_with_zeros_inside() {
+        let keys = ["k100", "k19", "k20", "k101", "k9", "k10", "k110"].map(str::to_owned);
+        assert_eq!(keys_as_written(keys), ["k9", "k10", "k19", "k20", "k100", "k101", "k110"]);
+    }
+
+    #[test]
+    fn keys_whose_order_goes_in_circles_are_all_written() {
+        let keys = (1..=500_u32).map(|number| format!("k{:x}", number.wrapping_mul(0x9e37_79b9)));
+        let (mut written, mut given) = (keys_as_written(keys.clone()), keys.collect::<Vec<_>>());
+        written.sort();
+        given.sort();
+        assert_eq!(written, given);
+    }
+
+    #[test]
+    fn no_line_of_a_document_that_is_a_long_text_begins_another_document() {
+        let word = "a".repeat(81);
+        let written = to_vec(&json!(format!("{word} --- b")));
+        assert_eq!(String::from_utf8(written).unwrap(), format!("{word}\n  --- b\n"));
     }
 
     #[test]
