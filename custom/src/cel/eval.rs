@@ -384,6 +384,10 @@ fn pairs<'v>(map: &Value<'v>) -> Result<Vec<(Value<'v>, Value<'v>)>, EvalError> 
 pub(super) fn sorted<'v>(
     mut keyed: Vec<(Value<'v>, Value<'v>)>,
 ) -> Result<Vec<Value<'v>>, EvalError> {
+    // Whole numbers beside doubles would have no total order either: those round.
+    if keyed.windows(2).any(|pair| pair[0].0.type_name() != pair[1].0.type_name()) {
+        return Err(EvalError::message("list elements must have the same type"));
+    }
     let comparable = keyed.windows(2).all(|pair| pair[0].0.order(&pair[1].0).is_some());
     if !comparable {
         return Err(EvalError::NoSuchOverload);

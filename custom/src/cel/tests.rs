@@ -154,6 +154,16 @@ fn text_is_searched_and_changed() {
 }
 
 #[test]
+fn only_keys_of_one_type_are_sorted() {
+    let mixed = "error: list elements must have the same type";
+    check(&[
+        ("[dyn(2), dyn(1)].sort() == [1, 2]", "true"),
+        ("[dyn(9007199254740993), dyn(9007199254740992.0)].sort().size()", mixed),
+        ("[1, 2].sortBy(n, n == 1 ? dyn(n) : dyn('a')).size()", mixed),
+    ]);
+}
+
+#[test]
 fn lists_are_summed_sorted_and_compared() {
     check(&[
         ("[1, 3, 2].max() + [1, 3, 2].min() + [1, 3, 2].sum()", "10"),
