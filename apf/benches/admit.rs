@@ -17,6 +17,8 @@ use apf::controller::{Admitted, FlowController, Options, Rejected, Request};
 use apf::digest::{RequestDigest, ResourceTarget, Target};
 use apf::estimate::WorkEstimate;
 use apf::gate::RequestDescription;
+use apf::moment::Moment;
+use apf::queue_wait_limit::QueueWaitLimit;
 use apf::queueset::{Arrival, Arrived, Configuration, Effect, Effects, Intake, QueueSet};
 use apf::shuffle_shard::{Dealer, flow_hash};
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
@@ -52,7 +54,7 @@ impl Asker {
             precedent: None,
             query: "",
             arrived: tokio::time::Instant::now().into_std(),
-            wait_deadline: (tokio::time::Instant::now() + Duration::from_secs(3600)).into_std(),
+            wait_limit: QueueWaitLimit::without_deadline(Duration::from_mins(1)),
             details: Arc::clone(&self.details) as _,
         }
     }
@@ -190,7 +192,7 @@ fn with_ten_thousand_waiting(criterion: &mut Criterion) {
 /// The same below the gate: one request ends, the next one is dispatched, another one comes.
 fn queue_set_with_ten_thousand_waiting(criterion: &mut Criterion) {
     const WAITING: u64 = 10_000;
-    let start = tokio::time::Instant::now().into_std();
+    let start = Moment::now();
     let dealer = Dealer::new(128, 6).expect("the sizes of the default levels");
     let intake = Intake::Queue { dealer, queue_length_limit: WAITING };
     let mut set = QueueSet::new(start, Configuration { intake, concurrency_limit: 56 });

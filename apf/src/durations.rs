@@ -3,11 +3,9 @@
 //! Noting touches one or two lines of memory. Counting touches many more, and each of them would
 //! have to come from the processor that served the last request.
 
-use std::time::Instant;
-
 use smallvec::SmallVec;
 
-use crate::seat_seconds::nanos;
+use crate::moment::Moment;
 
 /// So many values are told apart until they are counted. Few are enough: what is noted goes up and
 /// down among the same ones.
@@ -17,14 +15,14 @@ const VALUES_MAX: usize = 16;
 #[derive(Debug, Clone)]
 pub(crate) struct Durations<T> {
     value: T,
-    since: Instant,
+    since: Moment,
     /// Earlier values, each with the nanoseconds that were not counted yet.
     noted: SmallVec<[(T, u64); 4]>,
 }
 
 impl<T: Copy + PartialEq> Durations<T> {
     /// It is `value` from now on.
-    pub(crate) fn new(now: Instant, value: T) -> Self {
+    pub(crate) fn new(now: Moment, value: T) -> Self {
         Self { value, since: now, noted: SmallVec::new() }
     }
 
@@ -34,7 +32,7 @@ impl<T: Copy + PartialEq> Durations<T> {
     }
 
     /// It is `value` from now on. `count` gets values and nanoseconds when there are many.
-    pub(crate) fn change(&mut self, now: Instant, value: T, count: impl FnMut(T, u64)) {
+    pub(crate) fn change(&mut self, now: Moment, value: T, count: impl FnMut(T, u64)) {
         if value == self.value {
             return;
         }
@@ -46,13 +44,13 @@ impl<T: Copy + PartialEq> Durations<T> {
     }
 
     /// `count` gets all values up to now, and for how many nanoseconds each held, be it none.
-    pub(crate) fn settle(&mut self, now: Instant, count: impl FnMut(T, u64)) {
+    pub(crate) fn settle(&mut self, now: Moment, count: impl FnMut(T, u64)) {
         self.note(now);
         self.count(count);
     }
 
-    fn note(&mut self, now: Instant) {
-        let passed = nanos(now.saturating_duration_since(self.since));
+    fn note(&mut self, now: Moment) {
+        let passed = now.nanos_since(self.since);
         // Whoever asked the time first need not come first.
         self.since = self.since.max(now);
         match self.noted.iter_mut().find(|(value, _)| *value == self.value) {
@@ -76,14 +74,13 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::test_support::epoch;
 
     proptest! {
         #[test]
         fn every_nanosecond_is_counted_once_with_its_value(
             changes in proptest::collection::vec((0..100_u64, 0..40_u8), 0..200),
         ) {
-            let (start, mut passed) = (epoch(), 0);
+            let (start, mut passed) = (Moment::now(), 0);
             let at = |nanos| start + Duration::from_nanos(nanos);
             let mut durations = Durations::new(start, 0);
             let mut counted = BTreeMap::new();
@@ -106,7 +103,7 @@ mod tests {
 
     #[test]
     fn time_that_goes_back_counts_as_none() {
-        let start = epoch();
+        let start = Moment::now();
         let at = |nanos| start + Duration::from_nanos(nanos);
         let mut durations = Durations::new(at(10), 'a');
         let mut counted = Vec::new();

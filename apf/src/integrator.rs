@@ -101,7 +101,8 @@ impl SeatDemandStatistics {
 mod tests {
     use super::*;
     use crate::durations::Durations;
-    use crate::test_support::{Json, epoch, seconds, vectors};
+    use crate::moment::Moment;
+    use crate::test_support::{Json, seconds, vectors};
 
     fn assert_statistics(actual: &Statistics, expected: &Json, case: &Json) {
         let pairs = [
@@ -122,7 +123,7 @@ mod tests {
     #[test]
     fn integrals_are_as_recorded() {
         for case in vectors("integrator").as_array().unwrap() {
-            let start = epoch();
+            let start = Moment::now();
             let (mut durations, mut integrator) = (Durations::new(start, 0.0), Integrator::new());
             for event in case["events"].as_array().unwrap() {
                 let at = start + seconds(&event["atSecond"]);

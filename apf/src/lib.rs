@@ -13,10 +13,10 @@
 //! use apf::controller::{FlowController, Options, Request};
 //! use apf::digest::{RequestDigest, Target};
 //! use apf::gate::RequestDescription;
+//! use apf::queue_wait_limit::QueueWaitLimit;
 //!
 //! # tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(async {
 //! let controller = FlowController::new(Options::default(), &api::time::SystemClock);
-//! let now = tokio::time::Instant::now().into_std();
 //! let request = Request {
 //!     digest: RequestDigest {
 //!         user_name: "alice",
@@ -25,10 +25,8 @@
 //!     },
 //!     precedent: None,
 //!     query: "",
-//!     arrived: now,
-//!     wait_deadline: apf::queue_wait_limit::queue_wait_deadline(
-//!         now, None, None, std::time::Duration::from_secs(15),
-//!     ),
+//!     arrived: tokio::time::Instant::now().into_std(),
+//!     wait_limit: QueueWaitLimit::without_deadline(std::time::Duration::from_secs(15)),
 //!     details: Arc::new(RequestDescription::default()),
 //! };
 //! let admitted = controller.admit(&request).await.expect("the server is idle");
@@ -69,6 +67,7 @@ pub mod gate;
 pub mod integrator;
 pub mod max_in_flight;
 pub mod metrics;
+pub mod moment;
 pub mod observe;
 pub mod queue_wait_limit;
 pub mod queueset;

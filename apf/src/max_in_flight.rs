@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::Instant;
 
 use crate::digest::RequestKind;
+use crate::moment::Moment;
 use crate::ratios::{InFlight, Phase};
 
 /// Members of this group are served even when there is no room.
@@ -43,7 +43,7 @@ impl MaxInFlight {
         if read_only == 0 && mutating == 0 {
             return None;
         }
-        let now = Instant::now().into_std();
+        let now = Moment::now();
         let limit = |kind, limit: u32| {
             in_flight.set_denominator(now, Phase::Executing, kind, u64::from(limit));
             (limit > 0).then(|| Arc::new(Semaphore::new(limit as usize)))
@@ -69,7 +69,7 @@ impl MaxInFlight {
         match Arc::clone(semaphore).try_acquire_owned() {
             Ok(permit) => {
                 let in_flight = Arc::clone(&self.in_flight);
-                in_flight.enter(Instant::now().into_std(), Phase::Executing, kind);
+                in_flight.enter(Moment::now(), Phase::Executing, kind);
                 Ok(Permit { counted: Some((permit, in_flight, kind)) })
             }
             Err(_) if groups.iter().any(|group| group == PRIVILEGED_GROUP) => {
@@ -83,7 +83,7 @@ impl MaxInFlight {
 impl Drop for Permit {
     fn drop(&mut self) {
         if let Some((permit, in_flight, kind)) = self.counted.take() {
-            in_flight.leave(Instant::now().into_std(), Phase::Executing, kind);
+            in_flight.leave(Moment::now(), Phase::Executing, kind);
             drop(permit);
         }
     }
@@ -92,10 +92,9 @@ impl Drop for Permit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::epoch;
 
     fn limited(read_only: u32, mutating: u32) -> (MaxInFlight, Arc<InFlight>) {
-        let in_flight = Arc::new(InFlight::new(epoch()));
+        let in_flight = Arc::new(InFlight::new(Moment::now()));
         (MaxInFlight::new(read_only, mutating, Arc::clone(&in_flight)).unwrap(), in_flight)
     }
 

@@ -7,24 +7,36 @@ const MAX_WAIT: Duration = Duration::from_mins(1);
 /// A request may wait for this part of its time.
 const PARTS: u32 = 4;
 
-/// The moment at which a request leaves its queue unserved. It may wait for a quarter of the time
-/// from its receipt (or from `now` if that is not known) to its deadline; without a deadline, as
-/// watches are, for `default_wait`, which is a quarter of `--request-timeout`. A deadline that has
-/// passed already is the answer itself.
-#[must_use]
-pub fn queue_wait_deadline(
-    now: Instant,
-    received: Option<Instant>,
-    request_deadline: Option<Instant>,
-    default_wait: Duration,
-) -> Instant {
-    if let Some(passed) = request_deadline.filter(|deadline| *deadline <= now) {
-        return passed;
+/// What limits the wait of a request. Few wait, and only for them is it worked out.
+#[derive(Debug, Clone, Copy)]
+pub struct QueueWaitLimit {
+    /// When it came in, if that is known.
+    pub received: Option<Instant>,
+    /// When it must be answered; watches have no such time.
+    pub request_deadline: Option<Instant>,
+    /// How long it may wait without a deadline: a quarter of `--request-timeout`.
+    pub default_wait: Duration,
+}
+
+impl QueueWaitLimit {
+    /// So long from when it begins to wait, and a minute at most.
+    #[must_use]
+    pub const fn without_deadline(default_wait: Duration) -> Self {
+        Self { received: None, request_deadline: None, default_wait }
     }
-    let start = received.unwrap_or(now);
-    let wait = request_deadline
-        .map_or(default_wait, |deadline| deadline.saturating_duration_since(start) / PARTS);
-    start + wait.min(MAX_WAIT)
+
+    /// The moment at which a request that begins to wait `now` leaves its queue unserved. It may
+    /// wait for a quarter of the time from its receipt to its deadline. A deadline that has passed
+    /// already is the answer itself.
+    #[must_use]
+    pub fn deadline(&self, now: Instant) -> Instant {
+        if let Some(passed) = self.request_deadline.filter(|deadline| *deadline <= now) {
+            return passed;
+        }
+        let start = self.received.unwrap_or(now);
+        let part = |deadline: Instant| deadline.saturating_duration_since(start) / PARTS;
+        start + self.request_deadline.map_or(self.default_wait, part).min(MAX_WAIT)
+    }
 }
 
 #[cfg(test)]
@@ -37,20 +49,21 @@ mod tests {
         for case in vectors("queue-wait-limit").as_array().unwrap() {
             let start = epoch();
             if case["contextDone"] == true {
-                let deadline = queue_wait_deadline(start, None, Some(start), Duration::MAX);
-                assert_eq!(deadline, start);
+                let limit = QueueWaitLimit::without_deadline(Duration::MAX);
+                let limit = QueueWaitLimit { request_deadline: Some(start), ..limit };
+                assert_eq!(limit.deadline(start), start);
                 continue;
             }
             let at = |field: &str| {
                 Some(&case[field]).filter(|f| f.is_number()).map(|f| start + seconds(f))
             };
             let now = at("nowSecond").unwrap();
-            let deadline = queue_wait_deadline(
-                now,
-                at("requestReceivedSecond"),
-                at("contextDeadlineSecond"),
-                seconds(&case["defaultWaitLimitSeconds"]),
-            );
+            let limit = QueueWaitLimit {
+                received: at("requestReceivedSecond"),
+                request_deadline: at("contextDeadlineSecond"),
+                default_wait: seconds(&case["defaultWaitLimitSeconds"]),
+            };
+            let deadline = limit.deadline(now);
             assert_eq!(Some(deadline), at("queueWaitDeadlineSecond"), "{case}");
             assert_eq!(deadline - now, seconds(&case["waitFromNowSeconds"]), "{case}");
         }

@@ -1,13 +1,12 @@
 //! The numbers whose metrics are timing histograms, and the watermarks of requests by kind
 //! (spec: apf 10).
 
-use std::time::Instant;
-
 use parking_lot::Mutex;
 
 use crate::digest::RequestKind;
 use crate::durations::Durations;
 use crate::integrator::{Integrator, Statistics};
+use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::timing_histogram::{HistogramSnapshot, TimingHistogram};
 
@@ -73,7 +72,7 @@ pub struct LevelRatiosSnapshot {
 }
 
 impl LevelRatios {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub(crate) fn new(now: Moment) -> Self {
         Self {
             durations: Durations::new(now, Numerators::default()),
             histograms: Box::new(LevelHistograms {
@@ -87,13 +86,13 @@ impl LevelRatios {
     }
 
     /// The histograms, up to date.
-    fn settled(&mut self, now: Instant) -> &mut LevelHistograms {
+    fn settled(&mut self, now: Moment) -> &mut LevelHistograms {
         let Self { durations, histograms } = self;
         durations.settle(now, |level, nanos| histograms.count(level, nanos));
         histograms
     }
 
-    pub(crate) fn set(&mut self, now: Instant, totals: &Totals) {
+    pub(crate) fn set(&mut self, now: Moment, totals: &Totals) {
         let Totals { waiting, executing, seats_in_use, seats_waiting, .. } = *totals;
         let small = |number| u32::try_from(number).unwrap_or(u32::MAX);
         let numerators = Numerators {
@@ -107,11 +106,11 @@ impl LevelRatios {
     }
 
     /// What the demand for seats has been since the last call.
-    pub(crate) fn end_period(&mut self, now: Instant) -> Statistics {
+    pub(crate) fn end_period(&mut self, now: Moment) -> Statistics {
         self.settled(now).demand_of_period.reset()
     }
 
-    pub(crate) fn set_denominators(&mut self, now: Instant, waiting: u64, concurrency: u64) {
+    pub(crate) fn set_denominators(&mut self, now: Moment, waiting: u64, concurrency: u64) {
         let histograms = self.settled(now);
         histograms.waiting.set_denominator(waiting as f64);
         let concurrency = concurrency as f64;
@@ -120,7 +119,7 @@ impl LevelRatios {
         histograms.seats.set_denominator(concurrency);
     }
 
-    pub(crate) fn snapshot(mut self, now: Instant, priority_level: &str) -> LevelRatiosSnapshot {
+    pub(crate) fn snapshot(mut self, now: Moment, priority_level: &str) -> LevelRatiosSnapshot {
         let histograms = self.settled(now);
         LevelRatiosSnapshot {
             priority_level: priority_level.to_owned(),
@@ -179,7 +178,7 @@ struct Counts {
 impl InFlight {
     /// Nothing yet.
     #[must_use]
-    pub fn new(now: Instant) -> Self {
+    pub fn new(now: Moment) -> Self {
         let counts = || {
             Mutex::new(Counts {
                 durations: Durations::new(now, [0; 2]),
@@ -190,21 +189,21 @@ impl InFlight {
         Self { kinds: [counts(), counts()] }
     }
 
-    fn change(&self, now: Instant, kind: RequestKind, change: impl FnOnce(&mut [u64; 2])) {
+    fn change(&self, now: Moment, kind: RequestKind, change: impl FnOnce(&mut [u64; 2])) {
         self.kinds[kind.index()].lock().change(now, change);
     }
 
-    pub(crate) fn enter(&self, now: Instant, phase: Phase, kind: RequestKind) {
+    pub(crate) fn enter(&self, now: Moment, phase: Phase, kind: RequestKind) {
         self.change(now, kind, |counts| counts[phase.index()] += 1);
     }
 
-    pub(crate) fn leave(&self, now: Instant, phase: Phase, kind: RequestKind) {
+    pub(crate) fn leave(&self, now: Moment, phase: Phase, kind: RequestKind) {
         self.change(now, kind, |counts| counts[phase.index()] -= 1);
     }
 
     /// A request that goes through its queue at once: having waited for no time at all it counts
     /// there for the watermark only.
-    pub(crate) fn enter_through_queue(&self, now: Instant, kind: RequestKind) {
+    pub(crate) fn enter_through_queue(&self, now: Moment, kind: RequestKind) {
         let mut counts = self.kinds[kind.index()].lock();
         let waiting = Phase::Waiting.index();
         counts.highest[waiting] =
@@ -213,7 +212,7 @@ impl InFlight {
     }
 
     /// A request goes from its queue on to where it is served.
-    pub(crate) fn advance(&self, now: Instant, kind: RequestKind) {
+    pub(crate) fn advance(&self, now: Moment, kind: RequestKind) {
         self.change(now, kind, |[waiting, executing]| {
             *waiting -= 1;
             *executing += 1;
@@ -236,7 +235,7 @@ impl InFlight {
 
     /// What `read_vs_write_current_requests` has been.
     #[must_use]
-    pub fn snapshot(&self, now: Instant, phase: Phase, kind: RequestKind) -> HistogramSnapshot {
+    pub fn snapshot(&self, now: Moment, phase: Phase, kind: RequestKind) -> HistogramSnapshot {
         self.kinds[kind.index()].lock().settled(now)[phase.index()].snapshot()
     }
 
@@ -244,7 +243,7 @@ impl InFlight {
     /// Fairness, each kind's limit without.
     pub(crate) fn set_denominator(
         &self,
-        now: Instant,
+        now: Moment,
         phase: Phase,
         kind: RequestKind,
         denominator: u64,
@@ -255,7 +254,7 @@ impl InFlight {
 }
 
 impl Counts {
-    fn change(&mut self, now: Instant, change: impl FnOnce(&mut [u64; 2])) {
+    fn change(&mut self, now: Moment, change: impl FnOnce(&mut [u64; 2])) {
         let Self { durations, highest, ratios } = self;
         let before = durations.value();
         let mut counts = before;
@@ -269,7 +268,7 @@ impl Counts {
     }
 
     /// The ratios, up to date.
-    fn settled(&mut self, now: Instant) -> &mut [TimingHistogram; 2] {
+    fn settled(&mut self, now: Moment) -> &mut [TimingHistogram; 2] {
         let Self { durations, ratios, .. } = self;
         durations.settle(now, |counts, nanos| count(ratios, counts, nanos));
         ratios
@@ -285,11 +284,10 @@ fn count(ratios: &mut [TimingHistogram; 2], counts: [u64; 2], nanos: u64) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::test_support::epoch;
 
     #[test]
     fn a_watermark_restarts_from_zero() {
-        let now = epoch();
+        let now = Moment::now();
         let in_flight = InFlight::new(now);
         let (phase, kind) = (Phase::Executing, RequestKind::Mutating);
         in_flight.enter(now, phase, kind);

@@ -3,6 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
+use crate::estimate::ESTIMATED_SERVICE_DURATION;
+use crate::moment::nanos;
+
 /// Units of one seat-second.
 const UNITS: u64 = 100_000_000;
 /// Nanoseconds with one seat that make one unit.
@@ -29,19 +32,20 @@ impl SeatSeconds {
         Self(units)
     }
 
+    /// The work of so many seats, if serving takes as long as requests are thought to.
+    pub(crate) const fn estimated(seats: u64) -> Self {
+        const OF_ONE: u64 = nanos(ESTIMATED_SERVICE_DURATION) / NANOS_PER_UNIT as u64;
+        Self(seats.wrapping_mul(OF_ONE))
+    }
+
     /// `seats` seats for `duration`.
     #[must_use]
     pub fn new(seats: f64, duration: Duration) -> Self {
         Self::from_nanos(seats, nanos(duration) as f64)
     }
 
-    /// `seats` seats for `longer` less `shorter`, which may be negative and wraps then.
-    #[must_use]
-    pub fn of_difference(seats: f64, longer: Duration, shorter: Duration) -> Self {
-        Self::from_nanos(seats, nanos(longer) as f64 - nanos(shorter) as f64)
-    }
-
-    fn from_nanos(seats: f64, nanos: f64) -> Self {
+    /// `seats` seats for so many nanoseconds, which may be negative and wrap then.
+    pub(crate) fn from_nanos(seats: f64, nanos: f64) -> Self {
         // As `round`, which on most targets is a call into the C library.
         let units = seats * nanos / NANOS_PER_UNIT;
         let whole = units as i64;
@@ -86,13 +90,6 @@ impl SeatSeconds {
     }
 }
 
-/// Its nanoseconds, in 64 bits, which are faster than the 128 of `as_nanos` and enough for
-/// centuries.
-pub(crate) fn nanos(duration: Duration) -> u64 {
-    let seconds = duration.as_secs().saturating_mul(1_000_000_000);
-    seconds.saturating_add(u64::from(duration.subsec_nanos()))
-}
-
 impl fmt::Display for SeatSeconds {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:08}ss", self.0 / UNITS, self.0 % UNITS)
@@ -115,13 +112,21 @@ mod tests {
             let nanos = case["durationNs"].as_i64().unwrap();
             let size = Duration::from_nanos(nanos.unsigned_abs());
             let amount = if nanos < 0 {
-                SeatSeconds::of_difference(seats, Duration::ZERO, size)
+                SeatSeconds::from_nanos(seats, nanos as f64)
             } else {
                 SeatSeconds::new(seats, size)
             };
             assert_eq!(amount, units(case), "{case}");
             assert_eq!(amount.to_string(), case["string"].as_str().unwrap());
             assert_eq!(amount.as_f64(), case["float"].as_f64().unwrap());
+        }
+    }
+
+    #[test]
+    fn estimated_work_is_that_of_the_estimated_duration() {
+        for seats in [0, 1, 7, 100, u64::from(u32::MAX)] {
+            let expected = SeatSeconds::new(seats as f64, ESTIMATED_SERVICE_DURATION);
+            assert_eq!(SeatSeconds::estimated(seats), expected);
         }
     }
 

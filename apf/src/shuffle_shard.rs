@@ -105,21 +105,36 @@ impl Dealer {
     #[must_use]
     pub fn deal(&self, hash: u64) -> Hand {
         let size = self.hand_size as usize;
-        let mut remainders = [0; MAX_HAND_SIZE];
-        let mut rest = hash;
-        for (remainder, left) in remainders[..size].iter_mut().zip((1..=self.deck_size).rev()) {
-            *remainder = (rest % u64::from(left)) as u32;
-            rest /= u64::from(left);
-        }
-        let mut cards = remainders;
+        let remainders = self.remainders(hash, size);
+        let mut cards = [0; MAX_HAND_SIZE];
         for (position, card) in cards[..size].iter_mut().enumerate() {
-            // Each remainder counts among the cards that were left; step over those gone before.
-            for earlier in remainders[..position].iter().rev() {
-                *card += u32::from(*card >= *earlier);
-            }
+            *card = last_card(&remainders[..=position]);
         }
         Hand { cards, size }
     }
+
+    /// One card of that hand; `position` is below the size of a hand.
+    pub(crate) fn card(self, hash: u64, position: usize) -> u32 {
+        last_card(&self.remainders(hash, position + 1)[..=position])
+    }
+
+    /// For the first so many cards, which one each is among those that were left.
+    fn remainders(self, hash: u64, count: usize) -> [u32; MAX_HAND_SIZE] {
+        let mut remainders = [0; MAX_HAND_SIZE];
+        let (mut rest, mut left) = (hash, u64::from(self.deck_size));
+        for remainder in &mut remainders[..count] {
+            *remainder = (rest % left) as u32;
+            rest /= left;
+            left -= 1;
+        }
+        remainders
+    }
+}
+
+/// The card of the last remainder: it steps over those gone before.
+fn last_card(remainders: &[u32]) -> u32 {
+    let backwards = remainders.iter().copied().rev();
+    backwards.reduce(|card, earlier| card + u32::from(card >= earlier)).unwrap_or_default()
 }
 
 impl Hand {
@@ -157,6 +172,8 @@ mod tests {
     fn assert_hand(dealer: Dealer, hash: u64, expected: &Json) {
         let expected: Vec<u32> = serde_json::from_value(expected.clone()).unwrap();
         assert_eq!(dealer.deal(hash).cards(), expected);
+        let one_by_one = (0..expected.len()).map(|position| dealer.card(hash, position));
+        assert_eq!(one_by_one.collect::<Vec<_>>(), expected);
     }
 
     #[test]

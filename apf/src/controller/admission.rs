@@ -7,8 +7,10 @@ use super::snapshot::SchemaInUse;
 use super::{Classification, FlowController, Precedent};
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
-use crate::gate::{Entered, RequestDetails, Retired, Seats, Visitor, now};
+use crate::gate::{Entered, RequestDetails, Retired, Seats, Visitor};
+use crate::moment::Moment;
 use crate::observe::ExecutionType;
+use crate::queue_wait_limit::QueueWaitLimit;
 use crate::queueset::RejectReason;
 
 /// A request that asks to be served.
@@ -22,8 +24,8 @@ pub struct Request<'a> {
     pub query: &'a str,
     /// When it asks: from here on it waits.
     pub arrived: Instant,
-    /// When it leaves its queue unserved, see [`crate::queue_wait_limit`].
-    pub wait_deadline: Instant,
+    /// When it leaves its queue unserved.
+    pub wait_limit: QueueWaitLimit,
     /// More about it, for dumps.
     pub details: Arc<dyn RequestDetails>,
 }
@@ -71,28 +73,30 @@ impl FlowController {
     ///
     /// [`Rejected`] if there is no room, or its turn does not come in time.
     pub async fn admit(&self, request: &Request<'_>) -> Result<Admitted, Rejected> {
-        let arrived = request.arrived;
+        let arrived = Moment::from(request.arrived);
         let AtLevel { classification, work, entered } = self.enter(arrived, request);
         let (reason, retry_after_seconds) = match entered {
             Entered::Executing(seats) => {
                 return Ok(Admitted { classification, work, waited: Duration::ZERO, seats });
             }
-            Entered::Waiting(ticket) => match ticket.wait(request.wait_deadline).await {
-                Ok(seats) => {
-                    let waited = now().saturating_duration_since(arrived);
-                    return Ok(Admitted { classification, work, waited, seats });
+            Entered::Waiting(ticket) => {
+                match ticket.wait(request.wait_limit.deadline(request.arrived)).await {
+                    Ok(seats) => {
+                        let waited = Moment::now().since(arrived);
+                        return Ok(Admitted { classification, work, waited, seats });
+                    }
+                    Err(seconds) => (RejectReason::TimeOut, seconds),
                 }
-                Err(seconds) => (RejectReason::TimeOut, seconds),
-            },
+            }
             Entered::Rejected(reason, seconds) => (reason, seconds),
         };
-        let waited = now().saturating_duration_since(arrived);
+        let waited = Moment::now().since(arrived);
         Err(Rejected { classification, work, waited, reason, retry_after_seconds })
     }
 
     /// Takes a request to its level. If the level goes out of use at this very moment, the request
     /// is classified anew, as often as that happens.
-    fn enter(&self, now: Instant, request: &Request<'_>) -> AtLevel {
+    fn enter(&self, now: Moment, request: &Request<'_>) -> AtLevel {
         loop {
             let in_use = self.in_use.load();
             if let Some((schema, classified)) = in_use.classify(&request.digest, request.precedent)
@@ -108,7 +112,7 @@ impl FlowController {
 
     fn enter_level(
         &self,
-        now: Instant,
+        now: Moment,
         schema: &SchemaInUse,
         classification: Classification,
         request: &Request<'_>,

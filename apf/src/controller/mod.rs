@@ -23,7 +23,8 @@ use self::snapshot::InUse;
 use crate::config::{LevelInUse, Limits};
 use crate::digest::{RequestDigest, ResourceTarget};
 use crate::estimate::{EstimatorConfig, NoObjectStatistics, ObjectStatisticsSource};
-use crate::gate::{Gate, now};
+use crate::gate::Gate;
+use crate::moment::Moment;
 use crate::observe::{Observer, Unobserved};
 use crate::ratios::{InFlight, LevelRatios, LevelRatiosSnapshot};
 use crate::watch_tracker::{WatchRegistration, WatchTracker};
@@ -56,7 +57,7 @@ pub struct FlowController {
     in_flight: Arc<InFlight>,
     idle: Arc<Notify>,
     /// A moment by both clocks, to tell the wall time of others.
-    anchor: (std::time::Instant, SystemTime),
+    anchor: (Moment, SystemTime),
 }
 
 /// What digestion and adjustment work on.
@@ -93,7 +94,7 @@ impl FlowController {
     /// A controller with the built-in levels and FlowSchemas in use.
     #[must_use]
     pub fn new(options: Options, clock: &dyn Clock) -> Self {
-        let start = now();
+        let start = Moment::now();
         let controller = Self {
             options,
             in_use: ArcSwap::default(),
@@ -141,7 +142,7 @@ impl FlowController {
     /// The ratios of all levels there ever were, up to now, by name.
     #[must_use]
     pub fn level_ratios(&self) -> Vec<LevelRatiosSnapshot> {
-        let now = now();
+        let now = Moment::now();
         let levels = self.levels.lock();
         let mut all = levels.ratios.clone();
         all.extend(levels.states.iter().map(|(name, state)| (name.clone(), state.gate.ratios())));
@@ -156,8 +157,8 @@ impl FlowController {
         }
     }
 
-    pub(crate) fn wall_time(&self, instant: std::time::Instant) -> SystemTime {
-        self.anchor.1 + instant.saturating_duration_since(self.anchor.0)
+    pub(crate) fn wall_time(&self, instant: Moment) -> SystemTime {
+        self.anchor.1 + instant.since(self.anchor.0)
     }
 
     pub(crate) fn gates(&self) -> Vec<(String, Arc<Gate>)> {

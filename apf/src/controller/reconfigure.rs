@@ -11,7 +11,8 @@ use crate::borrowing::{Borrower, adjust};
 use crate::classify::DistinguisherMethod;
 use crate::config::{self, ConditionUpdate, LevelInUse, LevelKind, LevelSpec, Limits, share_sum};
 use crate::digest::RequestKind;
-use crate::gate::{Flow, Gate, NameAndUid, Surroundings, now};
+use crate::gate::{Flow, Gate, NameAndUid, Surroundings};
+use crate::moment::Moment;
 use crate::queueset::{Configuration, Intake, Totals};
 use crate::ratios::{LevelRatios, Phase};
 
@@ -42,7 +43,10 @@ impl FlowController {
         let digested = config::digest(flow_schemas, priority_levels, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
             // Seats that still linger go with the level.
-            ratios.entry(name).or_insert(state.gate.ratios()).set(now(), &Totals::default());
+            ratios
+                .entry(name)
+                .or_insert(state.gate.ratios())
+                .set(Moment::now(), &Totals::default());
         }
         *in_use = digested.levels;
         self.limit(&mut levels);
@@ -66,7 +70,7 @@ impl FlowController {
         for (name, level) in &*in_use {
             let limits = Limits::of(&level.spec, server_limit, share_sum);
             let state = states.entry(name.clone()).or_insert_with(|| {
-                let ratios = ratios.remove(name).unwrap_or_else(|| LevelRatios::new(now()));
+                let ratios = ratios.remove(name).unwrap_or_else(|| LevelRatios::new(Moment::now()));
                 self.new_level(name, &level.spec, limits, ratios)
             });
             state.limits = limits;
@@ -131,7 +135,7 @@ impl FlowController {
     }
 
     fn set_server_denominators(&self, levels: &Levels) {
-        let now = now();
+        let now = Moment::now();
         let queuing = levels.in_use.values().filter_map(|level| level.spec.queuing());
         let waiting = queuing
             .map(|queuing| {

@@ -128,8 +128,7 @@ impl WorkEstimate {
     /// All the work, if serving takes as long as requests are thought to.
     #[must_use]
     pub fn total_work(&self) -> SeatSeconds {
-        SeatSeconds::new(self.initial_seats as f64, ESTIMATED_SERVICE_DURATION)
-            .plus(self.final_work())
+        SeatSeconds::estimated(self.initial_seats).plus(self.final_work())
     }
 }
 

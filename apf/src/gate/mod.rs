@@ -10,7 +10,6 @@ mod pass;
 mod tests;
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
@@ -18,6 +17,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::classify::DistinguisherMethod;
 use crate::estimate::WorkEstimate;
 use crate::integrator::SeatDemandStatistics;
+use crate::moment::Moment;
 use crate::observe::LevelObserver;
 use crate::queueset::{
     Arrival, Arrived, Configuration, Effect, Effects, Finished, QueueSet, RejectReason, RequestId,
@@ -31,16 +31,11 @@ pub use self::flow::{RequestDescription, RequestDetails};
 pub use self::pass::Seats;
 pub(crate) use self::pass::{Pass, Ticket};
 
-/// Now, by tokio's clock, which tests can pause.
-pub(crate) fn now() -> Instant {
-    tokio::time::Instant::now().into_std()
-}
-
 /// The gate of a priority level.
 #[repr(C)] // The lock next to the reference count: every request writes both.
 pub(crate) struct Gate {
     state: Mutex<State>,
-    started: Instant,
+    started: Moment,
     surroundings: Surroundings,
 }
 
@@ -74,7 +69,7 @@ enum Standing {
 /// A request inside.
 struct Guest {
     visitor: Visitor,
-    arrived: Instant,
+    arrived: Moment,
     /// Answers the task that waits.
     dispatched: Option<oneshot::Sender<()>>,
 }
@@ -97,7 +92,7 @@ impl Gate {
         ratios: LevelRatios,
         surroundings: Surroundings,
     ) -> Self {
-        let started = now();
+        let started = Moment::now();
         let state = Mutex::new(State {
             queue_set: QueueSet::new(started, configuration),
             statistics: SeatDemandStatistics::default(),
@@ -111,7 +106,7 @@ impl Gate {
     /// Takes a request in, or not.
     pub(crate) fn enter(
         self: &Arc<Self>,
-        now: Instant,
+        now: Moment,
         visitor: Visitor,
         hash: u64,
         work: WorkEstimate,
@@ -147,7 +142,7 @@ impl Gate {
     /// Takes a request out of its queue; `None` if it executes by now. Otherwise its client, if it
     /// is still there, should try again after so many seconds.
     fn cancel(&self, id: RequestId) -> Option<u64> {
-        let now = now();
+        let now = Moment::now();
         let mut state = self.state.lock();
         let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         let seats_before = queue_set.totals().seats_waiting;
@@ -158,7 +153,7 @@ impl Gate {
             observer.rejected(RejectReason::TimeOut);
             observer.dequeued(seats);
             // That it counts as executed is a quirk of the reference.
-            observer.waited(now.saturating_duration_since(guest.arrived), true);
+            observer.waited(now.since(guest.arrived), true);
             self.surroundings.in_flight.leave(now, Phase::Waiting, guest.visitor.kind);
         }
         let retry_after_seconds = cancelled.map(|_| self.drop_request(&mut state, now));
@@ -167,12 +162,12 @@ impl Gate {
     }
 
     /// Ends the main phase of a request.
-    fn finish(self: &Arc<Self>, now: Instant, id: RequestId) {
+    fn finish(self: &Arc<Self>, now: Moment, id: RequestId) {
         let mut state = self.state.lock();
         let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         if let Some((guest, started)) = queue_set.executing(id) {
             let Visitor { flow, kind, execution, .. } = &guest.visitor;
-            flow.observer().executed(*execution, now.saturating_duration_since(started));
+            flow.observer().executed(*execution, now.since(started));
             self.surroundings.in_flight.leave(now, Phase::Executing, *kind);
         }
         let finished = queue_set.finish(now, id, effects);
@@ -182,14 +177,14 @@ impl Gate {
         }
     }
 
-    fn free_seats_at(self: &Arc<Self>, until: Instant) {
+    fn free_seats_at(self: &Arc<Self>, until: Moment) {
         let gate = Arc::clone(self);
         match tokio::runtime::Handle::try_current() {
             Ok(runtime) => {
                 // Nobody waits for this task: it ends by itself.
                 drop(runtime.spawn(async move {
-                    tokio::time::sleep_until(until.into()).await;
-                    gate.free_lingering_seats(now());
+                    tokio::time::sleep_until(until.instant()).await;
+                    gate.free_lingering_seats(Moment::now());
                 }));
             }
             // Without a runtime there is nobody left to wait for.
@@ -197,7 +192,7 @@ impl Gate {
         }
     }
 
-    fn free_lingering_seats(&self, now: Instant) {
+    fn free_lingering_seats(&self, now: Moment) {
         let mut state = self.state.lock();
         let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         queue_set.advance(now, effects);
@@ -205,9 +200,9 @@ impl Gate {
     }
 
     /// Tells everyone what happened. Every operation ends here.
-    fn settle(&self, mut state: MutexGuard<'_, State>, now: Instant, effects: &mut Effects<Guest>) {
+    fn settle(&self, mut state: MutexGuard<'_, State>, now: Moment, effects: &Effects<Guest>) {
         let State { queue_set, ratios, standing, .. } = &mut *state;
-        for effect in effects.drain(..) {
+        for effect in effects {
             self.tell(effect, queue_set, now);
         }
         ratios.set(now, queue_set.totals());
@@ -218,8 +213,8 @@ impl Gate {
         }
     }
 
-    fn tell(&self, effect: Effect<Guest>, queue_set: &mut QueueSet<Guest>, now: Instant) {
-        match effect {
+    fn tell(&self, effect: &Effect<Guest>, queue_set: &mut QueueSet<Guest>, now: Moment) {
+        match *effect {
             Effect::Enqueued { id, queue_length } => {
                 let waits = queue_set.is_waiting(id);
                 let Some((guest, seats)) = queue_set.data_and_seats(id) else { return };
@@ -236,7 +231,9 @@ impl Gate {
                     self.tell_dispatched(guest, seats_waited_for, seats, exempt, now);
                 }
             }
-            Effect::SeatsFreed { data, seats } => data.visitor.flow.observer().seats_freed(seats),
+            Effect::SeatsFreed { ref data, seats } => {
+                data.visitor.flow.observer().seats_freed(seats);
+            }
             Effect::NotAccommodated { id } => {
                 if let Some(guest) = queue_set.data_mut(id) {
                     guest.visitor.flow.observer().not_accommodated();
@@ -252,7 +249,7 @@ impl Gate {
         seats_waited_for: Option<u64>,
         seats: u64,
         exempt: bool,
-        now: Instant,
+        now: Moment,
     ) {
         let observer = guest.visitor.flow.observer();
         let (in_flight, kind) = (&self.surroundings.in_flight, guest.visitor.kind);
@@ -269,22 +266,22 @@ impl Gate {
             (None, _) => in_flight.enter(now, Phase::Executing, kind),
         }
         if !exempt {
-            observer.waited(now.saturating_duration_since(guest.arrived), true);
+            observer.waited(now.since(guest.arrived), true);
         }
         observer.dispatched(seats);
     }
 
     /// Notes that a request of this level is answered with 429 and says after how many seconds its
     /// client should try again.
-    fn drop_request(&self, state: &mut State, now: Instant) -> u64 {
-        let second = now.saturating_duration_since(self.started).as_secs();
+    fn drop_request(&self, state: &mut State, now: Moment) -> u64 {
+        let second = now.since(self.started).as_secs();
         state.retry_after.record_drop(second.cast_signed());
         state.retry_after.seconds().unsigned_abs()
     }
 
     /// Ends the period over which the demand for seats is watched.
     pub(crate) fn end_period(&self) -> SeatDemandStatistics {
-        let now = now();
+        let now = Moment::now();
         let mut state = self.state.lock();
         let period = state.ratios.end_period(now);
         state.statistics.update(&period);
@@ -293,7 +290,7 @@ impl Gate {
 
     /// Takes another configuration. Ratios are relative to `denominator` seats.
     pub(crate) fn reconfigure(&self, configuration: Configuration, denominator: u64) {
-        let now = now();
+        let now = Moment::now();
         let mut state = self.state.lock();
         let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
         queue_set.reconfigure(now, configuration, effects);
@@ -304,10 +301,10 @@ impl Gate {
 
     pub(crate) fn set_wanted(&self, wanted: bool) {
         let standing = if wanted { Standing::Wanted } else { Standing::Quiescing };
-        let now = now();
+        let now = Moment::now();
         let mut state = self.state.lock();
         state.standing = standing;
-        self.settle(state, now, &mut Effects::new());
+        self.settle(state, now, &Effects::new());
     }
 
     /// Puts the level out of use for good if it is idle, and says whether it was.
@@ -379,7 +376,7 @@ pub(crate) struct GuestView {
     pub(crate) details: Arc<dyn RequestDetails>,
     pub(crate) queue: Option<usize>,
     pub(crate) position: Option<usize>,
-    pub(crate) arrived: Instant,
-    pub(crate) started: Option<Instant>,
+    pub(crate) arrived: Moment,
+    pub(crate) started: Option<Moment>,
     pub(crate) work: WorkEstimate,
 }

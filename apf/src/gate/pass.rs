@@ -6,7 +6,8 @@ use std::time::Instant;
 
 use tokio::sync::oneshot;
 
-use super::{Gate, now};
+use super::Gate;
+use crate::moment::Moment;
 use crate::queueset::RequestId;
 
 /// Which request of which gate.
@@ -41,7 +42,7 @@ impl Seats {
     /// are delivered. Does nothing the second time.
     pub fn release(&mut self) {
         if let Some(pass) = self.held.take() {
-            pass.gate.finish(now(), pass.id);
+            pass.gate.finish(Moment::now(), pass.id);
         }
     }
 

@@ -1,13 +1,12 @@
 //! Requests come, and may go before their turn (spec: apf 7.5, 7.10).
 
-use std::time::Instant;
-
 use super::request::Phase;
 use super::{
     Bounds, DispatchOrder, Effect, Effects, Intake, Place, QueueSet, RejectReason, Request,
     RequestId,
 };
 use crate::estimate::WorkEstimate;
+use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 use crate::shuffle_shard::Dealer;
 
@@ -37,7 +36,7 @@ impl<T> QueueSet<T> {
     /// Takes a request.
     pub fn arrive(
         &mut self,
-        now: Instant,
+        now: Moment,
         arrival: Arrival<T>,
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
@@ -57,7 +56,7 @@ impl<T> QueueSet<T> {
 
     fn arrive_without_queue(
         &mut self,
-        now: Instant,
+        now: Moment,
         arrival: Arrival<T>,
         effects: &mut Effects<T>,
     ) -> Arrived<T> {
@@ -83,7 +82,7 @@ impl<T> QueueSet<T> {
     /// What [`Self::arrive_at_queue`] comes to where the way is free, as it is for most requests.
     fn pass_through_queue(
         &mut self,
-        now: Instant,
+        now: Moment,
         arrival: Arrival<T>,
         index: usize,
         effects: &mut Effects<T>,
@@ -109,7 +108,7 @@ impl<T> QueueSet<T> {
 
     fn arrive_at_queue(
         &mut self,
-        now: Instant,
+        now: Moment,
         arrival: Arrival<T>,
         index: usize,
         queue_length_limit: u64,
@@ -137,21 +136,20 @@ impl<T> QueueSet<T> {
     /// The queue of the flow's hand with the least waiting work. Arrivals start at different cards
     /// so that equal queues are used alike.
     fn choose_queue(&mut self, dealer: Dealer, hash: u64) -> usize {
-        let hand = dealer.deal(hash);
-        let cards = hand.cards();
-        let offset = (self.enqueues % cards.len() as u64) as usize;
+        let offset = (self.enqueues % u64::from(dealer.hand_size())) as usize;
         self.enqueues += 1;
-        let (before, after) = cards.split_at(offset);
-        let mut rotated = after.iter().chain(before).map(|card| *card as usize);
         if self.totals.waiting == 0 {
             // All are equal, and need not be fetched from the processor that saw them last.
-            return rotated.next().unwrap_or_default();
+            return dealer.card(hash, offset) as usize;
         }
+        let hand = dealer.deal(hash);
+        let (before, after) = hand.cards().split_at(offset);
+        let rotated = after.iter().chain(before).map(|card| *card as usize);
         let work = |index: &usize| self.queues.get(*index).map(|queue| queue.sums.total_work);
         rotated.min_by_key(work).unwrap_or_default()
     }
 
-    fn enqueue(&mut self, now: Instant, arrival: Arrival<T>, index: usize) -> RequestId {
+    fn enqueue(&mut self, now: Moment, arrival: Arrival<T>, index: usize) -> RequestId {
         let work = arrival.work;
         let total_work = work.total_work();
         let id = self.insert(now, arrival, total_work, Place::Queue(index), Phase::Waiting);
@@ -170,7 +168,7 @@ impl<T> QueueSet<T> {
 
     fn insert(
         &mut self,
-        now: Instant,
+        now: Moment,
         arrival: Arrival<T>,
         total_work: SeatSeconds,
         place: Place,
@@ -194,7 +192,7 @@ impl<T> QueueSet<T> {
 
     /// Takes a request out of its queue unserved, and gives back what the shell kept with it;
     /// `None` if it does not wait (any more).
-    pub fn cancel(&mut self, now: Instant, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
+    pub fn cancel(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
         self.sync(now, effects);
         if !self.is_waiting(id) {
             return None;
@@ -224,7 +222,6 @@ mod tests {
 
     use super::*;
     use crate::queueset::Configuration;
-    use crate::test_support::epoch;
 
     proptest! {
         #[test]
@@ -234,7 +231,7 @@ mod tests {
             let dealer = Dealer::new(3, 2).unwrap();
             let intake = Intake::Queue { dealer, queue_length_limit: 2 };
             let configuration = Configuration { intake, concurrency_limit: 7 };
-            let mut now = epoch();
+            let mut now = Moment::now();
             let [mut short, mut long] = [(); 2].map(|()| QueueSet::new(now, configuration));
             let (mut told_short, mut told_long) = (Effects::new(), Effects::new());
             let mut executing = Vec::new();

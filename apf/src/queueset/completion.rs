@@ -1,10 +1,9 @@
 //! Requests end and free their seats, at once or later (spec: apf 7.9, 7.11).
 
-use std::time::Instant;
-
 use super::request::Phase;
 use super::{Effect, Effects, Intake, Place, QueueSet, RequestId};
 use crate::estimate::ESTIMATED_SERVICE_DURATION;
+use crate::moment::{Moment, nanos};
 use crate::seat_seconds::SeatSeconds;
 
 /// What the end of a request's main phase did.
@@ -17,13 +16,13 @@ pub enum Finished {
     /// Its seats stay occupied until then; [`QueueSet::advance`] has to be called.
     Lingering {
         /// The moment they are to be freed.
-        until: Instant,
+        until: Moment,
     },
 }
 
 impl<T> QueueSet<T> {
     /// A request's main phase is over.
-    pub fn finish(&mut self, now: Instant, id: RequestId, effects: &mut Effects<T>) -> Finished {
+    pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
         self.sync(now, effects);
         let Some(request) = self.requests.get_mut(id) else { return Finished::NotExecuting };
         let Phase::Executing { started } = request.phase else { return Finished::NotExecuting };
@@ -31,9 +30,8 @@ impl<T> QueueSet<T> {
         let (work, queue) = (request.work, request.queue());
         self.totals.executing -= 1;
         if let Some(index) = queue {
-            let took = now.saturating_duration_since(started);
-            let seats = work.initial_seats as f64;
-            let overestimate = SeatSeconds::of_difference(seats, ESTIMATED_SERVICE_DURATION, took);
+            let early = nanos(ESTIMATED_SERVICE_DURATION) as f64 - now.nanos_since(started) as f64;
+            let overestimate = SeatSeconds::from_nanos(work.initial_seats as f64, early);
             self.change_queue(index, |queue| {
                 queue.executing -= 1;
                 queue.next_dispatch = queue.next_dispatch.minus(overestimate);
@@ -54,7 +52,7 @@ impl<T> QueueSet<T> {
     }
 
     /// Frees the lingering seats whose time has come.
-    pub fn advance(&mut self, now: Instant, effects: &mut Effects<T>) {
+    pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
         while let Some(entry) = self.lingering.first_entry().filter(|entry| entry.key().0 <= now) {
             let id = entry.remove();
             self.sync(now, effects);

@@ -1,9 +1,8 @@
 //! Whose turn it is (spec: apf 7.7).
 
-use std::time::Instant;
-
 use super::request::Phase;
 use super::{Bounds, DispatchOrder, Effect, Effects, QueueSet, RequestId};
+use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 
 /// The queue whose turn it is.
@@ -15,14 +14,14 @@ struct Choice {
 
 impl<T> QueueSet<T> {
     /// Starts as many waiting requests as fit. Nobody overtakes a request whose turn it is.
-    pub(super) fn dispatch(&mut self, now: Instant, effects: &mut Effects<T>) {
+    pub(super) fn dispatch(&mut self, now: Moment, effects: &mut Effects<T>) {
         while self.totals.waiting > 0
             && self.totals.seats_in_use < self.configuration.concurrency_limit
             && self.dispatch_one(now, effects)
         {}
     }
 
-    fn dispatch_one(&mut self, now: Instant, effects: &mut Effects<T>) -> bool {
+    fn dispatch_one(&mut self, now: Moment, effects: &mut Effects<T>) -> bool {
         let Some((choice, order)) = self.choose_request() else { return false };
         let Some(seats) = self.requests.get(choice.id).map(|r| r.work.max_seats()) else {
             return false;
@@ -65,7 +64,7 @@ impl<T> QueueSet<T> {
         Some((best, order))
     }
 
-    fn start(&mut self, now: Instant, choice: &Choice, effects: &mut Effects<T>) {
+    fn start(&mut self, now: Moment, choice: &Choice, effects: &mut Effects<T>) {
         let limit = self.configuration.concurrency_limit;
         let Some(request) = self.requests.get_mut(choice.id) else { return };
         let estimated = request.work;

@@ -1,10 +1,9 @@
 //! What is in a queue set (spec: apf 9).
 
-use std::time::Instant;
-
 use super::request::{Phase, Request};
 use super::{Place, QueueSet, Totals, WaitingSums};
 use crate::estimate::WorkEstimate;
+use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 
 /// A queue set at a moment.
@@ -47,9 +46,9 @@ pub struct RequestView<'a, T> {
     /// How many wait before it, if it waits.
     pub position: Option<usize>,
     /// When it came.
-    pub arrived: Instant,
+    pub arrived: Moment,
     /// When it began to execute.
-    pub started: Option<Instant>,
+    pub started: Option<Moment>,
     /// Its work, maybe narrowed.
     pub work: WorkEstimate,
     /// What the shell keeps with it.

@@ -24,12 +24,12 @@ mod slab;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use self::occupied::Occupied;
 use self::queue::Queue;
 use self::request::{Phase, Place, Request};
 use self::slab::Slab;
+use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 use crate::shuffle_shard::Dealer;
 
@@ -95,7 +95,7 @@ pub struct QueueSet<T> {
     /// The seats in use of all queues; requests without queue do not count.
     queues_seats_in_use: u64,
     progress: SeatSeconds,
-    synced: Instant,
+    synced: Moment,
     /// The queue that was dispatched from last; -1 if the queue 0 that was is gone.
     robin_index: isize,
     enqueues: u64,
@@ -104,7 +104,7 @@ pub struct QueueSet<T> {
     order: Option<DispatchOrder>,
     /// The indexes of the queues in which requests wait.
     occupied: Occupied,
-    lingering: BTreeMap<(Instant, u64), RequestId>,
+    lingering: BTreeMap<(Moment, u64), RequestId>,
     lingering_counter: u64,
     /// The last limit there was; it outlives the queues it was for.
     queue_length_limit: u64,
@@ -115,7 +115,7 @@ pub struct QueueSet<T> {
 impl<T> QueueSet<T> {
     /// An empty queue set.
     #[must_use]
-    pub fn new(now: Instant, configuration: Configuration) -> Self {
+    pub fn new(now: Moment, configuration: Configuration) -> Self {
         let mut set = Self {
             configuration,
             queue_length_limit: 0,
@@ -172,7 +172,7 @@ impl<T> QueueSet<T> {
     }
 
     /// What the shell keeps with a request in its main phase, and when that began.
-    pub(crate) fn executing(&self, id: RequestId) -> Option<(&T, Instant)> {
+    pub(crate) fn executing(&self, id: RequestId) -> Option<(&T, Moment)> {
         let request = self.requests.get(id)?;
         match request.phase {
             Phase::Executing { started } => Some((&request.data, started)),
@@ -188,21 +188,21 @@ impl<T> QueueSet<T> {
 
     /// The moment at which [`Self::advance`] has something to do.
     #[must_use]
-    pub fn next_event(&self) -> Option<Instant> {
+    pub fn next_event(&self) -> Option<Moment> {
         self.lingering.keys().next().map(|(at, _)| *at)
     }
 
     /// Brings the progress meter up to date (spec: apf 7.4).
-    fn sync(&mut self, now: Instant, effects: &mut Effects<T>) {
-        let elapsed = now.saturating_duration_since(self.synced);
+    fn sync(&mut self, now: Moment, effects: &mut Effects<T>) {
+        let elapsed_nanos = now.nanos_since(self.synced);
         self.synced = self.synced.max(now);
-        if self.active_queues == 0 || elapsed.is_zero() {
+        if self.active_queues == 0 || elapsed_nanos == 0 {
             return;
         }
         let requested = self.queues_seats_in_use + self.totals.seats_waiting;
         let seats = requested.min(self.configuration.concurrency_limit);
         let rate = seats as f64 / self.active_queues as f64;
-        self.progress = self.progress.plus(SeatSeconds::new(rate, elapsed));
+        self.progress = self.progress.plus(SeatSeconds::from_nanos(rate, elapsed_nanos as f64));
         if self.progress >= SeatSeconds::EPOCH_END {
             let success = self.advance_epoch();
             effects.push(Effect::EpochAdvanced { success });

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use super::slab::RequestId;
-use crate::estimate::{ESTIMATED_SERVICE_DURATION, WorkEstimate};
+use crate::estimate::WorkEstimate;
 use crate::seat_seconds::SeatSeconds;
 
 /// Requests that wait, oldest first, and what goes on in their name.
@@ -39,8 +39,7 @@ impl Queue {
 
     /// The next start, less the estimated work of the seats in use; may wrap.
     pub(super) fn discounted_start(&self) -> SeatSeconds {
-        let seats = self.seats_in_use as f64;
-        self.next_dispatch.minus(SeatSeconds::new(seats, ESTIMATED_SERVICE_DURATION))
+        self.next_dispatch.minus(SeatSeconds::estimated(self.seats_in_use))
     }
 
     /// One of its requests begins to execute.

@@ -1,16 +1,15 @@
 //! A queue set's configuration changes while it works (spec: apf 7.11).
 
-use std::time::Instant;
-
 use super::queue::Queue;
 use super::{Configuration, Effects, Intake, QueueSet};
+use crate::moment::Moment;
 
 impl<T> QueueSet<T> {
     /// Takes another configuration. Queues that are wanted come at once; those that are not go
     /// when they run empty.
     pub fn reconfigure(
         &mut self,
-        now: Instant,
+        now: Moment,
         configuration: Configuration,
         effects: &mut Effects<T>,
     ) {

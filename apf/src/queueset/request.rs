@@ -1,8 +1,7 @@
 //! One request of a queue set (spec: apf 7.3).
 
-use std::time::Instant;
-
 use crate::estimate::WorkEstimate;
+use crate::moment::Moment;
 use crate::seat_seconds::SeatSeconds;
 
 #[derive(Debug)]
@@ -11,7 +10,7 @@ pub(super) struct Request<T> {
     pub(super) work: WorkEstimate,
     /// All its work, which narrowing does not change.
     pub(super) total_work: SeatSeconds,
-    pub(super) arrived: Instant,
+    pub(super) arrived: Moment,
     /// The reading of the progress meter when it arrived.
     pub(super) arrival_progress: SeatSeconds,
     pub(super) phase: Phase,
@@ -22,7 +21,7 @@ pub(super) struct Request<T> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
     Waiting,
-    Executing { started: Instant },
+    Executing { started: Moment },
     Lingering,
 }
 

@@ -10,6 +10,7 @@ use super::CountingObserver;
 use crate::controller::{Admitted, FlowController, Options, Rejected, Request};
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 use crate::gate::RequestDescription;
+use crate::queue_wait_limit::QueueWaitLimit;
 
 pub(crate) struct Harness {
     pub(crate) controller: Arc<FlowController>,
@@ -71,8 +72,8 @@ impl Harness {
             digest: ask.digest(),
             precedent: None,
             query: "",
-            arrived: crate::gate::now(),
-            wait_deadline: crate::gate::now() + ask.wait,
+            arrived: super::epoch(),
+            wait_limit: QueueWaitLimit::without_deadline(ask.wait),
             details: Arc::new(RequestDescription {
                 user_name: ask.user.clone(),
                 verb: ask.verb.to_owned(),

@@ -1,18 +1,19 @@
 //! The levels without their queues: digestion, limits, demand and borrowing put together.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use super::{Json, epoch, seconds};
+use super::{Json, seconds};
 use crate::borrowing::{Borrower, adjust};
 use crate::config::{self, LevelInUse, Limits, share_sum};
 use crate::integrator::SeatDemandStatistics;
+use crate::moment::Moment;
 use crate::queueset::Totals;
 use crate::ratios::LevelRatios;
 
 pub(crate) struct LevelsModel {
     server_concurrency_limit: u64,
-    now: Instant,
+    now: Moment,
     in_use: BTreeMap<String, LevelInUse>,
     states: BTreeMap<String, State>,
 }
@@ -27,7 +28,7 @@ struct State {
 impl LevelsModel {
     pub(crate) fn new(server_concurrency_limit: u64) -> Self {
         let (in_use, states) = (BTreeMap::new(), BTreeMap::new());
-        Self { server_concurrency_limit, now: epoch(), in_use, states }
+        Self { server_concurrency_limit, now: Moment::now(), in_use, states }
     }
 
     pub(crate) fn digest(&mut self, config: &Json) {
@@ -81,7 +82,7 @@ impl LevelsModel {
         self.now = start + Duration::from_secs(10);
     }
 
-    fn set_demand(&mut self, at: Instant, name: &str, demand: &Json) {
+    fn set_demand(&mut self, at: Moment, name: &str, demand: &Json) {
         let totals = Totals { seats_waiting: demand.as_u64().unwrap(), ..Totals::default() };
         self.states.get_mut(name).unwrap().ratios.set(at, &totals);
     }

@@ -12,7 +12,8 @@ use apf::dump::Detail;
 use apf::estimate::{EstimatorConfig, ObjectStatisticsSource};
 use apf::gate::{RequestDescription, RequestDetails};
 use apf::max_in_flight::{MaxInFlight, Permit, RETRY_AFTER_SECONDS};
-use apf::queue_wait_limit::queue_wait_deadline;
+use apf::moment::Moment;
+use apf::queue_wait_limit::QueueWaitLimit;
 use apf::ratios::{InFlight, Phase};
 use apf::watch_tracker::WatchRegistration;
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
@@ -134,7 +135,7 @@ impl FlowControl {
             let in_flight = Arc::clone(controller.in_flight());
             Self { limiter: Limiter::Levels(controller), in_flight, default_wait }
         } else {
-            let in_flight = Arc::new(InFlight::new(tokio::time::Instant::now().into_std()));
+            let in_flight = Arc::new(InFlight::new(Moment::now()));
             let limits = MaxInFlight::new(
                 config.max_requests_inflight,
                 config.max_mutating_requests_inflight,
@@ -248,7 +249,11 @@ impl FlowControl {
             precedent: last.precedent_for(user),
             query,
             arrived: now,
-            wait_deadline: queue_wait_deadline(now, Some(received), deadline, self.default_wait),
+            wait_limit: QueueWaitLimit {
+                received: Some(received),
+                request_deadline: deadline,
+                default_wait: self.default_wait,
+            },
             details: Arc::new(Details { info: Arc::clone(info), user: Arc::clone(user) }),
         };
         // A request is classified once, and waits once.

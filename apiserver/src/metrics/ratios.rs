@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use apf::controller::FlowController;
 use apf::digest::RequestKind;
+use apf::moment::Moment;
 use apf::ratios::{InFlight, LevelRatiosSnapshot, Phase};
 use apf::timing_histogram::HistogramSnapshot;
-use tokio::time::Instant;
 
 use super::families::{Labels, labels};
 
@@ -45,7 +45,7 @@ impl Ratios {
         let mut ratios = Vec::new();
         for phase in [Phase::Executing, Phase::Waiting] {
             for kind in [RequestKind::Mutating, RequestKind::ReadOnly] {
-                let now = Instant::now().into_std();
+                let now = Moment::now();
                 ratios.push(Ratio {
                     metric: "apiserver_flowcontrol_read_vs_write_current_requests",
                     labels: labels([("phase", phase.as_str()), ("request_kind", kind.as_str())]),

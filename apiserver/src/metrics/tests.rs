@@ -1,5 +1,6 @@
 use std::time::Duration;
 
+use apf::moment::Moment;
 use apf::observe::Observer as _;
 use apf::queueset::RejectReason;
 use auth::request_info::RequestInfo;
@@ -11,7 +12,7 @@ use crate::request::query::Query;
 use crate::resources::Resources;
 
 fn in_flight() -> Arc<InFlight> {
-    Arc::new(InFlight::new(Instant::now().into_std()))
+    Arc::new(InFlight::new(Moment::now()))
 }
 
 pub(crate) fn metrics() -> Metrics {

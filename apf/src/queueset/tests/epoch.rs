@@ -4,16 +4,15 @@ use std::time::Duration;
 
 use super::super::*;
 use crate::estimate::WorkEstimate;
-use crate::test_support::epoch;
 
-fn arrive(set: &mut QueueSet<()>, now: Instant, hash: u64, effects: &mut Effects<()>) {
+fn arrive(set: &mut QueueSet<()>, now: Moment, hash: u64, effects: &mut Effects<()>) {
     let arrival = Arrival { work: WorkEstimate::ONE_SEAT, hash, data: () };
     assert!(!matches!(set.arrive(now, arrival, effects), Arrived::Rejected(..)));
 }
 
 #[test]
 fn all_readings_are_wound_back_together() {
-    let start = epoch();
+    let start = Moment::now();
     let dealer = Dealer::new(3, 1).unwrap();
     let intake = Intake::Queue { dealer, queue_length_limit: 5 };
     let mut set = QueueSet::new(start, Configuration { intake, concurrency_limit: 1 });
@@ -43,7 +42,7 @@ fn all_readings_are_wound_back_together() {
 
 #[test]
 fn a_reading_that_was_too_far_back_is_reported() {
-    let start = epoch();
+    let start = Moment::now();
     let dealer = Dealer::new(1, 1).unwrap();
     let intake = Intake::Queue { dealer, queue_length_limit: 5 };
     let mut set = QueueSet::new(start, Configuration { intake, concurrency_limit: 1 });

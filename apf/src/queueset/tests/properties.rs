@@ -1,13 +1,12 @@
 //! What holds whatever happens.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use proptest::prelude::*;
 
 use super::super::*;
 use crate::estimate::{ESTIMATED_SERVICE_DURATION, WorkEstimate};
-use crate::test_support::epoch;
 
 #[derive(Debug, Clone)]
 enum Step {
@@ -26,7 +25,7 @@ struct Guest {
 
 /// A queue set, and what it ought to be like.
 struct Model {
-    now: Instant,
+    now: Moment,
     set: QueueSet<Guest>,
     arrived: u64,
     turned_away: u64,
@@ -79,7 +78,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 impl Model {
     fn new(configuration: Configuration) -> Self {
-        let now = epoch();
+        let now = Moment::now();
         Self {
             now,
             set: QueueSet::new(now, configuration),
@@ -272,7 +271,7 @@ fn by_queue_set(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
     let start = model.now;
     let mut done = vec![0; arrivals.len()];
     let mut coming = arrivals.iter().peekable();
-    let mut busy_until: Option<Instant> = None;
+    let mut busy_until: Option<Moment> = None;
     let at = |steps: u64| start + step * u32::try_from(steps).unwrap();
     loop {
         let arrival = coming.peek().map(|(steps, _)| at(*steps));
@@ -284,7 +283,7 @@ fn by_queue_set(arrivals: &[(u64, u64)], step: Duration) -> Vec<u64> {
             (_, Some(until)) => {
                 model.now = until;
                 let (&id, &(guest, _)) = model.executing.iter().next().unwrap();
-                let steps = (until - start).as_nanos() / step.as_nanos();
+                let steps = until.since(start).as_nanos() / step.as_nanos();
                 done[guest.number as usize - 1] = u64::try_from(steps).unwrap();
                 model.finish(id);
                 busy_until = None;

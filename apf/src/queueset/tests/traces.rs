@@ -1,14 +1,14 @@
 //! The recorded traces, step by step.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::super::*;
 use crate::estimate::WorkEstimate;
-use crate::test_support::{Json, epoch, strings, vectors};
+use crate::test_support::{Json, strings, vectors};
 
 struct Replay {
-    start: Instant,
+    start: Moment,
     set: QueueSet<String>,
     ids: BTreeMap<String, RequestId>,
     name: String,
@@ -38,7 +38,7 @@ fn configuration(json: &Json) -> Configuration {
 impl Replay {
     fn new(trace: &Json) -> Self {
         assert_eq!(number(trace, "estimatedServiceDurationNs"), 3_000_000);
-        let start = epoch();
+        let start = Moment::now();
         let set = QueueSet::new(start, configuration(trace));
         let name = trace["name"].as_str().unwrap().to_owned();
         Self { start, set, ids: BTreeMap::new(), name }
@@ -79,7 +79,7 @@ impl Replay {
         self.assert_state(step);
     }
 
-    fn arrive(&mut self, now: Instant, step: &Json, effects: &mut Effects<String>) {
+    fn arrive(&mut self, now: Moment, step: &Json, effects: &mut Effects<String>) {
         let name = step["id"].as_str().unwrap().to_owned();
         let work = WorkEstimate {
             initial_seats: number(step, "initialSeats"),

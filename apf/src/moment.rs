@@ -1,0 +1,103 @@
+//! Points in time that are cheap to compare and subtract.
+
+use std::ops::{Add, AddAssign};
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
+
+/// Any instant would do: only differences mean something.
+static ORIGIN: LazyLock<Instant> = LazyLock::new(|| tokio::time::Instant::now().into_std());
+
+/// A point in time, as one number. A request is compared with nine other times on its way through a
+/// gate, and the difference of two [`Instant`]s takes some fifty instructions.
+///
+/// It has nanoseconds, and saturates 292 years from the start of the process.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Moment(i64);
+
+impl Moment {
+    /// Now, by tokio's clock, which tests can pause.
+    #[must_use]
+    pub fn now() -> Self {
+        tokio::time::Instant::now().into_std().into()
+    }
+
+    /// How long after `earlier` it is; zero if it is not later.
+    #[must_use]
+    pub fn since(self, earlier: Self) -> Duration {
+        Duration::from_nanos(self.nanos_since(earlier))
+    }
+
+    /// The same in nanoseconds.
+    pub(crate) fn nanos_since(self, earlier: Self) -> u64 {
+        self.max(earlier).0.abs_diff(earlier.0)
+    }
+
+    /// For timers.
+    pub(crate) fn instant(self) -> tokio::time::Instant {
+        let (origin, distance) = (tokio::time::Instant::from(*ORIGIN), self.0.unsigned_abs());
+        let distance = Duration::from_nanos(distance);
+        if self.0 < 0 { origin - distance } else { origin + distance }
+    }
+}
+
+impl From<Instant> for Moment {
+    fn from(instant: Instant) -> Self {
+        match instant.checked_duration_since(*ORIGIN) {
+            Some(after) => Self(0) + after,
+            None => Self(0_i64.saturating_sub_unsigned(nanos(ORIGIN.duration_since(instant)))),
+        }
+    }
+}
+
+impl Add<Duration> for Moment {
+    type Output = Self;
+
+    fn add(self, duration: Duration) -> Self {
+        Self(self.0.saturating_add_unsigned(nanos(duration)))
+    }
+}
+
+impl AddAssign<Duration> for Moment {
+    fn add_assign(&mut self, duration: Duration) {
+        *self = *self + duration;
+    }
+}
+
+/// Its nanoseconds, in 64 bits, which are faster than the 128 of `as_nanos` and enough for
+/// centuries.
+pub(crate) const fn nanos(duration: Duration) -> u64 {
+    let seconds = duration.as_secs().saturating_mul(1_000_000_000);
+    seconds.saturating_add(duration.subsec_nanos() as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    /// An instant within a second of the origin, on either side.
+    fn instants() -> impl Strategy<Value = Instant> {
+        let first = ORIGIN.checked_sub(Duration::from_secs(1)).unwrap();
+        (0..2_000_000_000_u64).prop_map(move |nanos| first + Duration::from_nanos(nanos))
+    }
+
+    proptest! {
+        #[test]
+        fn moments_are_as_far_apart_as_their_instants(one in instants(), other in instants()) {
+            let distance = Moment::from(one).since(other.into());
+            prop_assert_eq!(distance, one.saturating_duration_since(other));
+        }
+
+        #[test]
+        fn a_timer_gets_the_instant_that_a_moment_was_made_of(instant in instants()) {
+            prop_assert_eq!(Moment::from(instant).instant().into_std(), instant);
+        }
+    }
+
+    #[test]
+    fn no_duration_leads_into_the_past() {
+        let now = Moment::now();
+        assert!(now + Duration::MAX > now + Duration::from_hours(1_000_000));
+    }
+}
