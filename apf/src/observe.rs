@@ -102,6 +102,9 @@ pub enum ExecutionType {
 }
 
 impl ExecutionType {
+    /// Both types.
+    pub const ALL: [Self; 2] = [Self::Regular, Self::Watch];
+
     /// The execution of a request with this verb.
     #[must_use]
     pub fn of_verb(verb: &str) -> Self {

@@ -3,7 +3,14 @@
 use super::{Kind, Metric, Stability};
 use crate::ratios::{DEMAND_BOUNDS, KIND_BOUNDS, REQUEST_BOUNDS, SEAT_BOUNDS};
 
-const WAIT_BOUNDS: &[f64] =
+/// Bounds of `request_queue_length_after_enqueue`.
+pub const QUEUE_LENGTH_BOUNDS: &[f64; 8] = &[0.0, 10.0, 25.0, 50.0, 100.0, 250.0, 500.0, 1e3];
+/// Bounds of `watch_count_samples`.
+pub const WATCHES_BOUNDS: &[f64; 6] = &[0.0, 1.0, 10.0, 100.0, 1e3, 1e4];
+/// Bounds of `work_estimated_seats`.
+pub const SEATS_BOUNDS: &[f64; 8] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0];
+/// Bounds of `request_wait_duration_seconds` and `request_execution_seconds`.
+pub const WAIT_BOUNDS: &[f64; 13] =
     &[0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0];
 const LEVEL: &[&str] = &["priority_level"];
 const FLOW: &[&str] = &["flow_schema", "priority_level"];
@@ -55,7 +62,7 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::new(
         "apiserver_flowcontrol_request_queue_length_after_enqueue",
-        Kind::Histogram(&[0.0, 10.0, 25.0, 50.0, 100.0, 250.0, 500.0, 1000.0]),
+        Kind::Histogram(QUEUE_LENGTH_BOUNDS),
         Stability::Alpha,
         FLOW,
         "Length of the queue a request joined, the request included",
@@ -76,14 +83,14 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::new(
         "apiserver_flowcontrol_watch_count_samples",
-        Kind::Histogram(&[0.0, 1.0, 10.0, 100.0, 1000.0, 10000.0]),
+        Kind::Histogram(WATCHES_BOUNDS),
         Stability::Alpha,
         FLOW,
         "Number of watches that hear of a mutating request",
     ),
     Metric::new(
         "apiserver_flowcontrol_work_estimated_seats",
-        Kind::Histogram(&[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0]),
+        Kind::Histogram(SEATS_BOUNDS),
         Stability::Alpha,
         FLOW,
         "Number of seats that a request is estimated to occupy at most",

@@ -80,6 +80,9 @@ pub enum RejectReason {
 }
 
 impl RejectReason {
+    /// All reasons.
+    pub const ALL: [Self; 3] = [Self::QueueFull, Self::ConcurrencyLimit, Self::TimeOut];
+
     /// The value of the label `reason`.
     #[must_use]
     pub const fn as_str(self) -> &'static str {

@@ -1,20 +1,23 @@
 //! Writing it all in the text format 0.0.4, as the reference does: families and series in order,
 //! families without series left out.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use apf::metrics::{Kind, Metric};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::prometheus_text::encode;
-use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, NoLabelSet};
+use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use super::families::{Families, Labels};
+use super::flows::Flows;
 use super::instruments::Gauge;
-use super::ratios::{Ratio, Ratios};
+use super::ratios::Ratios;
+use super::reading::{PREFIX, Reading, Value};
 use super::table;
 
 /// The end of a counter's name, which the library adds to every one.
@@ -24,6 +27,7 @@ const COUNTER_SUFFIX: &str = "_total";
 #[derive(Debug)]
 struct Exposed {
     families: Arc<Families>,
+    flows: Arc<Flows>,
     ratios: Ratios,
 }
 
@@ -34,9 +38,9 @@ pub(super) struct Exposition {
 }
 
 impl Exposition {
-    pub(super) fn new(families: Arc<Families>, ratios: Ratios) -> Self {
+    pub(super) fn new(families: Arc<Families>, flows: Arc<Flows>, ratios: Ratios) -> Self {
         let mut registry = Registry::default();
-        registry.register_collector(Box::new(Exposed { families, ratios }));
+        registry.register_collector(Box::new(Exposed { families, flows, ratios }));
         Self { registry }
     }
 
@@ -77,13 +81,33 @@ fn strip_counter<'a>(line: &'a str, name: &str) -> Option<&'a str> {
     rest.starts_with([' ', '{']).then_some(rest)
 }
 
+impl Exposed {
+    /// The series that no family holds, by their metrics and in the order of their labels.
+    fn read(&self) -> BTreeMap<&'static str, Vec<(Labels, Value)>> {
+        let mut read = BTreeMap::<_, Vec<_>>::new();
+        for Reading { metric, labels, value } in
+            self.ratios.read().into_iter().chain(self.flows.read())
+        {
+            read.entry(metric).or_default().push((labels, value));
+        }
+        for series in read.values_mut() {
+            series.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+        }
+        read
+    }
+}
+
 impl Collector for Exposed {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         self.ratios.look();
-        let ratios = self.ratios.snapshot();
+        let read = self.read();
         let mut metrics: Vec<_> = table::all().collect();
         metrics.sort_unstable_by_key(|metric| metric.name);
         for metric in metrics {
+            if let Some(series) = metric.name.strip_prefix(PREFIX).and_then(|name| read.get(name)) {
+                write(&mut encoder, metric, series)?;
+                continue;
+            }
             match metric.kind {
                 Kind::Counter => {
                     let Some(family) = self.families.counters.get(metric.name) else { continue };
@@ -97,7 +121,7 @@ impl Collector for Exposed {
                     let Some(family) = self.families.histograms.get(metric.name) else { continue };
                     write(&mut encoder, metric, &family.snapshot())?;
                 }
-                Kind::TimingHistogram(_) => write_ratios(&mut encoder, metric, &ratios)?,
+                Kind::TimingHistogram(_) => {}
             }
         }
         Ok(())
@@ -132,35 +156,6 @@ fn write_gauges(
     let mut family = encoder.encode_descriptor(metric.name, &help, None, MetricType::Gauge)?;
     for (labels, gauge) in series {
         ConstGauge::new(gauge.get()).encode(family.encode_family(labels)?)?;
-    }
-    Ok(())
-}
-
-fn write_ratios(
-    encoder: &mut DescriptorEncoder<'_>,
-    metric: &Metric,
-    ratios: &[Ratio],
-) -> fmt::Result {
-    let of_metric = || ratios.iter().filter(|ratio| ratio.metric == metric.name);
-    if of_metric().next().is_none() {
-        return Ok(());
-    }
-    let help = metric.help();
-    let mut family = encoder.encode_descriptor(metric.name, &help, None, MetricType::Histogram)?;
-    for Ratio { labels, histogram, .. } in of_metric() {
-        // The library adds up what falls into each bucket.
-        let mut below = 0;
-        let mut buckets = Vec::with_capacity(histogram.buckets.len());
-        for (bound, count) in &histogram.buckets {
-            buckets.push((*bound, count.saturating_sub(below)));
-            below = *count;
-        }
-        family.encode_family(labels)?.encode_histogram::<NoLabelSet>(
-            histogram.sum,
-            histogram.count,
-            &buckets,
-            None,
-        )?;
     }
     Ok(())
 }

@@ -1,32 +1,35 @@
 //! Counts what flow control does.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use apf::borrowing::AdjustedLevel;
 use apf::config::Limits;
 use apf::integrator::SeatDemandStatistics;
-use apf::observe::{ExecutionType, FlowObserver, LevelObserver, Observer};
-use apf::queueset::{DispatchOrder, RejectReason};
+use apf::observe::{FlowObserver, LevelObserver, Observer};
+use apf::queueset::DispatchOrder;
 use apf::seat_seconds::SeatSeconds;
 
 use super::families::{Families, Labels, Series};
-use super::instruments::{Counter, Gauge, Histogram};
+use super::float;
+use super::flows::Flows;
+use super::instruments::{Counter, Gauge};
+use super::reading::PREFIX;
 
 fn full(name: &str) -> String {
-    format!("apiserver_flowcontrol_{name}")
+    format!("{PREFIX}{name}")
 }
 
 /// Counts for the metrics.
 pub struct FlowControlObserver {
     families: Arc<Families>,
+    flows: Arc<Flows>,
     seat_fair_frac: Series<Gauge>,
 }
 
 impl FlowControlObserver {
-    pub(super) fn new(families: Arc<Families>) -> Self {
+    pub(super) fn new(families: Arc<Families>, flows: Arc<Flows>) -> Self {
         let seat_fair_frac = families.gauge(&full("seat_fair_frac"), Labels::new());
-        Self { families, seat_fair_frac }
+        Self { families, flows, seat_fair_frac }
     }
 }
 
@@ -36,7 +39,7 @@ impl Observer for FlowControlObserver {
     }
 
     fn flow(&self, priority_level: &str, flow_schema: &str) -> Arc<dyn FlowObserver> {
-        Arc::new(Flow::new(&self.families, priority_level, flow_schema))
+        self.flows.of(flow_schema, priority_level)
     }
 
     fn seat_fair_frac(&self, fraction: f64) {
@@ -96,12 +99,6 @@ impl Level {
     }
 }
 
-/// Seats as a gauge has them; exact up to 2^53.
-#[expect(clippy::cast_precision_loss, reason = "gauges are floating point numbers")]
-const fn float(seats: u64) -> f64 {
-    seats as f64
-}
-
 impl LevelObserver for Level {
     fn limited(&self, limits: &Limits) {
         self.nominal.get().set(float(limits.nominal));
@@ -138,122 +135,5 @@ impl LevelObserver for Level {
 
     fn epoch_advanced(&self, success: bool) {
         self.epochs[usize::from(success)].get().inc();
-    }
-}
-
-struct Flow {
-    estimated: Series<Histogram>,
-    watches: Series<Histogram>,
-    waiting: Series<Gauge>,
-    waiting_seats: Series<Gauge>,
-    queue_length: Series<Histogram>,
-    not_accommodated: Series<Counter>,
-    executing: Series<Gauge>,
-    executing_seats: Series<Gauge>,
-    dispatched: Series<Counter>,
-    /// By whether they execute: no, yes.
-    waited: [Series<Histogram>; 2],
-    /// By reason.
-    rejected: Vec<(RejectReason, Series<Counter>)>,
-    /// By type.
-    executed: [(ExecutionType, Series<Histogram>); 2],
-}
-
-const REASONS: [RejectReason; 3] =
-    [RejectReason::QueueFull, RejectReason::ConcurrencyLimit, RejectReason::TimeOut];
-
-impl Flow {
-    fn new(families: &Families, level: &str, schema: &str) -> Self {
-        let labels = |further: Option<(&'static str, &str)>| {
-            let mut labels: Labels =
-                vec![("flow_schema", schema.to_owned()), ("priority_level", level.to_owned())];
-            labels.extend(further.map(|(name, value)| (name, value.to_owned())));
-            labels.sort_unstable();
-            labels
-        };
-        let gauge = |name: &str| families.gauge(&full(name), labels(None));
-        let counter = |name: &str| families.counter(&full(name), labels(None));
-        let histogram = |name: &str, further| families.histogram(&full(name), labels(further));
-        let executed = |execution: ExecutionType| {
-            let further = Some(("type", execution.as_str()));
-            (execution, histogram("request_execution_seconds", further))
-        };
-        let rejected = |reason: RejectReason| {
-            let labels = labels(Some(("reason", reason.as_str())));
-            (reason, families.counter(&full("rejected_requests_total"), labels))
-        };
-        Self {
-            estimated: histogram("work_estimated_seats", None),
-            watches: histogram("watch_count_samples", None),
-            waiting: gauge("current_inqueue_requests"),
-            waiting_seats: gauge("current_inqueue_seats"),
-            queue_length: histogram("request_queue_length_after_enqueue", None),
-            not_accommodated: counter("request_dispatch_no_accommodation_total"),
-            executing: gauge("current_executing_requests"),
-            executing_seats: gauge("current_executing_seats"),
-            dispatched: counter("dispatched_requests_total"),
-            waited: ["false", "true"].map(|execute| {
-                histogram("request_wait_duration_seconds", Some(("execute", execute)))
-            }),
-            rejected: REASONS.map(rejected).into(),
-            executed: [executed(ExecutionType::Regular), executed(ExecutionType::Watch)],
-        }
-    }
-}
-
-impl FlowObserver for Flow {
-    fn estimated(&self, max_seats: u64) {
-        self.estimated.get().observe(float(max_seats));
-    }
-
-    fn watches_counted(&self, watches: u64) {
-        self.watches.get().observe(float(watches));
-    }
-
-    fn queued(&self, queue_length: u64) {
-        // These are there from now on, even if nothing ever waits.
-        let (_, _) = (self.waiting.get(), self.waiting_seats.get());
-        self.queue_length.get().observe(float(queue_length));
-    }
-
-    fn enqueued(&self, seats: u64) {
-        self.waiting.get().inc();
-        self.waiting_seats.get().inc_by(seats);
-    }
-
-    fn dequeued(&self, seats: u64) {
-        self.waiting.get().dec();
-        self.waiting_seats.get().dec_by(seats);
-    }
-
-    fn not_accommodated(&self) {
-        self.not_accommodated.get().inc();
-    }
-
-    fn dispatched(&self, seats: u64) {
-        self.executing.get().inc();
-        self.executing_seats.get().inc_by(seats);
-        self.dispatched.get().inc();
-    }
-
-    fn waited(&self, duration: Duration, execute: bool) {
-        self.waited[usize::from(execute)].get().observe(duration.as_secs_f64());
-    }
-
-    fn rejected(&self, reason: RejectReason) {
-        if let Some((_, series)) = self.rejected.iter().find(|(known, _)| *known == reason) {
-            series.get().inc();
-        }
-    }
-
-    fn executed(&self, execution: ExecutionType, duration: Duration) {
-        self.executing.get().dec();
-        if let Some((_, series)) = self.executed.iter().find(|(known, _)| *known == execution) {
-            series.get().observe(duration.as_secs_f64());
-        }
-    }
-
-    fn seats_freed(&self, seats: u64) {
-        self.executing_seats.get().dec_by(seats);
     }
 }

@@ -39,7 +39,7 @@ impl EncodeMetric for Counter {
     }
 }
 
-/// A number that is either set, or goes up and down by whole numbers.
+/// A number that is either set, or goes up and down by one.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Gauge(Arc<Number>);
 
@@ -62,14 +62,6 @@ impl Gauge {
 
     pub(super) fn dec(&self) {
         self.change(-1);
-    }
-
-    pub(super) fn inc_by(&self, more: u64) {
-        self.change(more.cast_signed());
-    }
-
-    pub(super) fn dec_by(&self, less: u64) {
-        self.change(less.cast_signed().wrapping_neg());
     }
 
     fn change(&self, by: i64) {
@@ -104,14 +96,8 @@ impl Histogram {
     }
 
     pub(super) fn observe(&self, value: f64) {
-        let bucket = self.bounds.iter().take_while(|bound| **bound < value).count();
-        self.rows.here(COUNTS + bucket).fetch_add(1, Ordering::Relaxed);
-        if value == 0.0 {
-            return;
-        }
-        let add = |sum: u64| Some((f64::from_bits(sum) + value).to_bits());
-        // It always has something to add.
-        let _before = self.rows.here(SUM).fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
+        self.rows.here(COUNTS + bucket_of(value, self.bounds)).fetch_add(1, Ordering::Relaxed);
+        add_to_sum(self.rows.here(SUM), value);
     }
 
     fn count_in(&self, bucket: usize) -> u64 {
@@ -120,6 +106,20 @@ impl Histogram {
 
     fn sum(&self) -> f64 {
         self.rows.all(SUM).map(f64::from_bits).sum()
+    }
+}
+
+/// The first bound that is not below a value, or the place beyond the last one.
+pub(super) fn bucket_of(value: f64, bounds: &[f64]) -> usize {
+    bounds.iter().take_while(|bound| **bound < value).count()
+}
+
+/// Adds to the floating point number of which `sum` holds the bits.
+pub(super) fn add_to_sum(sum: &AtomicU64, value: f64) {
+    if value != 0.0 {
+        let add = |sum: u64| Some((f64::from_bits(sum) + value).to_bits());
+        // It always has something to add.
+        let _before = sum.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add);
     }
 }
 
@@ -159,8 +159,9 @@ mod tests {
     #[test]
     fn what_one_thread_adds_another_may_take_away() {
         let gauge = Gauge::default();
-        in_many_threads(|| gauge.inc_by(2));
-        std::thread::scope(|scope| scope.spawn(|| gauge.dec_by(18)).join()).unwrap();
+        in_many_threads(|| gauge.inc());
+        std::thread::scope(|scope| scope.spawn(|| (0..9).for_each(|_| gauge.dec())).join())
+            .unwrap();
         assert_eq!(gauge.get(), 0.0);
     }
 

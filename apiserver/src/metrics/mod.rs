@@ -2,17 +2,20 @@
 //!
 //! Two tables say which there are: [`apf::metrics::METRICS`] and the server's own in `table`. From
 //! them come the families that are counted in and what is written. Whoever counts resolves its
-//! series once and keeps them.
+//! series once and keeps them. Only the ratios and flows of flow control are counted elsewhere, and
+//! read when somebody looks.
 
 mod audit;
 mod endpoint;
 mod exposition;
 mod families;
 mod flow_control;
+mod flows;
 mod instruments;
 mod per_thread;
 mod process;
 mod ratios;
+mod reading;
 mod requests;
 mod table;
 #[cfg(test)]
@@ -28,6 +31,7 @@ use apf::ratios::{InFlight, Phase};
 
 use self::exposition::Exposition;
 use self::families::{Families, labels};
+use self::flows::Flows;
 use self::ratios::Ratios;
 
 pub use audit::AuditMetrics;
@@ -65,20 +69,23 @@ pub struct Metrics {
 
 /// What is counted before there is anything to write.
 #[derive(Debug)]
-pub struct Counting(Arc<Families>);
+pub struct Counting {
+    families: Arc<Families>,
+    flows: Arc<Flows>,
+}
 
 impl Counting {
     /// Nothing was counted yet.
     #[must_use]
     #[expect(clippy::new_without_default, reason = "it is made once, on purpose")]
     pub fn new() -> Self {
-        Self(Arc::new(Families::new()))
+        Self { families: Arc::new(Families::new()), flows: Arc::default() }
     }
 
     /// Who counts what flow control does.
     #[must_use]
     pub fn observer(&self) -> FlowControlObserver {
-        FlowControlObserver::new(Arc::clone(&self.0))
+        FlowControlObserver::new(Arc::clone(&self.families), Arc::clone(&self.flows))
     }
 
     /// All metrics, with the ratios that flow control keeps.
@@ -89,7 +96,7 @@ impl Counting {
         in_flight: Arc<InFlight>,
         controller: Option<Arc<FlowController>>,
     ) -> Metrics {
-        let families = self.0;
+        let Self { families, flows } = self;
         let mut build = about.build;
         build.sort_unstable();
         families.gauge("kubernetes_build_info", build).get().set(1.0);
@@ -97,7 +104,8 @@ impl Counting {
             let labels = labels([("name", name), ("stage", stage)]);
             families.gauge("kubernetes_feature_enabled", labels).get().set(enabled.into());
         }
-        let exposition = Exposition::new(Arc::clone(&families), Ratios { in_flight, controller });
+        let ratios = Ratios { in_flight, controller };
+        let exposition = Exposition::new(Arc::clone(&families), flows, ratios);
         Metrics {
             requests: Arc::new(RequestMetrics::new(Arc::clone(&families), about.impersonation)),
             exposition,

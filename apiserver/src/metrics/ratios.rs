@@ -7,9 +7,9 @@ use apf::controller::FlowController;
 use apf::digest::RequestKind;
 use apf::moment::Moment;
 use apf::ratios::{InFlight, LevelRatiosSnapshot, Phase};
-use apf::timing_histogram::HistogramSnapshot;
 
-use super::families::{Labels, labels};
+use super::families::labels;
+use super::reading::{Reading, Value};
 
 /// Reads the ratios when they are written.
 pub(super) struct Ratios {
@@ -17,13 +17,6 @@ pub(super) struct Ratios {
     pub(super) in_flight: Arc<InFlight>,
     /// The levels, where there are some.
     pub(super) controller: Option<Arc<FlowController>>,
-}
-
-/// One series.
-pub(super) struct Ratio {
-    pub(super) metric: &'static str,
-    pub(super) labels: Labels,
-    pub(super) histogram: HistogramSnapshot,
 }
 
 impl fmt::Debug for Ratios {
@@ -40,16 +33,15 @@ impl Ratios {
         }
     }
 
-    /// All of them, up to now; those of one metric in the order of their labels.
-    pub(super) fn snapshot(&self) -> Vec<Ratio> {
+    /// All of them, up to now.
+    pub(super) fn read(&self) -> Vec<Reading> {
         let mut ratios = Vec::new();
         for phase in [Phase::Executing, Phase::Waiting] {
             for kind in [RequestKind::Mutating, RequestKind::ReadOnly] {
-                let now = Moment::now();
-                ratios.push(Ratio {
-                    metric: "apiserver_flowcontrol_read_vs_write_current_requests",
+                ratios.push(Reading {
+                    metric: "read_vs_write_current_requests",
                     labels: labels([("phase", phase.as_str()), ("request_kind", kind.as_str())]),
-                    histogram: self.in_flight.snapshot(now, phase, kind),
+                    value: Value::Histogram(self.in_flight.snapshot(Moment::now(), phase, kind)),
                 });
             }
         }
@@ -57,35 +49,34 @@ impl Ratios {
         for level in levels.into_iter().flatten() {
             push_level(&mut ratios, level);
         }
-        ratios.sort_by(|a, b| (a.metric, &a.labels).cmp(&(b.metric, &b.labels)));
         ratios
     }
 }
 
-fn push_level(ratios: &mut Vec<Ratio>, level: LevelRatiosSnapshot) {
-    const REQUESTS: &str = "apiserver_flowcontrol_priority_level_request_utilization";
+fn push_level(ratios: &mut Vec<Reading>, level: LevelRatiosSnapshot) {
+    const REQUESTS: &str = "priority_level_request_utilization";
     let name = level.priority_level.as_str();
     let of_phase = |phase: Phase| labels([("phase", phase.as_str()), ("priority_level", name)]);
     ratios.extend([
-        Ratio {
-            metric: "apiserver_flowcontrol_demand_seats",
+        Reading {
+            metric: "demand_seats",
             labels: labels([("priority_level", name)]),
-            histogram: level.demand_seats,
+            value: Value::Histogram(level.demand_seats),
         },
-        Ratio {
+        Reading {
             metric: REQUESTS,
             labels: of_phase(Phase::Executing),
-            histogram: level.executing_requests,
+            value: Value::Histogram(level.executing_requests),
         },
-        Ratio {
+        Reading {
             metric: REQUESTS,
             labels: of_phase(Phase::Waiting),
-            histogram: level.waiting_requests,
+            value: Value::Histogram(level.waiting_requests),
         },
-        Ratio {
-            metric: "apiserver_flowcontrol_priority_level_seat_utilization",
+        Reading {
+            metric: "priority_level_seat_utilization",
             labels: of_phase(Phase::Executing),
-            histogram: level.seats,
+            value: Value::Histogram(level.seats),
         },
     ]);
 }

@@ -1,0 +1,302 @@
+//! Counts the requests of each FlowSchema on each level.
+//!
+//! Every request moves ten of these numbers. As series of families they would lie in as many places,
+//! each behind two pointers; here a thread has them side by side, and series are made of them when
+//! somebody looks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
+
+use apf::metrics::{QUEUE_LENGTH_BOUNDS, SEATS_BOUNDS, WAIT_BOUNDS, WATCHES_BOUNDS};
+use apf::observe::{ExecutionType, FlowObserver};
+use apf::queueset::RejectReason;
+use apf::timing_histogram::HistogramSnapshot;
+use parking_lot::Mutex;
+
+use super::families::labels;
+use super::instruments::{add_to_sum, bucket_of};
+use super::per_thread::PerThread;
+use super::reading::{Reading, Value};
+
+/// All flows that ever had a request, by FlowSchema and level: as in the reference, their series
+/// outlive their objects.
+#[derive(Debug, Default)]
+pub(super) struct Flows(Mutex<BTreeMap<(String, String), Arc<Flow>>>);
+
+impl Flows {
+    pub(super) fn of(&self, flow_schema: &str, priority_level: &str) -> Arc<Flow> {
+        let names = (flow_schema.to_owned(), priority_level.to_owned());
+        Arc::clone(self.0.lock().entry(names).or_default())
+    }
+
+    /// Their series. Each is there from the first time that something was counted in it.
+    pub(super) fn read(&self) -> Vec<Reading> {
+        // The first request of a flow asks for it with the lock of its level held.
+        let flows = self.0.lock().clone();
+        let mut readings = Vec::new();
+        for ((flow_schema, priority_level), flow) in &flows {
+            flow.read(|name, further, value| {
+                let mut labels =
+                    labels([("flow_schema", flow_schema), ("priority_level", priority_level)]);
+                labels.extend(further.map(|(name, value)| (name, value.to_owned())));
+                labels.sort_unstable();
+                readings.push(Reading { metric: name, labels, value });
+            });
+        }
+        readings
+    }
+}
+
+/// The requests of a FlowSchema on a level.
+#[derive(Debug, Default)]
+pub(super) struct Flow(PerThread<Tally>);
+
+/// What one thread counted. What it adds another may take away: a gauge's part may be below zero.
+#[derive(Debug, Default)]
+#[repr(C)] // What every request moves comes first.
+struct Tally {
+    dispatched: AtomicU64,
+    executing: AtomicI64,
+    executing_seats: AtomicI64,
+    estimated: Buckets<{ SEATS_BOUNDS.len() }>,
+    queue_length: Buckets<{ QUEUE_LENGTH_BOUNDS.len() }>,
+    /// By whether they execute: no, yes.
+    waited: [Buckets<{ WAIT_BOUNDS.len() }>; 2],
+    executed: [Buckets<{ WAIT_BOUNDS.len() }>; ExecutionType::ALL.len()],
+    watches: Buckets<{ WATCHES_BOUNDS.len() }>,
+    waiting: AtomicI64,
+    waiting_seats: AtomicI64,
+    not_accommodated: AtomicU64,
+    rejected: [AtomicU64; RejectReason::ALL.len()],
+}
+
+/// A part of a histogram with so many bounds.
+#[derive(Debug)]
+#[repr(C)] // Most observations are small.
+struct Buckets<const BOUNDS: usize> {
+    sum: AtomicU64,
+    within: [AtomicU64; BOUNDS],
+    beyond: AtomicU64,
+}
+
+impl<const BOUNDS: usize> Default for Buckets<BOUNDS> {
+    fn default() -> Self {
+        let zero = AtomicU64::default;
+        Self { sum: zero(), within: std::array::from_fn(|_| zero()), beyond: zero() }
+    }
+}
+
+impl<const BOUNDS: usize> Buckets<BOUNDS> {
+    fn observe(&self, bounds: &[f64; BOUNDS], value: f64) {
+        count(self.within.get(bucket_of(value, bounds)).unwrap_or(&self.beyond));
+        add_to_sum(&self.sum, value);
+    }
+}
+
+fn count(counter: &AtomicU64) {
+    counter.fetch_add(1, Ordering::Relaxed);
+}
+
+fn change(gauge: &AtomicI64, by: i64) {
+    gauge.fetch_add(by, Ordering::Relaxed);
+}
+
+impl FlowObserver for Flow {
+    fn estimated(&self, max_seats: u64) {
+        self.0.here().estimated.observe(SEATS_BOUNDS, super::float(max_seats));
+    }
+
+    fn watches_counted(&self, watches: u64) {
+        self.0.here().watches.observe(WATCHES_BOUNDS, super::float(watches));
+    }
+
+    fn queued(&self, queue_length: u64) {
+        self.0.here().queue_length.observe(QUEUE_LENGTH_BOUNDS, super::float(queue_length));
+    }
+
+    fn enqueued(&self, seats: u64) {
+        let tally = self.0.here();
+        change(&tally.waiting, 1);
+        change(&tally.waiting_seats, seats.cast_signed());
+    }
+
+    fn dequeued(&self, seats: u64) {
+        let tally = self.0.here();
+        change(&tally.waiting, -1);
+        change(&tally.waiting_seats, seats.cast_signed().wrapping_neg());
+    }
+
+    fn not_accommodated(&self) {
+        count(&self.0.here().not_accommodated);
+    }
+
+    fn dispatched(&self, seats: u64) {
+        let tally = self.0.here();
+        count(&tally.dispatched);
+        change(&tally.executing, 1);
+        change(&tally.executing_seats, seats.cast_signed());
+    }
+
+    fn waited(&self, duration: Duration, execute: bool) {
+        self.0.here().waited[usize::from(execute)].observe(WAIT_BOUNDS, duration.as_secs_f64());
+    }
+
+    fn rejected(&self, reason: RejectReason) {
+        count(&self.0.here().rejected[reason as usize]);
+    }
+
+    fn executed(&self, execution: ExecutionType, duration: Duration) {
+        let tally = self.0.here();
+        change(&tally.executing, -1);
+        tally.executed[execution as usize].observe(WAIT_BOUNDS, duration.as_secs_f64());
+    }
+
+    fn seats_freed(&self, seats: u64) {
+        change(&self.0.here().executing_seats, seats.cast_signed().wrapping_neg());
+    }
+}
+
+/// A label besides the names of FlowSchema and level.
+type Further = Option<(&'static str, &'static str)>;
+
+impl Flow {
+    /// Tells each series that there is, by its metric's name.
+    fn read(&self, mut tell: impl FnMut(&'static str, Further, Value)) {
+        let mut series = |name, further, value: Option<Value>| {
+            value.map(|value| tell(name, further, value)).is_some()
+        };
+        let estimated = self.histogram(SEATS_BOUNDS, |tally| &tally.estimated);
+        series("work_estimated_seats", None, estimated);
+        let watches = self.histogram(WATCHES_BOUNDS, |tally| &tally.watches);
+        series("watch_count_samples", None, watches);
+        let queue_length = self.histogram(QUEUE_LENGTH_BOUNDS, |tally| &tally.queue_length);
+        if series("request_queue_length_after_enqueue", None, queue_length) {
+            // These are there even if nothing ever waited.
+            series("current_inqueue_requests", None, Some(self.gauge(|tally| &tally.waiting)));
+            series("current_inqueue_seats", None, Some(self.gauge(|tally| &tally.waiting_seats)));
+        }
+        let not_accommodated = self.counter(|tally| &tally.not_accommodated);
+        series("request_dispatch_no_accommodation_total", None, not_accommodated);
+        if series("dispatched_requests_total", None, self.counter(|tally| &tally.dispatched)) {
+            series("current_executing_requests", None, Some(self.gauge(|tally| &tally.executing)));
+            let seats = self.gauge(|tally| &tally.executing_seats);
+            series("current_executing_seats", None, Some(seats));
+        }
+        for (place, execute) in ["false", "true"].into_iter().enumerate() {
+            let waited = self.histogram(WAIT_BOUNDS, |tally| &tally.waited[place]);
+            series("request_wait_duration_seconds", Some(("execute", execute)), waited);
+        }
+        for execution in ExecutionType::ALL {
+            let took = self.histogram(WAIT_BOUNDS, |tally| &tally.executed[execution as usize]);
+            series("request_execution_seconds", Some(("type", execution.as_str())), took);
+        }
+        for reason in RejectReason::ALL {
+            let rejected = self.counter(|tally| &tally.rejected[reason as usize]);
+            series("rejected_requests_total", Some(("reason", reason.as_str())), rejected);
+        }
+    }
+
+    /// `None` if nothing was counted.
+    fn counter(&self, part: impl Fn(&Tally) -> &AtomicU64) -> Option<Value> {
+        Some(self.total(part)).filter(|total| *total > 0).map(Value::Counter)
+    }
+
+    fn gauge(&self, part: impl Fn(&Tally) -> &AtomicI64) -> Value {
+        Value::Gauge(self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum())
+    }
+
+    /// `None` if nothing was observed.
+    fn histogram<const BOUNDS: usize>(
+        &self,
+        bounds: &[f64; BOUNDS],
+        part: impl Fn(&Tally) -> &Buckets<BOUNDS>,
+    ) -> Option<Value> {
+        let mut count = 0;
+        let buckets = bounds.iter().enumerate().map(|(bucket, bound)| {
+            count += self.total(|tally| &part(tally).within[bucket]);
+            (*bound, count)
+        });
+        let buckets = buckets.collect();
+        count += self.total(|tally| &part(tally).beyond);
+        let sums = self.0.all().map(|tally| part(tally).sum.load(Ordering::Relaxed));
+        let sum = sums.map(f64::from_bits).sum();
+        (count > 0).then_some(Value::Histogram(HistogramSnapshot { buckets, count, sum }))
+    }
+
+    fn total(&self, part: impl Fn(&Tally) -> &AtomicU64) -> u64 {
+        self.0.all().map(|tally| part(tally).load(Ordering::Relaxed)).sum()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use apf::metrics::{Kind, METRICS};
+
+    use super::*;
+    use crate::metrics::reading::PREFIX;
+
+    fn value_of(flows: &Flows, name: &str) -> Option<Value> {
+        flows.read().into_iter().find(|reading| reading.metric == name).map(|found| found.value)
+    }
+
+    #[test]
+    fn each_metric_of_flows_in_the_table_is_read_with_its_kind_labels_and_bounds() {
+        let flows = Flows::default();
+        let flow = flows.of("schema", "level");
+        flow.estimated(1);
+        flow.watches_counted(1);
+        flow.queued(1);
+        flow.not_accommodated();
+        flow.dispatched(1);
+        flow.waited(Duration::ZERO, true);
+        flow.rejected(RejectReason::TimeOut);
+        flow.executed(ExecutionType::Watch, Duration::ZERO);
+        let readings = flows.read();
+        let of_flows = METRICS.iter().filter(|metric| metric.labels.contains(&"flow_schema"));
+        assert_eq!(readings.len(), of_flows.clone().count());
+        for metric in of_flows {
+            let name = metric.name.strip_prefix(PREFIX).unwrap();
+            let reading = readings.iter().find(|reading| reading.metric == name).unwrap();
+            assert!(reading.labels.iter().map(|(name, _)| name).eq(metric.labels), "{name}");
+            match (&reading.value, metric.kind) {
+                (Value::Counter(_), Kind::Counter) | (Value::Gauge(_), Kind::Gauge) => {}
+                (Value::Histogram(read), Kind::Histogram(bounds)) => {
+                    assert!(read.buckets.iter().map(|(bound, _)| bound).eq(bounds), "{name}");
+                }
+                other => panic!("{name}: {other:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn seats_that_one_thread_takes_another_may_free() {
+        let flows = Flows::default();
+        std::thread::scope(|scope| {
+            for _ in 0..9 {
+                scope.spawn(|| flows.of("schema", "level").dispatched(3));
+            }
+        });
+        flows.of("schema", "level").seats_freed(20);
+        assert_eq!(value_of(&flows, "current_executing_seats"), Some(Value::Gauge(7)));
+    }
+
+    #[test]
+    fn an_observation_beyond_all_bounds_counts_in_no_bucket() {
+        let flows = Flows::default();
+        for watches in [0, 10, 11, 20_000] {
+            flows.of("schema", "level").watches_counted(watches);
+        }
+        let buckets = WATCHES_BOUNDS.iter().copied().zip([1, 1, 2, 3, 3, 3]).collect();
+        let expected = HistogramSnapshot { buckets, count: 4, sum: 20_021.0 };
+        assert_eq!(value_of(&flows, "watch_count_samples"), Some(Value::Histogram(expected)));
+    }
+
+    #[test]
+    fn a_flow_that_never_came_to_a_queue_tells_nothing_of_waiting() {
+        let flows = Flows::default();
+        flows.of("schema", "level").dispatched(1);
+        assert_eq!(value_of(&flows, "current_inqueue_requests"), None);
+    }
+}
