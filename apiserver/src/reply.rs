@@ -1,5 +1,7 @@
 //! Answers: the only place that knows about responses.
 
+mod headers;
+
 use std::io::Write as _;
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -11,13 +13,15 @@ use bytes::{Bytes, BytesMut};
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use http::header::{
-    CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, VARY,
-    WARNING, X_CONTENT_TYPE_OPTIONS,
+    CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{Response, StatusCode};
 use hyper::body::{Frame, SizeHint};
 use serde_json::Value;
 
+pub(crate) use self::headers::AUDIT_ID;
+pub use self::headers::ClassifiedHeaders;
+use self::headers::{insert_audit_id, insert_classification, insert_usual};
 use crate::codec::accept::Accepted;
 use crate::codec::{MediaType, json, protobuf, yaml};
 use crate::long_work;
@@ -25,8 +29,6 @@ use crate::request::Record;
 
 /// Bodies from this size on are compressed for clients that take it.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
-
-pub(crate) const AUDIT_ID: HeaderName = HeaderName::from_static("audit-id");
 
 /// The Status of a request whose time is up, as it is written where nobody knows its kind.
 const TIMED_OUT: &str = concat!(
@@ -164,14 +166,15 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
         Err(Failure::Text { code, text }) => render(record, Reply::text(code, text)),
         Err(Failure::Undetermined { text }) => {
             let mut response = render(record, Reply::text(500, text));
-            insert_text(response.headers_mut(), AUDIT_ID, &record.audit_id);
+            insert_audit_id(response.headers_mut(), record);
             return response;
         }
         Err(Failure::TimedOut) => {
-            let (text, content_type) = (TIMED_OUT.to_owned(), "text/plain; charset=utf-8");
-            let reply = Reply::Text { code: 504, text, content_type, nosniff: false };
-            let mut response = render(record, reply);
-            insert_usual(response.headers_mut(), record);
+            let mut response = Response::new(Body::from(TIMED_OUT));
+            *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+            let headers = response.headers_mut();
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+            insert_usual(headers, record);
             return response;
         }
         Err(Failure::Malformed) => {
@@ -193,11 +196,6 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
     };
     let headers = response.headers_mut();
     insert_usual(headers, record);
-    if let Some(turn) = record.turn.get() {
-        for (name, value) in &*turn.headers {
-            headers.insert(name.clone(), value.clone());
-        }
-    }
     for warning in record.warnings() {
         if let Ok(value) = HeaderValue::from_str(&warning) {
             headers.append(WARNING, value);
@@ -211,18 +209,6 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
 pub fn write_panic(record: &Record) -> Response<Body> {
     let text = "This request caused apiserver to panic. Look in the logs for details.\n";
     write(record, Ok(Reply::text(500, text)))
-}
-
-/// What stands in almost every answer.
-fn insert_usual(headers: &mut http::HeaderMap, record: &Record) {
-    headers.entry(CACHE_CONTROL).or_insert(HeaderValue::from_static("no-cache, private"));
-    insert_text(headers, AUDIT_ID, &record.audit_id);
-}
-
-fn insert_text(headers: &mut http::HeaderMap, name: HeaderName, text: &str) {
-    if let Ok(value) = HeaderValue::from_str(text) {
-        headers.insert(name, value);
-    }
 }
 
 fn render(record: &Record, reply: Reply) -> Response<Body> {
@@ -247,7 +233,11 @@ fn render(record: &Record, reply: Reply) -> Response<Body> {
             let response = compressed(record, code, content_type, text.into());
             if quiet { nosniff(response) } else { response }
         }
-        Reply::Raw(response) | Reply::Handshake(response) => *response,
+        Reply::Raw(mut response) => {
+            insert_classification(response.headers_mut(), record);
+            *response
+        }
+        Reply::Handshake(response) => *response,
     }
 }
 
@@ -307,7 +297,7 @@ pub fn compressed(
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    *headers = headers::first(record, content_type);
     let body = match compressed.flatten() {
         Some(compressed) => {
             headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));

@@ -55,6 +55,14 @@ pub struct Precedent {
     holds_for_all_resources: bool,
 }
 
+impl Precedent {
+    /// Whether both requests went to one FlowSchema and level, be it in different flows.
+    #[must_use]
+    pub const fn is_classified_as(&self, other: &Self) -> bool {
+        self.generation == other.generation && self.position == other.position
+    }
+}
+
 impl InUse {
     /// What comes after this.
     pub(super) fn followed_by(&self, schemas: Vec<SchemaInUse>) -> Self {

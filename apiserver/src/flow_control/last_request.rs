@@ -4,14 +4,9 @@ use std::sync::Arc;
 
 use apf::controller::{Classification, Precedent};
 use auth::User;
-use http::{HeaderName, HeaderValue};
 use parking_lot::Mutex;
 
-const FLOW_SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flowschema-uid");
-const PRIORITY_LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
-
-/// The headers that tell a client how its request was classified.
-pub type ClassificationHeaders = Arc<[(HeaderName, HeaderValue)]>;
+use crate::reply::ClassifiedHeaders;
 
 /// How the last request of a connection was classified, if there was one.
 #[derive(Debug, Default)]
@@ -22,7 +17,7 @@ struct Classified {
     /// Requests with the same credential share it, so that it is known by its address.
     user: Arc<User>,
     precedent: Precedent,
-    headers: ClassificationHeaders,
+    headers: Arc<ClassifiedHeaders>,
 }
 
 impl LastRequest {
@@ -33,27 +28,22 @@ impl LastRequest {
     }
 
     /// Makes a request the last one, and gives the headers for its answer.
-    pub(super) fn note(&self, user: &Arc<User>, now: &Classification) -> ClassificationHeaders {
+    pub(super) fn note(&self, user: &Arc<User>, now: &Classification) -> Arc<ClassifiedHeaders> {
         let precedent = now.precedent();
         let mut last = self.0.lock();
         let last = match &mut *last {
-            Some(last) if last.precedent == precedent && Arc::ptr_eq(&last.user, user) => last,
-            other => other.insert(Classified {
-                user: Arc::clone(user),
-                precedent,
-                headers: headers(now),
-            }),
+            Some(last) if last.precedent.is_classified_as(&precedent) => last,
+            other => {
+                let headers = Arc::new(ClassifiedHeaders::of(now));
+                other.insert(Classified { user: Arc::clone(user), precedent, headers })
+            }
         };
+        last.precedent = precedent;
+        if !Arc::ptr_eq(&last.user, user) {
+            last.user = Arc::clone(user);
+        }
         Arc::clone(&last.headers)
     }
-}
-
-fn headers(classification: &Classification) -> ClassificationHeaders {
-    let uids = [
-        (FLOW_SCHEMA_UID, classification.flow_schema_uid()),
-        (PRIORITY_LEVEL_UID, classification.priority_level_uid()),
-    ];
-    uids.into_iter().filter_map(|(name, uid)| Some((name, uid.try_into().ok()?))).collect()
 }
 
 #[cfg(test)]
@@ -84,6 +74,23 @@ mod tests {
     }
 
     #[test]
+    fn flows_of_one_flow_schema_share_their_headers_and_not_their_precedent() {
+        let controller = FlowController::new(Options::default(), &SystemClock);
+        let schemas = apf::bootstrap::flow_schemas().map(|object| Arc::new(object.build()));
+        let levels = apf::bootstrap::priority_levels().map(|object| Arc::new(object.build()));
+        drop(controller.digest(schemas.collect(), levels.collect()));
+        let last = LastRequest::default();
+        let [alice, bob] = ["alice", "bob"].map(|name| {
+            let groups = vec!["system:authenticated".to_owned()];
+            let user = Arc::new(User { groups, ..User::new(name) });
+            let headers = last.note(&user, &classified(&controller, &user));
+            (headers, last.precedent_for(&user).unwrap())
+        });
+        assert!(Arc::ptr_eq(&alice.0, &bob.0));
+        assert_ne!(alice.1, bob.1);
+    }
+
+    #[test]
     fn headers_follow_the_configuration() {
         let controller = FlowController::new(Options::default(), &SystemClock);
         let (last, alice) = (LastRequest::default(), Arc::new(User::new("alice")));
@@ -96,7 +103,7 @@ mod tests {
             let levels = apf::bootstrap::priority_levels().map(|object| Arc::new(object.build()));
             drop(controller.digest(schemas.collect(), levels.collect()));
             let headers = last.note(&alice, &classified(&controller, &alice));
-            assert_eq!(headers[0], (FLOW_SCHEMA_UID, HeaderValue::from_static(uid)));
+            assert_eq!(headers.uids().next().unwrap().1, uid);
         }
     }
 }

@@ -23,7 +23,7 @@ use auth::request_info::RequestInfo;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
-pub use self::last_request::{ClassificationHeaders, LastRequest};
+pub use self::last_request::LastRequest;
 use crate::metrics::{Counting, Metrics};
 use crate::options::Config;
 use crate::reply::Failure;

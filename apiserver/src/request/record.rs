@@ -14,9 +14,9 @@ use uuid::Uuid;
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
 use crate::codec::accept::{self, Accepted};
-use crate::flow_control::{ClassificationHeaders, Seats};
+use crate::flow_control::Seats;
 use crate::metrics::{Endpoint, Watching};
-use crate::reply::AUDIT_ID;
+use crate::reply::{AUDIT_ID, ClassifiedHeaders};
 use crate::request::query::Query;
 
 /// How many bytes the texts of all warnings may have; beyond that each is cut.
@@ -28,8 +28,8 @@ const CUT_WARNING_BYTES: usize = 256;
 pub struct Turn {
     /// How it was classified.
     pub classification: Classification,
-    /// What its answer says of that.
-    pub headers: ClassificationHeaders,
+    /// What its answer begins with, which tells of that.
+    pub headers: Arc<ClassifiedHeaders>,
     /// How much work it was taken for.
     pub work: WorkEstimate,
     /// How long it waited for seats.
