@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 /// Any instant would do: only differences mean something.
 static ORIGIN: LazyLock<Instant> = LazyLock::new(|| tokio::time::Instant::now().into_std());
 
-/// A point in time, as one number. A request is compared with nine other times on its way through a
-/// gate, and the difference of two [`Instant`]s takes some fifty instructions.
+/// A point in time, as one number. Times are subtracted again and again on a request's way through
+/// a gate, and the difference of two [`Instant`]s takes dozens of instructions.
 ///
 /// It has nanoseconds, and saturates 292 years from the start of the process.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -68,8 +68,10 @@ impl TimingHistogram {
     }
 }
 
-fn bucket_of(ratio: f64, bounds: &[f64]) -> usize {
-    bounds.iter().take_while(|bound| **bound < ratio).count()
+/// The first bound that is not below a value, or the place beyond the last one.
+#[must_use]
+pub fn bucket_of(value: f64, bounds: &[f64]) -> usize {
+    bounds.iter().take_while(|bound| **bound < value).count()
 }
 
 #[cfg(test)]

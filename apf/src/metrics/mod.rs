@@ -7,7 +7,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
-pub use self::table::{METRICS, QUEUE_LENGTH_BOUNDS, SEATS_BOUNDS, WAIT_BOUNDS, WATCHES_BOUNDS};
+pub use self::table::{ESTIMATE_BOUNDS, METRICS, QUEUE_LENGTH_BOUNDS, WAIT_BOUNDS, WATCHES_BOUNDS};
 
 /// A metric.
 #[derive(Debug, Clone, Copy, PartialEq)]

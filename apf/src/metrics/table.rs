@@ -8,7 +8,7 @@ pub const QUEUE_LENGTH_BOUNDS: &[f64; 8] = &[0.0, 10.0, 25.0, 50.0, 100.0, 250.0
 /// Bounds of `watch_count_samples`.
 pub const WATCHES_BOUNDS: &[f64; 6] = &[0.0, 1.0, 10.0, 100.0, 1e3, 1e4];
 /// Bounds of `work_estimated_seats`.
-pub const SEATS_BOUNDS: &[f64; 8] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0];
+pub const ESTIMATE_BOUNDS: &[f64; 8] = &[1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 100.0];
 /// Bounds of `request_wait_duration_seconds` and `request_execution_seconds`.
 pub const WAIT_BOUNDS: &[f64; 13] =
     &[0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0];
@@ -90,7 +90,7 @@ pub const METRICS: &[Metric] = &[
     ),
     Metric::new(
         "apiserver_flowcontrol_work_estimated_seats",
-        Kind::Histogram(SEATS_BOUNDS),
+        Kind::Histogram(ESTIMATE_BOUNDS),
         Stability::Alpha,
         FLOW,
         "Number of seats that a request is estimated to occupy at most",

@@ -9,14 +9,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use apf::metrics::{QUEUE_LENGTH_BOUNDS, SEATS_BOUNDS, WAIT_BOUNDS, WATCHES_BOUNDS};
+use apf::metrics::{ESTIMATE_BOUNDS, QUEUE_LENGTH_BOUNDS, WAIT_BOUNDS, WATCHES_BOUNDS};
 use apf::observe::{ExecutionType, FlowObserver};
 use apf::queueset::RejectReason;
-use apf::timing_histogram::HistogramSnapshot;
+use apf::timing_histogram::{HistogramSnapshot, bucket_of};
 use parking_lot::Mutex;
 
 use super::families::labels;
-use super::instruments::{add_to_sum, bucket_of};
+use super::instruments::add_to_sum;
 use super::per_thread::PerThread;
 use super::reading::{Reading, Value};
 
@@ -60,7 +60,7 @@ struct Tally {
     dispatched: AtomicU64,
     executing: AtomicI64,
     executing_seats: AtomicI64,
-    estimated: Buckets<{ SEATS_BOUNDS.len() }>,
+    estimated: Buckets<{ ESTIMATE_BOUNDS.len() }>,
     queue_length: Buckets<{ QUEUE_LENGTH_BOUNDS.len() }>,
     /// By whether they execute: no, yes.
     waited: [Buckets<{ WAIT_BOUNDS.len() }>; 2],
@@ -105,7 +105,7 @@ fn change(gauge: &AtomicI64, by: i64) {
 
 impl FlowObserver for Flow {
     fn estimated(&self, max_seats: u64) {
-        self.0.here().estimated.observe(SEATS_BOUNDS, super::float(max_seats));
+        self.0.here().estimated.observe(ESTIMATE_BOUNDS, super::float(max_seats));
     }
 
     fn watches_counted(&self, watches: u64) {
@@ -167,7 +167,7 @@ impl Flow {
         let mut series = |name, further, value: Option<Value>| {
             value.map(|value| tell(name, further, value)).is_some()
         };
-        let estimated = self.histogram(SEATS_BOUNDS, |tally| &tally.estimated);
+        let estimated = self.histogram(ESTIMATE_BOUNDS, |tally| &tally.estimated);
         series("work_estimated_seats", None, estimated);
         let watches = self.histogram(WATCHES_BOUNDS, |tally| &tally.watches);
         series("watch_count_samples", None, watches);

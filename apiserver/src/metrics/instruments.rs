@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use apf::timing_histogram::bucket_of;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::counter::ConstCounter;
@@ -107,11 +108,6 @@ impl Histogram {
     fn sum(&self) -> f64 {
         self.rows.all(SUM).map(f64::from_bits).sum()
     }
-}
-
-/// The first bound that is not below a value, or the place beyond the last one.
-pub(super) fn bucket_of(value: f64, bounds: &[f64]) -> usize {
-    bounds.iter().take_while(|bound| **bound < value).count()
 }
 
 /// Adds to the floating point number of which `sum` holds the bits.

@@ -384,7 +384,7 @@ fn pairs<'v>(map: &Value<'v>) -> Result<Vec<(Value<'v>, Value<'v>)>, EvalError> 
 pub(super) fn sorted<'v>(
     mut keyed: Vec<(Value<'v>, Value<'v>)>,
 ) -> Result<Vec<Value<'v>>, EvalError> {
-    // Whole numbers beside doubles would have no total order either: those round.
+    // Whole numbers beside doubles have no total order: they are rounded to be compared.
     if keyed.windows(2).any(|pair| pair[0].0.type_name() != pair[1].0.type_name()) {
         return Err(EvalError::message("list elements must have the same type"));
     }
