@@ -8,7 +8,6 @@ use http::{Request, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use rustls::{ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::net::TcpStream;
@@ -16,6 +15,7 @@ use tokio_rustls::TlsConnector;
 use tokio_util::task::AbortOnDropHandle;
 
 use super::limits;
+use crate::pki::{self, CaBundle};
 
 /// A document that cannot be fetched.
 #[derive(Debug, thiserror::Error)]
@@ -47,21 +47,18 @@ impl HttpsClient {
     /// Trusts these authorities, in PEM; those of the machine if none are given.
     pub(super) async fn new(authorities: Option<&str>) -> Result<Self, HttpsError> {
         let roots = match authorities {
-            Some(pem) => roots(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten()),
+            Some(pem) => {
+                CaBundle::of_parsable(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten())
+            }
             None => {
                 let native = tokio::task::spawn_blocking(rustls_native_certs::load_native_certs);
-                roots(native.await.map_err(std::io::Error::other)?.certs)
+                CaBundle::of_parsable(native.await.map_err(std::io::Error::other)?.certs)
             }
         };
         if roots.is_empty() {
             return Err(HttpsError::NoAuthorities);
         }
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let config = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_no_client_auth();
-        Ok(Self(TlsConnector::from(Arc::new(config))))
+        Ok(Self(TlsConnector::from(Arc::new(pki::client_config(roots)?))))
     }
 
     /// Fetches a document, within [`limits`]. Redirects are not followed.
@@ -95,10 +92,4 @@ impl HttpsClient {
         let body = Limited::new(response.into_body(), limits::DOCUMENT_BYTES_MAX);
         Ok(body.collect().await.map_err(HttpsError::Body)?.to_bytes())
     }
-}
-
-fn roots<'a>(certificates: impl IntoIterator<Item = CertificateDer<'a>>) -> RootCertStore {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates.into_iter().map(CertificateDer::into_owned));
-    roots
 }

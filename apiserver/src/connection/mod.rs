@@ -153,7 +153,7 @@ pub struct ClientCertificate {
     pub verified: bool,
     /// Whether the front proxies' CA did, in the same way.
     pub front_proxy: bool,
-    /// The last second of the certificate, or of the first that ends of those that came with it.
+    /// The last second at which its whole chain is valid, the CA included.
     not_after_unix_seconds: i64,
 }
 

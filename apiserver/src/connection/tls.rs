@@ -7,9 +7,9 @@ use std::sync::Arc;
 use auth::authenticate::Holder;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
+use rustls::server::ServerConfig;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ServerConfig, WebPkiClientVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme};
+use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
 use rustls_pki_types::pem::PemObject as _;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -17,7 +17,7 @@ use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use super::{ClientCertificate, Protocol};
-use crate::pki::PemFile;
+use crate::pki::{CaBundle, PemFile, Usage};
 
 /// TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
@@ -110,23 +110,18 @@ impl Tls {
         &self,
         stream: &TlsStream<IO>,
     ) -> Option<ClientCertificate> {
-        let chain = stream.get_ref().1.peer_certificates()?;
-        let holder = Holder::of(chain.first()?);
+        let (leaf, intermediates) = stream.get_ref().1.peer_certificates()?.split_first()?;
         let now = UnixTime::now();
+        let ends = [&self.clients.trusted, &self.clients.proxies]
+            .map(|bundle| bundle.verify(leaf, intermediates, Usage::ClientAuth, now).ok());
+        let [verified, front_proxy] = ends.map(|end| end.is_some());
         Some(ClientCertificate {
-            holder,
-            verified: verify(self.clients.trusted.as_ref(), chain, now),
-            front_proxy: verify(self.clients.proxies.as_ref(), chain, now),
-            not_after_unix_seconds: first_end(chain, now),
+            holder: Holder::of(leaf),
+            verified,
+            front_proxy,
+            not_after_unix_seconds: ends.into_iter().flatten().min().unwrap_or(i64::MIN),
         })
     }
-}
-
-/// When the first of the certificates ends that hold now; those that are over vouched for nobody.
-fn first_end(chain: &[CertificateDer<'_>], now: UnixTime) -> i64 {
-    let parsed = chain.iter().filter_map(|der| x509_parser::parse_x509_certificate(der).ok());
-    let ends = parsed.map(|(_, certificate)| certificate.validity().not_after.timestamp());
-    ends.filter(|end| *end >= now.as_secs().cast_signed()).min().unwrap_or(i64::MIN)
 }
 
 fn content(file: &PemFile, why: &str) -> TlsError {
@@ -147,8 +142,8 @@ fn certificates(file: &PemFile) -> Result<Vec<CertificateDer<'static>>, TlsError
 /// Judges clients' certificates. A wrong one does not end the handshake: it is for authentication
 /// to refuse the request, with an answer that says so.
 struct Clients {
-    trusted: Option<Arc<dyn ClientCertVerifier>>,
-    proxies: Option<Arc<dyn ClientCertVerifier>>,
+    trusted: CaBundle,
+    proxies: CaBundle,
     /// The names of all authorities, from which clients choose what to show.
     hints: Vec<DistinguishedName>,
     provider: Arc<CryptoProvider>,
@@ -159,40 +154,17 @@ impl Clients {
         authorities: Authorities<'_>,
         provider: &Arc<CryptoProvider>,
     ) -> Result<Self, TlsError> {
-        let read = |file: Option<&PemFile>| file.map(|file| verifier(file, provider)).transpose();
-        let (trusted, proxies) = (read(authorities.clients)?, read(authorities.front_proxies)?);
-        let verifiers = trusted.iter().chain(&proxies);
-        let hints = verifiers.flat_map(|verifier| verifier.root_hint_subjects().to_vec()).collect();
+        let (trusted, proxies) = (bundle(authorities.clients)?, bundle(authorities.front_proxies)?);
+        let hints = trusted.subjects().chain(proxies.subjects()).collect();
         Ok(Self { trusted, proxies, hints, provider: Arc::clone(provider) })
     }
 }
 
-/// Whether the chain is signed by an authority, for clients, and valid now.
-fn verify(
-    verifier: Option<&Arc<dyn ClientCertVerifier>>,
-    chain: &[CertificateDer<'_>],
-    now: UnixTime,
-) -> bool {
-    match (verifier, chain.split_first()) {
-        (Some(verifier), Some((leaf, intermediates))) => {
-            verifier.verify_client_cert(leaf, intermediates, now).is_ok()
-        }
-        _ => false,
-    }
-}
-
-fn verifier(
-    file: &PemFile,
-    provider: &Arc<CryptoProvider>,
-) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates(file)? {
-        let added = roots.add(certificate);
-        added.map_err(|error| content(file, &format!("holds a broken certificate: {error}")))?;
-    }
-    WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(provider))
-        .build()
-        .map_err(|error| content(file, &error.to_string()))
+/// The CAs of a file; none without a file.
+fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
+    let Some(file) = file else { return Ok(CaBundle::default()) };
+    CaBundle::try_new(certificates(file)?)
+        .map_err(|error| content(file, &format!("holds a broken certificate: {error}")))
 }
 
 impl fmt::Debug for Clients {
@@ -214,7 +186,7 @@ impl ClientCertVerifier for Clients {
         &self.hints
     }
 
-    /// Taken as it is; [`verify`] judges it once the connection stands.
+    /// Taken as it is; [`Tls::client_certificate`] verifies it once the connection stands.
     fn verify_client_cert(
         &self,
         _end_entity: &CertificateDer<'_>,

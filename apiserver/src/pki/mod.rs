@@ -4,22 +4,26 @@
 //! the operator's are read and never written. Our own are `<cert-dir>/<name>.crt` and `.key`.
 
 mod authority;
+mod ca_bundle;
 mod identities;
 mod inspect;
 mod kubeconfig;
 mod names;
 mod prepare;
+mod server_verifier;
 mod store;
 
 use std::path::PathBuf;
 
 pub use authority::{Authority, Subject};
+pub(crate) use ca_bundle::{CaBundle, ChainError, Usage};
 pub use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,
 };
 pub use kubeconfig::{Identity, Kubeconfig};
 pub use names::{hostname, reachable};
 pub use prepare::Pki;
+pub(crate) use server_verifier::client_config;
 
 /// A certificate or key cannot be read, made or written.
 #[derive(Debug, thiserror::Error)]

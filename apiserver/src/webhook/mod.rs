@@ -2,7 +2,6 @@
 
 pub(crate) mod services;
 mod target;
-mod trust;
 
 use std::io;
 use std::sync::Arc;
@@ -14,12 +13,12 @@ use http::{Method, Request};
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
-use rustls::client::WebPkiServerVerifier;
-use rustls::pki_types::CertificateDer;
-use rustls::{CertificateError, ClientConfig, RootCertStore};
+use rustls::{CertificateError, ClientConfig};
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+
+use crate::pki::{self, CaBundle, ChainError};
 
 pub use target::{ConfigError, Target};
 
@@ -51,27 +50,11 @@ pub struct Webhook {
     timeout: Duration,
 }
 
-/// How its server is spoken to.
-fn tls(
-    authorities: impl IntoIterator<Item = CertificateDer<'static>>,
-) -> Result<ClientConfig, String> {
-    let named: Vec<_> = authorities.into_iter().collect();
-    let mut roots = RootCertStore::empty();
-    for authority in &named {
-        roots.add(authority.clone()).map_err(|error| error.to_string())?;
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_safe_default_protocol_versions()
-        .map_err(|error| error.to_string())?;
-    if named.is_empty() {
-        return Ok(builder.with_root_certificates(roots).with_no_client_auth());
-    }
-    let authorities = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider)
-        .build()
-        .map_err(|error| error.to_string())?;
-    let trust = Arc::new(trust::Trust { authorities, named });
-    Ok(builder.dangerous().with_custom_certificate_verifier(trust).with_no_client_auth())
+/// The TLS configuration for the `caBundle` of a `clientConfig`.
+fn tls(client_config: &Value) -> Result<ClientConfig, ConfigError> {
+    let bundle = CaBundle::try_new(target::authorities(client_config)?)
+        .map_err(|error| ConfigError::Authorities(error.to_string()))?;
+    pki::client_config(bundle).map_err(|error| ConfigError::Authorities(error.to_string()))
 }
 
 impl Webhook {
@@ -83,7 +66,7 @@ impl Webhook {
     /// If the configuration cannot be used.
     pub fn new(client_config: &Value, timeout: Duration) -> Result<Self, ConfigError> {
         let target = Target::parse(client_config)?;
-        let config = tls(target::authorities(client_config)?).map_err(ConfigError::Authorities)?;
+        let config = tls(client_config)?;
         Ok(Self { target, tls: TlsConnector::from(Arc::new(config)), timeout })
     }
 
@@ -161,8 +144,9 @@ fn unreachable(address: &str, error: &io::Error) -> String {
 /// Why the connection was not made safe, in the reference's words where they are known.
 fn no_handshake(error: &io::Error) -> String {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
-    if let Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) = cause {
-        let why = "x509: certificate signed by unknown authority";
+    if let Some(rustls::Error::InvalidCertificate(CertificateError::Other(other))) = cause
+        && let Some(why) = other.0.downcast_ref::<ChainError>()
+    {
         return format!("tls: failed to verify certificate: {why}");
     }
     if error.kind() == io::ErrorKind::UnexpectedEof { "EOF".to_owned() } else { error.to_string() }
@@ -202,7 +186,9 @@ mod tests {
         config["caBundle"] = other.client_config()["caBundle"].clone();
         let webhook = Webhook::new(&config, TIMEOUT).unwrap();
         let error = webhook.call(&NoServices, Bytes::from_static(b"{}")).await.unwrap_err();
-        assert!(error.to_string().contains("certificate"), "{error}");
+        let why =
+            "tls: failed to verify certificate: x509: certificate signed by unknown authority";
+        assert!(error.to_string().ends_with(why), "{error}");
     }
 
     #[tokio::test]

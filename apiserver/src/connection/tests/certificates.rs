@@ -104,3 +104,24 @@ async fn a_certificate_is_worth_nothing_after_its_end_though_its_connection_goes
     let shown = tls.client_certificate(&accepted.unwrap()).unwrap();
     assert_eq!([NOW, NOW + CENTURY_SECONDS].map(|now| shown.at(now).is_client), [true, false]);
 }
+
+#[tokio::test]
+async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxies() {
+    let made = make();
+    // The client's own certificate is listed, and its holder signs another identity with it.
+    let key = rcgen::KeyPair::from_pem(&made.client.key).unwrap();
+    let issuer = rcgen::Issuer::from_ca_cert_pem(&made.client.certificate, key).unwrap();
+    let key = rcgen::KeyPair::generate().unwrap();
+    let forged = rcgen::CertificateParams::default().signed_by(&key, &issuer).unwrap();
+    let forged = Pair { certificate: forged.pem(), key: key.serialize_pem() };
+    let listed = file("listed.crt", &made.client.certificate);
+    let tls = Tls::try_new(
+        &file("server.crt", &made.server.certificate),
+        &file("server.key", &made.server.key),
+        Authorities { clients: Some(&listed), front_proxies: Some(&listed) },
+    );
+    let server = Running::start(tls.unwrap());
+    for (pair, expected) in [(&made.client, "verified"), (&forged, "unverified")] {
+        assert_eq!(seen(&server, &made.connector("http/1.1", Some(pair))).await, expected);
+    }
+}

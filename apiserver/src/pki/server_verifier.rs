@@ -1,35 +1,51 @@
-//! Whom a webhook's `caBundle` makes trusted: whoever an authority in it vouches for, and, as in Go, whoever
-//! shows a certificate that is in it itself. envtest puts the webhook's own certificate there.
+//! The TLS client side: verifies the certificates of webhooks and token issuers.
 
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::verify_server_name;
+use rustls::crypto::{WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{DigitallySignedStruct, Error, SignatureScheme};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, OtherError, SignatureScheme,
+};
 
-#[derive(Debug)]
-pub(super) struct Trust {
-    pub(super) authorities: Arc<WebPkiServerVerifier>,
-    /// All that is in the bundle.
-    pub(super) named: Vec<CertificateDer<'static>>,
+use super::{CaBundle, Usage};
+
+/// A client that trusts only this bundle. Its rejections carry a [`super::ChainError`].
+pub(crate) fn client_config(bundle: CaBundle) -> Result<ClientConfig, Error> {
+    let provider = rustls::crypto::aws_lc_rs::default_provider();
+    let verifier =
+        ServerVerifier { bundle, algorithms: provider.signature_verification_algorithms };
+    let builder = ClientConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()?;
+    Ok(builder
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(verifier))
+        .with_no_client_auth())
 }
 
-impl ServerCertVerifier for Trust {
+#[derive(Debug)]
+struct ServerVerifier {
+    bundle: CaBundle,
+    algorithms: WebPkiSupportedAlgorithms,
+}
+
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
-        shown: &CertificateDer<'_>,
+        leaf: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         name: &ServerName<'_>,
-        ocsp: &[u8],
+        _ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.named.iter().any(|named| named == shown) && may_serve(shown, now) {
-            verify_server_name(&ParsedCertificate::try_from(shown)?, name)?;
-            return Ok(ServerCertVerified::assertion());
-        }
-        self.authorities.verify_server_cert(shown, intermediates, name, ocsp, now)
+        self.bundle
+            .verify(leaf, intermediates, Usage::ServerAuth, now)
+            .map_err(|error| CertificateError::Other(OtherError(Arc::new(error))))?;
+        verify_server_name(&ParsedCertificate::try_from(leaf)?, name)?;
+        Ok(ServerCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -38,7 +54,7 @@ impl ServerCertVerifier for Trust {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls12_signature(message, certificate, signed)
+        verify_tls12_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn verify_tls13_signature(
@@ -47,29 +63,17 @@ impl ServerCertVerifier for Trust {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls13_signature(message, certificate, signed)
+        verify_tls13_signature(message, certificate, signed, &self.algorithms)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.authorities.supported_verify_schemes()
+        self.algorithms.supported_schemes()
     }
-}
-
-/// Whether its times and its purpose let a certificate serve. It may be an authority's as well:
-/// `openssl req -x509` makes such ones.
-fn may_serve(der: &[u8], now: UnixTime) -> bool {
-    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(der) else { return false };
-    let Ok(purposes) = certificate.extended_key_usage() else { return false };
-    let validity = certificate.validity();
-    let seconds = validity.not_before.timestamp()..=validity.not_after.timestamp();
-    seconds.contains(&now.as_secs().cast_signed())
-        && purposes.is_none_or(|purposes| purposes.value.any || purposes.value.server_auth)
 }
 
 #[cfg(test)]
 mod tests {
     use rcgen::{CertificateParams, Issuer, KeyPair};
-    use rustls::RootCertStore;
 
     use super::*;
 
@@ -82,12 +86,10 @@ mod tests {
     }
 
     fn verify(named: &CertificateDer<'static>, shown: &CertificateDer<'_>, name: &str) -> bool {
-        let mut roots = RootCertStore::empty();
-        roots.add(named.clone()).unwrap();
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let authorities = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider);
-        let authorities = authorities.build().unwrap();
-        let trust = Trust { authorities, named: vec![named.clone()] };
+        let bundle = CaBundle::try_new([named.clone()]).unwrap();
+        let algorithms =
+            rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
+        let trust = ServerVerifier { bundle, algorithms };
         let name = ServerName::try_from(name).unwrap();
         trust.verify_server_cert(shown, &[], &name, &[], UnixTime::now()).is_ok()
     }
