@@ -12,6 +12,7 @@ pub mod commands;
 mod config_file;
 pub mod connection;
 mod controllers;
+mod crypto;
 pub mod descriptors;
 pub mod draining;
 pub mod dynamic;

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::connection::{Authorities, Listener, Reloader, Tls, TlsError};
+use crate::crypto;
 use crate::options::Config;
 use crate::pki::Pki;
 
@@ -29,7 +30,11 @@ fn tls(config: &Config, pki: &Pki) -> Result<Tls, TlsError> {
         clients: Some(&pki.client_authorities),
         front_proxies: pki.front_proxy_authorities.as_ref(),
     };
-    Tls::speaking(&config.tls_protocol, &pki.certificate, &pki.key, authorities)
+    let provider = match config.bind_address.is_loopback() {
+        true => crypto::provider_for_loopback(),
+        false => crypto::provider(),
+    };
+    Tls::with_provider(provider, &config.tls_protocol, &pki.certificate, &pki.key, authorities)
 }
 
 /// Takes changes of the serving certificate, its key and the authorities of clients and front

@@ -86,8 +86,8 @@ impl Protocol {
         }
     }
 
-    pub(super) fn provider(&self) -> CryptoProvider {
-        let mut provider = aws_lc_rs::default_provider();
+    /// Narrows a provider to these cipher suites.
+    pub(super) fn restrict(&self, mut provider: CryptoProvider) -> CryptoProvider {
         provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));
         // What the reference chooses, and the quickest.
         provider.cipher_suites.sort_by_key(|suite| !name(suite).contains("AES_128"));
@@ -111,7 +111,7 @@ mod tests {
     fn spoken(names: &[&str]) -> Vec<String> {
         let cipher_suites = CipherSuites::named(names).unwrap();
         let protocol = Protocol { cipher_suites, ..Protocol::default() };
-        let suites = protocol.provider().cipher_suites;
+        let suites = protocol.restrict(crate::crypto::provider()).cipher_suites;
         suites.iter().filter(|suite| suite.tls13().is_none()).map(name).collect()
     }
 

@@ -83,10 +83,20 @@ impl Tls {
         key: &PemFile,
         authorities: Authorities<'_>,
     ) -> Result<Self, TlsError> {
+        Self::with_provider(crate::crypto::provider(), protocol, certificate, key, authorities)
+    }
+
+    pub(crate) fn with_provider(
+        provider: CryptoProvider,
+        protocol: &Protocol,
+        certificate: &PemFile,
+        key: &PemFile,
+        authorities: Authorities<'_>,
+    ) -> Result<Self, TlsError> {
         let chain = certificates(certificate)?;
         let key = PrivateKeyDer::from_pem_slice(key.text.as_bytes())
             .map_err(|error| content(key, &format!("holds no private key: {error}")))?;
-        let provider = Arc::new(protocol.provider());
+        let provider = Arc::new(protocol.restrict(provider));
         let clients = Arc::new(Clients::try_new(authorities, &provider)?);
         let unusable = |source| TlsError::Unusable { path: certificate.path.clone(), source };
         let mut config = ServerConfig::builder_with_provider(provider)

@@ -10,6 +10,7 @@ use rcgen::{
 };
 
 use super::{Error, Pair, inspect, store};
+use crate::crypto::{CertificateSigner, generate_key};
 
 /// How long certificates are valid.
 const VALID_DAYS: u32 = 365;
@@ -21,7 +22,7 @@ pub(super) const AUTHORITY: &str = "ca";
 
 /// Who signs.
 pub struct Authority {
-    issuer: Issuer<'static, KeyPair>,
+    issuer: Issuer<'static, CertificateSigner>,
     /// The authority's certificate, in PEM.
     pub certificate: String,
 }
@@ -66,7 +67,7 @@ impl Authority {
             let why = format!("is not the certificate of the key in {}", files.key.display());
             return Err(Error::Content { path: files.certificate, why });
         }
-        let issuer = Issuer::from_ca_cert_pem(&pair.certificate, key);
+        let issuer = Issuer::from_ca_cert_pem(&pair.certificate, CertificateSigner::new(key));
         let issuer = issuer.map_err(broken(&files.certificate))?;
         Ok(Self { issuer, certificate: pair.certificate })
     }
@@ -93,21 +94,21 @@ impl Authority {
     }
 
     fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
-        let key = KeyPair::generate()?;
+        let key = generate_key()?;
         let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
     }
 }
 
 fn make_authority() -> Result<Pair, Error> {
-    let key = KeyPair::generate()?;
+    let key = generate_key()?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, "apiserver-ca");
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
-    let certificate = params.self_signed(&key)?;
-    Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+    let pem = key.serialize_pem();
+    Ok(Pair { certificate: params.self_signed(&CertificateSigner::new(key))?.pem(), key: pem })
 }
 
 fn parameters(subject: &Subject<'_>, now: i64) -> Result<CertificateParams, Error> {

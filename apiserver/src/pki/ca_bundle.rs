@@ -119,8 +119,7 @@ impl CaBundle {
         let check_path = |path: &VerifiedPath<'_>| {
             self.check_issuers(path, usage, now).map(|end| issuers_end.set(end))
         };
-        let algorithms =
-            rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms.all;
+        let algorithms = crate::crypto::provider().signature_verification_algorithms.all;
         EndEntityCert::try_from(leaf)?.verify_for_usage(
             algorithms,
             &self.anchors,

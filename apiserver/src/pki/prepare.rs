@@ -2,12 +2,11 @@
 
 use std::path::Path;
 
-use rcgen::KeyPair;
-
 use super::{
     Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, Error, Identity, Kubeconfig, Pair,
     PemFile, Subject, authority, inspect, names, store,
 };
+use crate::crypto::generate_key;
 use crate::options::Config;
 
 /// The name of the serving certificate's files, without their endings.
@@ -169,7 +168,7 @@ fn token_keys(config: &Config) -> Result<(PemFile, Vec<PemFile>), Error> {
 }
 
 fn signing_key(directory: &Path) -> Result<PemFile, Error> {
-    let make = || Ok(KeyPair::generate()?.serialize_pem());
+    let make = || Ok(generate_key()?.serialize_pem());
     store::load_or_make_key(directory.join("sa.key"), make)
 }
 

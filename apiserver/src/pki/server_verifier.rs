@@ -12,10 +12,11 @@ use rustls::{
 };
 
 use super::{CaBundle, Usage};
+use crate::crypto;
 
 /// A client that trusts only this bundle. Its rejections carry a [`super::ChainError`].
 pub(crate) fn client_config(bundle: CaBundle) -> Result<ClientConfig, Error> {
-    let provider = rustls::crypto::aws_lc_rs::default_provider();
+    let provider = crypto::provider();
     let verifier =
         ServerVerifier { bundle, algorithms: provider.signature_verification_algorithms };
     let builder = ClientConfig::builder_with_provider(Arc::new(provider))
@@ -87,8 +88,7 @@ mod tests {
 
     fn verify(named: &CertificateDer<'static>, shown: &CertificateDer<'_>, name: &str) -> bool {
         let bundle = CaBundle::try_new([named.clone()]).unwrap();
-        let algorithms =
-            rustls::crypto::aws_lc_rs::default_provider().signature_verification_algorithms;
+        let algorithms = crypto::provider().signature_verification_algorithms;
         let trust = ServerVerifier { bundle, algorithms };
         let name = ServerName::try_from(name).unwrap();
         trust.verify_server_cert(shown, &[], &name, &[], UnixTime::now()).is_ok()

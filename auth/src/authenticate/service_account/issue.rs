@@ -1,6 +1,9 @@
 //! Issuing tokens, for `TokenRequest`s.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::Header;
+use serde::Serialize;
 
 use super::claims::{Audiences, Claims, ObjectRef, PrivateClaims};
 use super::keys::SigningKey;
@@ -69,7 +72,9 @@ impl TokenIssuer {
         header.typ = None;
         header.kid = Some(public.id().to_owned());
         let claims = self.claims(spec, id, now_unix_seconds);
-        Ok(jsonwebtoken::encode(&header, &claims, &self.key.encoding)?)
+        let message = format!("{}.{}", encode(&header)?, encode(&claims)?);
+        let signature = self.key.signer.sign(message.as_bytes())?;
+        Ok(format!("{message}.{signature}"))
     }
 
     fn claims(&self, spec: &TokenSpec, id: &str, now: i64) -> Claims {
@@ -99,4 +104,9 @@ impl TokenIssuer {
             sub: name.user_name(),
         }
     }
+}
+
+/// One part of a JWT.
+fn encode(part: &impl Serialize) -> Result<String, jsonwebtoken::errors::Error> {
+    Ok(URL_SAFE_NO_PAD.encode(serde_json::to_vec(part)?))
 }

@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::encoding::{AsDer, PublicKeyX509Der};
@@ -18,6 +19,7 @@ use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo, X509Certificate};
 use x509_parser::public_key::{PublicKey as ParsedKey, RSAPublicKey};
 
 use super::pem;
+use super::signer::Signer;
 
 /// Keys that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -174,7 +176,7 @@ pub fn read_public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyError> {
 #[derive(Clone)]
 pub struct SigningKey {
     public: PublicKey,
-    pub(super) encoding: EncodingKey,
+    pub(super) signer: Arc<Signer>,
 }
 
 impl SigningKey {
@@ -211,6 +213,11 @@ impl SigningKey {
         &self.public
     }
 
+    fn new(spki: &[u8], encoding: EncodingKey) -> Option<Self> {
+        let public = PublicKey::from_spki(spki)?;
+        Some(Self { signer: Arc::new(Signer::new(encoding, public.algorithm())), public })
+    }
+
     fn from_block(block: &Pem) -> Option<Self> {
         let der = block.contents.as_slice();
         match block.label.as_str() {
@@ -228,7 +235,7 @@ impl SigningKey {
         let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
         let text = pem::encode(&block.label, &block.contents);
         let encoding = EncodingKey::from_rsa_pem(text.as_bytes()).ok()?;
-        Some(Self { public: PublicKey::from_spki(spki.as_ref())?, encoding })
+        Self::new(spki.as_ref(), encoding)
     }
 
     /// Takes PKCS#8 as well as SEC 1.
@@ -239,7 +246,7 @@ impl SigningKey {
             .find_map(|curve| EcdsaKeyPair::from_private_key_der(curve, der).ok())?;
         let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
         let encoding = EncodingKey::from_ec_der(pair.to_pkcs8v1().ok()?.as_ref());
-        Some(Self { public: PublicKey::from_spki(spki.as_ref())?, encoding })
+        Self::new(spki.as_ref(), encoding)
     }
 }
 

@@ -6,6 +6,7 @@ mod discovery;
 mod issue;
 mod keys;
 mod pem;
+mod signer;
 #[cfg(test)]
 mod tests;
 mod verify;

@@ -237,6 +237,7 @@ const RSA_PUBLIC: &[u8] = include_bytes!("../../../tests/data/keys/rsa-public.pe
 const RSA_PUBLIC_PKCS1: &[u8] = include_bytes!("../../../tests/data/keys/rsa-public-pkcs1.pem");
 const EC_SEC1: &[u8] = include_bytes!("../../../tests/data/keys/ec-sec1.pem");
 const EC_P384: &[u8] = include_bytes!("../../../tests/data/keys/ec-p384.pem");
+const RSA_EXPONENT_3: &[u8] = include_bytes!("../../../tests/data/keys/rsa-exponent-3.pem");
 const EC_CERTIFICATE: &[u8] = include_bytes!("../../../tests/data/keys/ec-certificate.pem");
 /// base64url SHA-256 of `rsa-public.pem` in DER, computed with other tools.
 const RSA_KEY_ID: &str = include_str!("../../../tests/data/keys/rsa-key-id.txt");
@@ -251,6 +252,7 @@ fn every_form_of_private_key_signs_what_its_public_form_verifies() {
     ] {
         let key = SigningKey::from_pem(private).unwrap();
         assert_eq!(key.public().algorithm().name(), algorithm);
+        assert!(!matches!(*key.signer, signer::Signer::Other(..)), "ring takes {algorithm} keys");
         let issuer = TokenIssuer { issuer: ISSUER.to_owned(), key };
         let token = issuer.issue(&spec(), "id", NOW).unwrap();
         let keys = public_keys(public).unwrap();
@@ -258,6 +260,15 @@ fn every_form_of_private_key_signs_what_its_public_form_verifies() {
         let verifier = ServiceAccountTokens { keys, ..verifier(&issuer, objects()) };
         assert!(verifier.authenticate_token(&token, &[], NOW).unwrap().is_some(), "{algorithm}");
     }
+}
+
+#[test]
+fn a_key_that_ring_rejects_still_signs() {
+    let key = SigningKey::from_pem(RSA_EXPONENT_3).unwrap();
+    assert!(matches!(*key.signer, signer::Signer::Other(..)));
+    let issuer = TokenIssuer { issuer: ISSUER.to_owned(), key };
+    let token = issuer.issue(&spec(), "id", NOW).unwrap();
+    assert!(verifier(&issuer, objects()).authenticate_token(&token, &[], NOW).unwrap().is_some());
 }
 
 #[test]
