@@ -26,6 +26,7 @@ pub mod nonresource;
 pub mod object_counts;
 pub mod objects;
 pub mod options;
+mod os;
 pub mod pki;
 pub mod reply;
 pub mod request;

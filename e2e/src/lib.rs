@@ -13,6 +13,7 @@ pub mod fresh;
 pub mod http;
 pub mod json;
 pub mod normalise;
+pub mod os;
 pub mod ratchet;
 pub mod replay;
 pub mod server;

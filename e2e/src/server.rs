@@ -9,9 +9,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use rustix::process::{Pid, kill_process};
-
-pub use rustix::process::Signal;
+pub use crate::os::Signal;
 
 use crate::binary::home;
 use crate::clock::poll;
@@ -260,9 +258,8 @@ impl Server {
 
     /// Sends a signal. One that has ended does not mind.
     pub fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
         // It fails where the process has ended.
-        let _sent = pid.map(|pid| kill_process(pid, signal));
+        let _sent = crate::os::kill(self.child.id(), signal);
     }
 
     /// Waits for its end; `None` where it still runs afterwards.

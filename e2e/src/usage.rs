@@ -3,20 +3,18 @@
 use std::io;
 use std::path::Path;
 
+use crate::os::process_status;
+
 /// The kilobytes on a line of `/proc/<pid>/status`; `None` where there is no such process or line.
 #[must_use]
 pub fn kilobytes(pid: u32, line: &str) -> Option<u64> {
-    number(&status(pid)?, line, " kB")
+    number(&process_status(pid)?, line, " kB")
 }
 
 /// How many threads a process has; `None` where there is no such process.
 #[must_use]
 pub fn threads(pid: u32) -> Option<u64> {
-    number(&status(pid)?, "Threads", "")
-}
-
-fn status(pid: u32) -> Option<String> {
-    std::fs::read_to_string(format!("/proc/{pid}/status")).ok()
+    number(&process_status(pid)?, "Threads", "")
 }
 
 fn number(status: &str, line: &str, unit: &str) -> Option<u64> {

@@ -5,12 +5,13 @@
 //! The server is the one that `$APISERVER_BINARY` names, or else it is built. `$E2E_PLANES` says how many
 //! control planes run at once, [`PLANES`] where it says nothing. Processes are looked up in `/proc`.
 
+#![cfg(target_os = "linux")]
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::net::TcpListener;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
@@ -18,8 +19,8 @@ use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::clock::poll;
 use e2e::http::Address;
+use e2e::os::{self, Signal};
 use e2e::target::{TOKENS, Target};
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -106,8 +107,7 @@ impl Plane {
     /// Ends both programs as envtest does.
     fn terminate(&mut self) {
         for pid in &self.pids {
-            let pid = Pid::from_raw(i32::try_from(*pid).unwrap()).unwrap();
-            kill_process(pid, Signal::TERM).unwrap();
+            os::kill(*pid, Signal::TERM).unwrap();
         }
         self.parent.wait().unwrap();
     }
@@ -115,9 +115,9 @@ impl Plane {
     /// Waits until nothing of it is left.
     fn assert_gone(&self) {
         for pid in &self.pids {
-            within(END_WAIT, "the end of a process", || (!runs(*pid)).then_some(()));
+            within(END_WAIT, "the end of a process", || (!os::is_running(*pid)).then_some(()));
         }
-        let holders = holders(self.folder.path());
+        let holders = os::open_files_below(self.folder.path());
         assert!(holders.is_empty(), "{holders:?} are open");
         for target in [&self.etcd, &self.server] {
             // Another control plane may have it for a moment.
@@ -156,21 +156,6 @@ fn within<T>(wait: Duration, what: &str, look: impl FnMut() -> Option<T>) -> T {
     poll(wait, PAUSE, look).unwrap_or_else(|| panic!("{what} never came"))
 }
 
-/// Whether a process is there and is more than a number that nobody has asked about yet.
-fn runs(pid: u32) -> bool {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with(['Z', 'X']))
-}
-
-/// The files below a folder that any process has open.
-fn holders(folder: &Path) -> Vec<PathBuf> {
-    let entries = |path: PathBuf| fs::read_dir(path).into_iter().flatten().flatten();
-    let processes = entries(PathBuf::from("/proc"));
-    let descriptors = processes.flat_map(|process| entries(process.path().join("fd")));
-    let open = descriptors.filter_map(|descriptor| fs::read_link(descriptor.path()).ok());
-    open.filter(|path| path.starts_with(folder)).collect()
-}
-
 fn planes() -> usize {
     std::env::var("E2E_PLANES").map_or(PLANES, |number| number.parse().unwrap())
 }
@@ -182,8 +167,8 @@ fn both_programs_end_when_their_parent_is_killed() {
     let (status, health) = call(&plane.etcd, &Call::of("GET", "/health"));
     assert_eq!((status, &health["health"]), (200, &json!("true")));
     assert!(plane.names().contains(&"default".to_owned()));
-    assert!(plane.pids.iter().all(|pid| runs(*pid)));
-    assert!(!holders(plane.folder.path()).is_empty(), "the logs are open");
+    assert!(plane.pids.iter().all(|pid| os::is_running(*pid)));
+    assert!(!os::open_files_below(plane.folder.path()).is_empty(), "the logs are open");
 
     plane.lose_parent();
     plane.assert_gone();

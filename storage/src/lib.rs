@@ -13,6 +13,7 @@ mod engine;
 pub mod fault;
 pub mod memory;
 pub mod mvcc;
+mod os;
 mod registry;
 pub mod sled;
 

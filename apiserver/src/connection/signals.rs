@@ -15,7 +15,7 @@ pub fn shutdown_on_signal() -> io::Result<Shutdown> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     // Left alone, a limit on the size of files ends the process; caught, it is a failed write.
-    drop(signal(SignalKind::from_raw(rustix::process::Signal::XFSZ.as_raw()))?);
+    drop(signal(SignalKind::from_raw(crate::os::SIGXFSZ))?);
     let shutdown = Shutdown::default();
     let told = shutdown.clone();
     tokio::spawn(async move {

@@ -143,6 +143,7 @@ fn what_has_no_labels_is_there_from_the_start() {
             "apiserver_flowcontrol_seat_fair_frac 0",
             "kubernetes_build_info{major=\"1\"} 1",
             "kubernetes_feature_enabled{name=\"WatchList\",stage=\"BETA\"} 1",
+            #[cfg(target_os = "linux")]
             "# TYPE process_resident_memory_bytes gauge",
         ],
     );

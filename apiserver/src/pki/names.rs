@@ -16,8 +16,7 @@ const SERVICE_NAMES: [&str; 4] = [
 /// This machine's name, where the system tells it.
 #[must_use]
 pub fn hostname() -> Option<String> {
-    let name = std::fs::read_to_string("/proc/sys/kernel/hostname").ok()?;
-    Some(name.trim().to_owned()).filter(|name| !name.is_empty())
+    crate::os::hostname()
 }
 
 /// Host and port by which clients on this machine reach a server that listens at an address.

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde_json::{Value, json};
 
 use crate::case::{Body, Call, Sender};
@@ -90,9 +89,7 @@ pub(super) fn version(object: &Value) -> Option<String> {
 
 /// Lets this process open as many sockets as the system lets it.
 pub(super) fn raise_descriptor_limit() -> Result<(), Error> {
-    let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })
-        .map_err(|why| Error::io("raising the limit of open files")(why.into()))
+    crate::os::raise_open_files_limit().map_err(Error::io("raising the limit of open files"))
 }
 
 /// An empty folder for a server.

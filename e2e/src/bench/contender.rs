@@ -6,8 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
-
 use super::common::allow;
 use super::{Baseline, Plan};
 use crate::binary::home;
@@ -15,6 +13,7 @@ use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
 use crate::http::Address;
+use crate::os::{self, Signal};
 use crate::server::{Backend, Launch, Server};
 use crate::target::{TOKENS, Target};
 use crate::usage;
@@ -112,9 +111,8 @@ impl Running {
     }
 
     fn signal(&self, signal: Signal) -> Result<(), Error> {
-        let mut pids = self.pids().into_iter().filter_map(|pid| Pid::from_raw(pid.cast_signed()));
-        pids.try_for_each(|pid| kill_process(pid, signal))
-            .map_err(|why| Error::io("pausing a server")(why.into()))
+        let sent = self.pids().into_iter().try_for_each(|pid| os::kill(pid, signal));
+        sent.map_err(Error::io("pausing a server"))
     }
 
     fn kilobytes(&self, line: &str) -> u64 {

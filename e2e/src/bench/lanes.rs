@@ -6,11 +6,10 @@ use std::io::Write as _;
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-use rustix::event::{PollFd, PollFlags, Timespec, poll};
-
 use crate::clock::now;
 use crate::error::Error;
 use crate::http::{Connection, Timeouts, answered};
+use crate::os::{PollFd, PollFlags, Timespec, poll};
 use crate::target::Target;
 
 /// How long nothing may be answered, in seconds.

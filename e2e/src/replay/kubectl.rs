@@ -141,11 +141,7 @@ fn wait(mut child: Child, limit: Duration) -> Result<ExitStatus, Error> {
         Some(status) => status.map_err(Error::io("waiting for kubectl")),
         None => {
             // It leads a group of its own, so what it started goes with it.
-            let group = i32::try_from(child.id()).ok().and_then(rustix::process::Pid::from_raw);
-            if let Some(group) = group {
-                let _gone =
-                    rustix::process::kill_process_group(group, rustix::process::Signal::KILL);
-            }
+            let _gone = crate::os::kill_group(child.id(), crate::os::Signal::KILL);
             let _reaped = child.wait();
             Err(Error::program("kubectl", format!("still running after {limit:?}")))
         }

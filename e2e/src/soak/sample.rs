@@ -1,7 +1,7 @@
 //! What a server holds at one moment.
 
 use std::fmt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
 use crate::case::Call;
@@ -40,8 +40,7 @@ impl Sample {
         mut latencies: Vec<Duration>,
     ) -> Result<Self, Error> {
         let (pid, data) = (server.pid(), folder.join("data"));
-        let descriptors = PathBuf::from(format!("/proc/{pid}/fd"));
-        let descriptors = std::fs::read_dir(&descriptors).map_err(Error::file(&descriptors))?;
+        let descriptors = crate::os::open_files(pid).map_err(Error::io("counting open files"))?;
         latencies.sort_unstable();
         let part = |hundredth: usize| latencies.get(latencies.len() * hundredth / 100).copied();
         Ok(Self {
@@ -49,7 +48,7 @@ impl Sample {
             memory_kilobytes: usage::kilobytes(pid, "VmRSS").unwrap_or_default(),
             threads: usage::threads(pid).unwrap_or_default(),
             tasks: tasks(server)?,
-            descriptors: u64::try_from(descriptors.count()).unwrap_or(u64::MAX),
+            descriptors: u64::try_from(descriptors).unwrap_or(u64::MAX),
             disk_kilobytes: usage::folder_bytes(&data).map_err(Error::file(&data))? / 1024,
             median: part(50).unwrap_or_default(),
             slowest: part(99).unwrap_or_default(),

@@ -10,7 +10,6 @@ use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::clock::Pace;
 use e2e::server::{Backend, Launch, Server};
-use rustix::process::{Pid, Resource, Rlimit, prlimit};
 use serde_json::{Value, json};
 
 use crate::support::{
@@ -30,25 +29,21 @@ fn fill(server: &Server, made: &mut Vec<String>, bytes: usize) -> (u16, Value) {
     panic!("a full disk takes everything");
 }
 
-/// Lets the files of a server grow up to so many bytes.
-fn limit(server: &Server, bytes: Option<u64>) {
-    let pid = Pid::from_raw(i32::try_from(server.pid()).unwrap());
-    prlimit(pid, Resource::Fsize, Rlimit { current: bytes, maximum: None }).unwrap();
-}
-
+#[cfg(target_os = "linux")]
 #[test]
 fn a_limit_on_the_size_of_files_is_survived_and_nothing_is_lost() {
     let folder = tempfile::tempdir().unwrap();
     let launch = launch(folder.path());
     let server = start(&launch);
+    let limit = |bytes| e2e::os::limit_file_size(server.pid(), bytes).unwrap();
     let db = folder.path().join("data/objects/db");
-    limit(&server, Some(db.metadata().unwrap().len() + (4 << 20)));
+    limit(Some(db.metadata().unwrap().len() + (4 << 20)));
     let mut made = Vec::new();
     let (status, answer) = fill(&server, &mut made, 200_000);
     assert_eq!(status, 503, "{answer}");
     assert!(!failing(&server, "/readyz").is_empty());
     assert!(made.iter().all(|name| names(&server).contains(name)));
-    limit(&server, None);
+    limit(None);
     until_ready(&server);
     assert_eq!(create(&server, "z", 200_000).0, 201);
     made.push("z".to_owned());

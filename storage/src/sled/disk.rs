@@ -49,8 +49,8 @@ impl Journal for Disk {
 
     fn room(&self, kept_bytes: u64) -> u64 {
         // Where it cannot be told, the write will.
-        let Ok(disk) = rustix::fs::statvfs(&self.directory) else { return u64::MAX };
-        let (free, all) = (disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize);
+        let Ok(disk) = crate::os::disk_space(&self.directory) else { return u64::MAX };
+        let (free, all) = (disk.free_bytes, disk.total_bytes);
         let file_bytes = self.directory.join("db").metadata().map_or(0, |file| file.len());
         let needed_bytes = FILE_OF_KEPT * kept_bytes + FILE_BYTES_MIN;
         free.saturating_sub(RESERVE_BYTES.min(all / 3)) + file_bytes.saturating_sub(needed_bytes)

@@ -4,8 +4,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::fs::{CWD, RenameFlags, renameat_with};
-
 use super::disk::{Disk, caught};
 use super::layout::Record;
 use super::log::Log;
@@ -80,8 +78,7 @@ pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     let contents = Contents { revision: recovered.revision, entries: recovered.entries };
     let new = beside(directory, "compacting");
     build(&new, &contents)?;
-    let exchanged = renameat_with(CWD, &new, CWD, directory, RenameFlags::EXCHANGE);
-    let exchanged = exchanged.map_err(io::Error::from).and_then(|()| sync_parent(directory));
+    let exchanged = crate::os::exchange(&new, directory).and_then(|()| sync_parent(directory));
     drop(old);
     // What is called new is the old one now, unless it failed.
     let removed = fs::remove_dir_all(&new);

@@ -1,0 +1,92 @@
+//! System calls that the standard library lacks, and everything that differs between Linux and macOS.
+
+use std::io;
+
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+
+/// The signal for a write past the limit on file sizes.
+pub(crate) const SIGXFSZ: i32 = Signal::XFSZ.as_raw();
+
+/// macOS reports no hard limit on open files, but may reject a soft one above `OPEN_MAX`.
+const MACOS_OPEN_MAX: u64 = 10_240;
+
+/// Clock ticks per second in `/proc/self/stat`; the same on every Linux.
+const TICKS_PER_SECOND: f64 = 100.0;
+const KILOBYTE: f64 = 1024.0;
+
+/// This machine's name.
+pub(crate) fn hostname() -> Option<String> {
+    let system = rustix::system::uname();
+    system.nodename().to_str().ok().filter(|name| !name.is_empty()).map(str::to_owned)
+}
+
+/// The soft limit on open files; `None` if there is none.
+pub(crate) fn open_files_limit() -> Option<u64> {
+    getrlimit(Resource::Nofile).current
+}
+
+/// Raises the soft limit on open files as far as the system allows.
+pub(crate) fn raise_open_files_limit() -> io::Result<()> {
+    let limit = getrlimit(Resource::Nofile);
+    let raise = |current| setrlimit(Resource::Nofile, Rlimit { current, ..limit });
+    match raise(limit.maximum) {
+        Err(_) if cfg!(target_os = "macos") => Ok(raise(limit.current.max(Some(MACOS_OPEN_MAX)))?),
+        raised => Ok(raised?),
+    }
+}
+
+/// What this process uses. Only Linux reports it, through `/proc`.
+#[derive(Debug)]
+pub(crate) struct ProcessUsage {
+    pub(crate) resident_bytes: Option<f64>,
+    pub(crate) virtual_bytes: Option<f64>,
+    pub(crate) open_files: Option<usize>,
+    pub(crate) cpu_seconds: Option<f64>,
+}
+
+pub(crate) fn process_usage() -> ProcessUsage {
+    let read = |path| std::fs::read_to_string(path).unwrap_or_default();
+    let status = read("/proc/self/status");
+    // One descriptor is that of the listing itself.
+    let open_files = std::fs::read_dir("/proc/self/fd").map(|open| open.skip(1).count()).ok();
+    ProcessUsage {
+        resident_bytes: bytes(&status, "VmRSS:"),
+        virtual_bytes: bytes(&status, "VmSize:"),
+        open_files,
+        cpu_seconds: cpu_seconds(&read("/proc/self/stat")),
+    }
+}
+
+fn bytes(status: &str, name: &str) -> Option<f64> {
+    let line = status.lines().find_map(|line| line.strip_prefix(name))?;
+    Some(line.trim().strip_suffix("kB")?.trim().parse::<f64>().ok()? * KILOBYTE)
+}
+
+/// The program's name may contain anything, so fields are counted from its closing bracket.
+fn cpu_seconds(stat: &str) -> Option<f64> {
+    let (_, numbers) = stat.rsplit_once(") ")?;
+    let mut times = numbers.split(' ').skip(11).map_while(|number| number.parse::<f64>().ok());
+    Some((times.next()? + times.next()?) / TICKS_PER_SECOND)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_and_cpu_time_are_parsed() {
+        let status = "Name:\tx\nVmSize:\t   10 kB\nVmRSS:\t    2 kB\n";
+        assert_eq!(bytes(status, "VmRSS:"), Some(2048.0));
+        let stat = "7 (a) b) S 1 7 7 0 -1 4194304 1 0 0 0 150 50 0 0 20 0 4 0 900 1 1";
+        assert_eq!(cpu_seconds(stat), Some(2.0));
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn the_limit_on_open_files_is_raised_to_the_hard_limit() {
+        let raised = crate::descriptors::raise_limit();
+        let limit = getrlimit(Resource::Nofile);
+        assert_eq!((limit.current, raised), (limit.maximum, limit.maximum));
+        assert_eq!(crate::descriptors::raise_limit(), raised);
+    }
+}

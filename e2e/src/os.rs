@@ -1,0 +1,82 @@
+//! System calls that the standard library lacks, and everything that differs between Linux and macOS.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+pub(crate) use rustix::event::{PollFd, PollFlags, Timespec, poll};
+pub use rustix::process::Signal;
+use rustix::process::{Pid, Resource, Rlimit, getrlimit, setrlimit};
+
+fn pid(number: u32) -> io::Result<Pid> {
+    Pid::from_raw(number.cast_signed()).ok_or_else(|| io::ErrorKind::InvalidInput.into())
+}
+
+/// Sends a signal to a process.
+///
+/// # Errors
+///
+/// If there is no such process.
+pub fn kill(process: u32, signal: Signal) -> io::Result<()> {
+    Ok(rustix::process::kill_process(pid(process)?, signal)?)
+}
+
+/// Sends a signal to the process group that a process leads.
+pub(crate) fn kill_group(leader: u32, signal: Signal) -> io::Result<()> {
+    Ok(rustix::process::kill_process_group(pid(leader)?, signal)?)
+}
+
+/// Raises this process's soft limit on open files to its hard limit.
+pub(crate) fn raise_open_files_limit() -> io::Result<()> {
+    let limit = getrlimit(Resource::Nofile);
+    Ok(setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit })?)
+}
+
+/// Limits the size of the files that another process writes; `None` lifts the limit.
+///
+/// # Errors
+///
+/// If there is no such process.
+#[cfg(target_os = "linux")]
+pub fn limit_file_size(process: u32, bytes: Option<u64>) -> io::Result<()> {
+    let limit = Rlimit { current: bytes, maximum: None };
+    rustix::process::prlimit(Some(pid(process)?), Resource::Fsize, limit)?;
+    Ok(())
+}
+
+/// `/proc/<pid>/status`; `None` without such a process.
+#[cfg(target_os = "linux")]
+pub(crate) fn process_status(process: u32) -> Option<String> {
+    std::fs::read_to_string(format!("/proc/{process}/status")).ok()
+}
+
+/// The memory lines of Linux's `/proc/<pid>/status`. `ps` knows no peak, so the current size
+/// stands for it.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn process_status(process: u32) -> Option<String> {
+    let mut ps = std::process::Command::new("ps");
+    let output = ps.args(["-o", "rss=", "-p", &process.to_string()]).output().ok()?;
+    let kilobytes: u64 = std::str::from_utf8(&output.stdout).ok()?.trim().parse().ok()?;
+    Some(format!("VmRSS: {kilobytes} kB\nVmHWM: {kilobytes} kB\n"))
+}
+
+/// How many files a process has open. Linux only.
+pub(crate) fn open_files(process: u32) -> io::Result<usize> {
+    Ok(std::fs::read_dir(format!("/proc/{process}/fd"))?.count())
+}
+
+/// Whether a process exists and is no zombie. Linux only.
+#[must_use]
+pub fn is_running(process: u32) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
+    stat.rsplit_once(") ").is_some_and(|(_, state)| !state.starts_with(['Z', 'X']))
+}
+
+/// The files below a directory that any process has open. Linux only.
+#[must_use]
+pub fn open_files_below(directory: &Path) -> Vec<PathBuf> {
+    let entries = |path: PathBuf| std::fs::read_dir(path).into_iter().flatten().flatten();
+    let processes = entries(PathBuf::from("/proc"));
+    let descriptors = processes.flat_map(|process| entries(process.path().join("fd")));
+    let open = descriptors.filter_map(|descriptor| std::fs::read_link(descriptor.path()).ok());
+    open.filter(|path| path.starts_with(directory)).collect()
+}
