@@ -1,4 +1,24 @@
-//! A small Kubernetes API server. Start reading at [`serve`].
+//! A small Kubernetes API server that enforces API Priority and Fairness, as a library for tests.
+//!
+//! ```
+//! # #[tokio::main(flavor = "current_thread")]
+//! # async fn main() -> Result<(), apiserver::Error> {
+//! let server = apiserver::TestServer::start().await?;
+//! assert!(server.url().starts_with("https://127.0.0.1:"));
+//! assert!(server.kubeconfig().contains("current-context: admin"));
+//! # Ok(()) }
+//! ```
+//!
+//! The server is in memory on a free port, writes no file, and stops when it is dropped.
+//! [`TestServer::builder`] takes manifests, feature gates, controllers and flags.
+//!
+//! With the feature `kube` it hands out kube-rs clients, of the administrator or of any user:
+//!
+//! ```ignore
+#![doc = include_str!("test_server/example.rs")]
+//! ```
+//!
+//! The public modules are the parts of the server. To follow a request, start at [`serve`].
 
 pub mod access;
 mod access_log;
@@ -7,6 +27,7 @@ pub mod audit;
 pub mod authentication;
 mod authorization_config;
 pub mod catalog;
+pub mod cli;
 pub mod codec;
 pub mod commands;
 mod config_file;
@@ -19,6 +40,7 @@ pub mod dynamic;
 pub mod envtest;
 pub mod flow_control;
 mod handlers;
+mod load;
 pub mod logging;
 mod long_work;
 pub mod metrics;
@@ -35,4 +57,8 @@ mod secure_serving;
 pub mod selector;
 pub mod serve;
 pub mod server;
+mod test_server;
 pub mod webhook;
+
+pub use load::{Location, ManifestError, ManifestFault, ManifestSource};
+pub use test_server::{Error, TestServer, TestServerBuilder};

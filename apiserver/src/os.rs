@@ -1,8 +1,9 @@
 //! System calls that the standard library lacks, and everything that differs between Linux and macOS.
 
 use std::io;
+use std::process::Child;
 
-use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 
 /// The signal for a write past the limit on file sizes.
 pub(crate) const SIGXFSZ: i32 = Signal::XFSZ.as_raw();
@@ -33,6 +34,12 @@ pub(crate) fn raise_open_files_limit() -> io::Result<()> {
         Err(_) if cfg!(target_os = "macos") => Ok(raise(limit.current.max(Some(MACOS_OPEN_MAX)))?),
         raised => Ok(raised?),
     }
+}
+
+/// Sends a signal to a child that was not waited for yet.
+pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
+    let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
+    Ok(kill_process(Pid::from_child(child), signal)?)
 }
 
 /// What this process uses. Only Linux reports it, through `/proc`.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::time::{Clock, SystemClock};
+use auth::authenticate::TokenAuthenticator;
 use storage::fault::Faults;
 use storage::{Backend, Change, Key};
 use tokio::runtime::Handle;
@@ -14,18 +15,19 @@ use crate::access::{Access, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
 use crate::catalog::{Catalog, Served};
-use crate::connection::{Listener, Shutdown, Workers};
+use crate::connection::{ConnectionInfo, Listener, Shutdown, Workers};
 use crate::controllers;
 use crate::draining::Draining;
 use crate::dynamic::DynamicAdmission;
 use crate::flow_control::FlowControl;
 use crate::handlers::allocation::ServiceNetwork;
 use crate::handlers::{Admission, QuotaLocks};
+use crate::load::{Loader, ManifestError, Plan};
 use crate::metrics::{About, Counting, Metrics, ValidationObserver};
 use crate::nonresource::{AboutServer, Health, build_info};
 use crate::object_counts::ObjectCounts;
 use crate::options::Config;
-use crate::pki::{self, Pki};
+use crate::pki::{self, Kubeconfig, Pki};
 use crate::resources::Resources;
 use crate::secure_serving;
 use crate::serve::Service;
@@ -120,6 +122,31 @@ pub struct Ready {
     shutdown: Shutdown,
     /// Where it can be reached.
     pub url: String,
+    pub(crate) kubeconfig: Kubeconfig,
+}
+
+/// What a server is handed besides its flags.
+pub(crate) struct Setup {
+    pub(crate) clock: Arc<dyn Clock>,
+    /// The threads for connections.
+    pub(crate) workers: Workers,
+    /// Bearer tokens besides those that flags configure.
+    pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
+}
+
+/// Why a server did not become ready.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum StartError {
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+    #[error("{0}")]
+    Other(String),
+}
+
+impl From<String> for StartError {
+    fn from(message: String) -> Self {
+        Self::Other(message)
+    }
 }
 
 /// Builds a server and starts everything but serving.
@@ -141,6 +168,22 @@ pub async fn start_with_clock(
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
 ) -> Result<Ready, String> {
+    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
+    let setup = Setup { clock, workers, tokens: None };
+    start_with(config, shutdown, setup).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn start_with(
+    config: &Config,
+    shutdown: Shutdown,
+    setup: Setup,
+) -> Result<Ready, StartError> {
+    let Setup { clock, workers, tokens } = setup;
+    for flag in &config.without_effect {
+        tracing::warn!("--{flag} is accepted for compatibility and does nothing");
+    }
+    // First, so that a file that cannot be parsed leaves the data directory as it is.
+    let plan = Plan::read(&config.load)?;
     let now = clock.timestamp().unix_seconds();
     // The tables of all kinds and the keys of all certificates take a while; disks, too.
     let runtime_config = config.runtime_config.clone();
@@ -170,14 +213,15 @@ pub async fn start_with_clock(
     let metrics =
         counting.into_metrics(about(config, now), Arc::clone(in_flight), controller.cloned());
     let metrics = Arc::new(metrics);
-    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
+    let mut access = Access::new(config, &keys, &catalog)?;
+    access.authenticator.tokens.extend(tokens);
     let server = Arc::new(Server {
         runtimes: workers.handles().cloned().chain([Handle::current()]).collect(),
         admission: admission_config::complete(config)?,
         dynamic: DynamicAdmission::default(),
         services: ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports),
         quota_locks: QuotaLocks::default(),
-        access: Access::new(config, &keys, &catalog)?,
+        access,
         catalog,
         flow_control,
         object_counts,
@@ -197,22 +241,63 @@ pub async fn start_with_clock(
         stop: shutdown.refusing.clone(),
         backend,
     });
+    Box::pin(populate(&server, config, &pki, address.port(), plan)).await?;
+    let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
+    let kubeconfig = pki.kubeconfig(url.clone(), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
+    if config.writes_kubeconfig {
+        kubeconfig.write(&config.kubeconfig_out).map_err(|error| error.to_string())?;
+    }
+    let reloading = secure_serving::keep_reloading(config.clone(), pki, listener.reloader());
+    tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
+    Ok(Ready { server, listener, workers, shutdown, url, kubeconfig })
+}
+
+/// Creates the built-in objects, applies the manifests and starts the controllers.
+async fn populate(
+    server: &Arc<Server>,
+    config: &Config,
+    pki: &Pki,
+    port: u16,
+    plan: Plan,
+) -> Result<(), StartError> {
     let known = controllers::Known {
-        port: address.port(),
+        port,
         client_authorities: &pki.client_authorities.text,
         front_proxy_authorities: pki.front_proxy_authorities.as_ref().map(|file| &*file.text),
         root_certificate: &pki.server_authority,
     };
-    controllers::start(&server, config, &known).await?;
-    let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
-    let kubeconfig = pki.kubeconfig(url.clone(), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
-    kubeconfig.write(&config.kubeconfig_out).map_err(|error| error.to_string())?;
-    let reloading = secure_serving::keep_reloading(config.clone(), pki, listener.reloader());
-    tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
-    Ok(Ready { server, listener, workers, shutdown, url })
+    let administrator =
+        pki.administrator().ok_or_else(|| "the administrator has no certificate".to_owned())?;
+    let loader = Loader {
+        service: Service(Arc::clone(server)),
+        connection: Arc::new(ConnectionInfo::in_process(administrator)),
+        catalog: &server.catalog,
+        controllers: &config.controllers,
+    };
+    controllers::bootstrap(server, config, &known).await?;
+    loader.apply(&plan.foundations).await?;
+    controllers::start(server, config, &known).await?;
+    loader.settle(&plan.foundations).await?;
+    loader.apply(&plan.objects).await?;
+    loader.settle(&plan.objects).await?;
+    Ok(controllers::enforce(server).await?)
 }
 
 impl Ready {
+    /// Serves until `stop`, then closes all connections at once. The audit log is still flushed.
+    pub(crate) async fn run_until(self, stop: impl Future<Output = ()>) {
+        let (audit, shutdown) = (self.server.audit.clone(), self.shutdown.clone());
+        let stopping = async {
+            stop.await;
+            shutdown.immediate.cancel();
+            shutdown.initiated.cancel();
+        };
+        tokio::join!(self.run(), stopping);
+        if let Some(audit) = audit {
+            let _in_time = tokio::time::timeout(AUDIT_CLOSE_MAX, audit.close()).await;
+        }
+    }
+
     /// Serves until the server is told to stop.
     pub async fn run(self) {
         let Self { server, listener, workers, shutdown, .. } = self;

@@ -1,7 +1,7 @@
 //! The audit log: who asked for what, and what became of it (spec: apimachinery 0).
 //!
 //! The crate `audit` decides and words; here is what waits and writes. [`Notes`] is what is known of
-//! a request, [`Trail`] tells of it stage by stage, however the request ends, and [`Sink`] is the
+//! a request, [`Trail`] tells of it stage by stage, however the request ends, and `Sink` is the
 //! way to the log, which never holds up a thread and is never longer than its bounds.
 
 mod destination;

@@ -6,8 +6,9 @@ use api::decode::{Decoded, Tree, decode};
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::Value;
 
-use super::{Findings, content, documents, files, files_option, output};
+use super::{Findings, content, files, files_option, output};
 use crate::codec::body::set_type_meta;
+use crate::codec::documents;
 use crate::codec::{json, yaml};
 use crate::options::{Exit, RuntimeConfig};
 use crate::resources::{Resource, Resources};

@@ -13,16 +13,6 @@ use crate::resources::{GroupVersionKind, Resource, Resources};
 /// What stands for the random end of a generated name.
 const SUFFIX: &str = "xxxxx";
 
-/// The members of metadata that the server owns: what a manifest says there is not looked at.
-const OWNED: [&str; 6] = [
-    "creationTimestamp",
-    "uid",
-    "deletionTimestamp",
-    "deletionGracePeriodSeconds",
-    "selfLink",
-    "managedFields",
-];
-
 /// What is said of an object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -174,7 +164,7 @@ fn with_kind(mut tree: Tree, kind: Option<&GroupVersionKind>) -> Tree {
 
 /// What the server does to a new object before it validates it.
 fn prepare(resource: &Resource, object: &mut Value) {
-    for member in OWNED {
+    for member in metadata::SERVER_OWNED {
         metadata::set(object, member, Value::Null);
     }
     metadata::set(object, "generation", json!(1));

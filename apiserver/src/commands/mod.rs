@@ -3,7 +3,6 @@
 //! looks after the objects on disk of one that does not run.
 
 mod convert;
-mod documents;
 mod envtest_assets;
 mod explain;
 mod manifest;
@@ -61,7 +60,7 @@ pub(crate) fn parsers() -> [Command; 5] {
 }
 
 /// `-h`, in the words of the program's other flags.
-fn with_help(parser: Command) -> Command {
+pub(crate) fn with_help(parser: Command) -> Command {
     let help = Arg::new("help").short('h').long("help").action(ArgAction::Help);
     parser.disable_help_flag(true).arg(help.help("Print this and exit"))
 }

@@ -7,7 +7,8 @@ use validation::flowcontrol::Gates;
 
 use super::manifest::{Judge, Problem, Verdict};
 use super::report::{Entry, Report};
-use super::{Findings, content, documents, files, files_option, output};
+use super::{Findings, content, files, files_option, output};
+use crate::codec::documents;
 use crate::options::{Exit, FeatureGates, RuntimeConfig};
 use crate::resources::Resources;
 

@@ -24,8 +24,18 @@ use super::limits;
 pub struct Arriving {
     /// Until it is dropped.
     incoming: Option<Incoming>,
+    /// The body of a request from inside the process, until it is read.
+    whole: Option<Bytes>,
     begun: bool,
     rest: Rest,
+}
+
+impl Arriving {
+    /// The body of a request that comes over no connection.
+    pub(crate) fn whole(bytes: Bytes) -> Self {
+        let rest = Rest { left: None, waits: false };
+        Self { incoming: None, whole: Some(bytes), begun: false, rest }
+    }
 }
 
 /// What is left of a body that nobody reads any more.
@@ -54,7 +64,8 @@ pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, Rest) 
     let left = (!request.body().is_end_stream()).then(Arc::default);
     let rest = Rest { left, waits };
     let held = rest.clone();
-    let arriving = |incoming| Arriving { incoming: Some(incoming), begun: false, rest: held };
+    let arriving =
+        |incoming| Arriving { incoming: Some(incoming), whole: None, begun: false, rest: held };
     (request.map(arriving), rest)
 }
 
@@ -95,16 +106,17 @@ impl Body for Arriving {
         self.begun = true;
         match &mut self.incoming {
             Some(incoming) => Pin::new(incoming).poll_frame(context),
-            None => Poll::Ready(None),
+            None => Poll::Ready(self.whole.take().map(Frame::data).map(Ok)),
         }
     }
 
     fn is_end_stream(&self) -> bool {
-        self.incoming.as_ref().is_none_or(Body::is_end_stream)
+        self.incoming.as_ref().map_or(self.whole.is_none(), Body::is_end_stream)
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.incoming.as_ref().map_or_else(|| SizeHint::with_exact(0), Body::size_hint)
+        let whole = || SizeHint::with_exact(self.whole.as_ref().map_or(0, Bytes::len) as u64);
+        self.incoming.as_ref().map_or_else(whole, Body::size_hint)
     }
 }
 

@@ -21,7 +21,7 @@ mod tls;
 mod workers;
 
 use std::fmt;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 
 use auth::authenticate::{Holder, PeerCertificate};
@@ -182,6 +182,17 @@ impl ConnectionInfo {
             pace: Pace::default(),
             next: Mutex::default(),
         }
+    }
+
+    /// A client inside the process, which is trusted to be the holder of a certificate.
+    pub(crate) fn in_process(holder: Holder) -> Self {
+        let certificate = ClientCertificate {
+            holder,
+            verified: true,
+            front_proxy: false,
+            not_after_unix_seconds: i64::MAX,
+        };
+        Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate))
     }
 
     /// Asks for the connection to end once its running requests are answered: `GOAWAY` in HTTP/2,

@@ -27,40 +27,30 @@ use std::sync::Arc;
 use crate::options::{Config, Controller};
 use crate::server::Server;
 
-/// Starts everything; returns once the objects are there that every server has.
-///
-/// # Errors
-///
-/// One line about what keeps the server from being ready.
+/// Creates the objects that every cluster has: the first of three steps of a start.
+pub(crate) async fn bootstrap(
+    server: &Arc<Server>,
+    config: &Config,
+    known: &Known<'_>,
+) -> Result<(), String> {
+    // On another core, if there is one.
+    let produced = Arc::clone(server);
+    let flow_control = tokio::spawn(async move { config_producer::start(&produced).await });
+    // Some of the policy is in namespaces, which are made first.
+    system_objects::start(server, config, known).await?;
+    policy::create_defaults(server).await?;
+    flow_control.await.map_err(|error| error.to_string())?
+}
+
+/// Serves the stored CRDs, and starts the controllers that write objects.
 pub(crate) async fn start(
     server: &Arc<Server>,
     config: &Config,
     known: &Known<'_>,
 ) -> Result<(), String> {
-    let noted = Arc::clone(server);
-    until_stopped(server, async move {
-        noted.flow_control.keep_noting_watermarks(&noted.metrics).await;
-    });
-    // On another core, if there is one.
-    let flow_control = tokio::spawn(start_flow_control(Arc::clone(server)));
-    // Some of the policy is in namespaces, which are made first.
-    system_objects::start(server, config, known).await?;
-    policy::start(server).await?;
-    flow_control.await.map_err(|error| error.to_string())??;
     definitions::start(server).await?;
-    // The first count is of custom resources, too: after a start everybody lists them.
-    let counted = Arc::clone(server);
-    until_stopped(server, async move {
-        counted.object_counts.keep_counting(&counted.metrics).await;
-    });
-    dynamic_admission::start(server)?;
     availability::start(server)?;
     start_switchable(server, config, known).await?;
-    node_graph::start(server);
-    if let Some(reload) = server.access.reload.clone() {
-        let issuers = Arc::clone(&server.access.issuers);
-        until_stopped(server, async move { issuers.keep_reloading(reload).await });
-    }
     if config.feature_gates.enabled("APIServerIdentity") {
         let address = system_objects::advertised_address(config);
         identity::start(server, address.map(|address| SocketAddr::new(address, known.port)))?;
@@ -71,9 +61,30 @@ pub(crate) async fn start(
     Ok(())
 }
 
-/// Makes the objects of flow control, and takes them into use if Priority and Fairness is on.
-async fn start_flow_control(server: Arc<Server>) -> Result<(), String> {
-    config_producer::start(&server).await?;
+/// Puts the stored RBAC, flow control and admission configuration in force, and follows it from
+/// then on. It is the last step, so that loaded manifests hold from the first request on.
+pub(crate) async fn enforce(server: &Arc<Server>) -> Result<(), String> {
+    let noted = Arc::clone(server);
+    until_stopped(server, async move {
+        noted.flow_control.keep_noting_watermarks(&noted.metrics).await;
+    });
+    let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server)));
+    policy::start(server).await?;
+    // The first count is of custom resources, too: after a start everybody lists them.
+    let counted = Arc::clone(server);
+    until_stopped(server, async move {
+        counted.object_counts.keep_counting(&counted.metrics).await;
+    });
+    dynamic_admission::start(server)?;
+    node_graph::start(server);
+    if let Some(reload) = server.access.reload.clone() {
+        let issuers = Arc::clone(&server.access.issuers);
+        until_stopped(server, async move { issuers.keep_reloading(reload).await });
+    }
+    flow_control.await.map_err(|error| error.to_string())?
+}
+
+async fn enforce_flow_control(server: Arc<Server>) -> Result<(), String> {
     if server.flow_control.controller().is_none() {
         server.health.set_consumer_synced();
         return Ok(());

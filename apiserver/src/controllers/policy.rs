@@ -26,12 +26,18 @@ const TOGETHER: usize = 32;
 
 const PLURALS: [&str; 4] = ["clusterroles", "clusterrolebindings", "roles", "rolebindings"];
 
-/// Makes what is missing of the default policy, and from then on decides by what is stored.
+/// Creates what is missing of the default roles and bindings.
+pub(super) async fn create_defaults(server: &Arc<Server>) -> Result<(), String> {
+    if server.access.rbac.is_none() {
+        return Ok(());
+    }
+    ensure_all(&find_all(server, GROUP, &PLURALS)?).await
+}
+
+/// Authorizes by the stored roles and bindings from now on.
 pub(super) async fn start(server: &Arc<Server>) -> Result<(), String> {
     let Some(rbac) = &server.access.rbac else { return Ok(()) };
-    let kinds = find_all(server, GROUP, &PLURALS)?;
-    ensure_all(&kinds).await?;
-    let mut watched = Watched::new(kinds);
+    let mut watched = Watched::new(find_all(server, GROUP, &PLURALS)?);
     take_into_force(&watched.kinds, rbac).await?;
 
     let rbac = Arc::clone(rbac);

@@ -24,6 +24,16 @@ const ORDER: [&str; 15] = [
     "managedFields",
 ];
 
+/// The fields that the server sets on a new object, whatever its manifest says.
+pub(crate) const SERVER_OWNED: [&str; 6] = [
+    "creationTimestamp",
+    "uid",
+    "deletionTimestamp",
+    "deletionGracePeriodSeconds",
+    "selfLink",
+    "managedFields",
+];
+
 /// The metadata, empty if there is none.
 pub fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
     if !object["metadata"].is_object() {

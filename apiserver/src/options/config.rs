@@ -10,6 +10,7 @@ use storage::BackendKind;
 
 use crate::connection::{Bounds, Protocol};
 use crate::handlers::Admission;
+use crate::load::ManifestSource;
 
 use super::{
     AuditFlags, Controllers, FeatureGates, FrontProxyFlags, IssuerFlags, LoggingFormat,
@@ -33,6 +34,8 @@ pub struct Config {
     pub secure_port: u16,
     /// Where made certificates and keys are kept.
     pub cert_dir: PathBuf,
+    /// Whether they are kept there; otherwise they stay in memory.
+    pub keeps_pki: bool,
     /// Certificate and key to serve with, instead of made ones.
     pub tls: Option<(PathBuf, PathBuf)>,
     /// How TLS is spoken.
@@ -107,6 +110,10 @@ pub struct Config {
     pub authorization_config: Option<PathBuf>,
     /// Where to write the kubeconfig.
     pub kubeconfig_out: PathBuf,
+    /// Whether it is written.
+    pub writes_kubeconfig: bool,
+    /// Manifests to apply before the server is ready.
+    pub load: Vec<ManifestSource>,
     /// Whether the server ends when the process that started it does.
     pub ends_with_parent: bool,
     /// The audit log.

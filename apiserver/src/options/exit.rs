@@ -18,23 +18,46 @@ impl Exit {
         Self::Failure(errors.into_iter().map(|error| format!("Error: {error}\n")).collect())
     }
 
-    /// What the parser found, in the reference's words.
+    /// What the parser found.
     pub(super) fn from_parser(error: &clap::Error) -> Self {
-        let argument = argument(error);
         match error.kind() {
             ErrorKind::DisplayHelp => Self::Success(without_trailing_blanks(&error.to_string())),
-            ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => {
-                Self::failure([unknown(argument)])
-            }
-            ErrorKind::InvalidValue => {
-                Self::failure([format!("flag needs an argument: {argument}")])
-            }
-            _ => {
-                let text = error.to_string();
-                let first = text.lines().next().unwrap_or_default();
-                Self::failure([first.trim_start_matches("error: ").to_owned()])
-            }
+            _ => Self::failure([describe(error)]),
         }
+    }
+}
+
+/// A parser's error in kube-apiserver's words, and on a second line what may have been meant.
+pub(super) fn describe(error: &clap::Error) -> String {
+    let argument = argument(error);
+    let has_value =
+        context(error, ContextKind::InvalidValue).is_some_and(|value| !value.is_empty());
+    let message = match error.kind() {
+        ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand => unknown(argument),
+        ErrorKind::InvalidValue if !has_value => format!("flag needs an argument: {argument}"),
+        _ => {
+            let text = error.to_string();
+            text.lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned()
+        }
+    };
+    let suggested =
+        [ContextKind::SuggestedArg, ContextKind::SuggestedSubcommand, ContextKind::SuggestedValue];
+    match (
+        suggested.into_iter().find_map(|kind| context(error, kind)),
+        error.get(ContextKind::ValidValue),
+    ) {
+        (Some(meant), _) => format!("{message}\nDid you mean {}?", go_quote(meant)),
+        (None, Some(valid)) if has_value => format!("{message}\nPossible values: {valid}"),
+        _ => message,
+    }
+}
+
+/// One detail of an error. Of several suggestions the last is the closest.
+fn context(error: &clap::Error, kind: ContextKind) -> Option<&str> {
+    match error.get(kind)? {
+        ContextValue::String(text) => Some(text),
+        ContextValue::Strings(texts) => texts.last().map(String::as_str),
+        _ => None,
     }
 }
 
@@ -46,10 +69,7 @@ fn without_trailing_blanks(text: &str) -> String {
 /// The argument at fault, without its value.
 fn argument(error: &clap::Error) -> &str {
     let kinds = [ContextKind::InvalidArg, ContextKind::InvalidSubcommand];
-    let Some(ContextValue::String(text)) = kinds.into_iter().find_map(|kind| error.get(kind))
-    else {
-        return "";
-    };
+    let text = kinds.into_iter().find_map(|kind| context(error, kind)).unwrap_or_default();
     text.split(' ').next().unwrap_or_default()
 }
 

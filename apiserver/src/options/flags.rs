@@ -1,6 +1,6 @@
 //! The flags: one table, from which the parser and `--help` are made.
 
-use clap::{Arg, ArgAction, Command};
+use clap::{Arg, ArgAction, ValueHint};
 
 use super::audit_flags::AUDIT_FLAGS;
 use super::identity_flags::IDENTITY_FLAGS;
@@ -116,6 +116,13 @@ static FLAGS: &[Flag] = &[
         Kind::Duration,
         "1m0s",
         "How often stored objects are counted, for metrics and the seats of lists; 0 for never",
+    ),
+    flag(
+        STORAGE,
+        "load",
+        Kind::Array,
+        "",
+        "A manifest file or directory to apply before the server is ready; - is standard input",
     ),
     flag(SERVING, "bind-address", Kind::Address, "127.0.0.1", "The address to listen on"),
     flag(
@@ -328,7 +335,7 @@ static FLAGS: &[Flag] = &[
         "controllers",
         Kind::List,
         "",
-        "What to run: * for all, name for one, -name for all but one, of namespace, serviceaccount, root-ca-certificate-publisher, resourcequota, pvc-protection, pv-protection, vac-protection and garbage-collector. When left out all but the last run; without the admission plugin ServiceAccount, only namespace",
+        "Controllers to run: * for all, name for one, -name to leave one out. There are namespace, serviceaccount, root-ca-certificate-publisher, clusterrole-aggregation, resourcequota, pvc-protection, pv-protection, vac-protection, validatingadmissionpolicy-status and garbage-collector. An empty list is all but the last; without the admission plugin ServiceAccount, only namespace",
     ),
     flag(
         OUTPUT,
@@ -355,40 +362,29 @@ fn ours() -> impl Iterator<Item = &'static Flag> {
     groups.into_iter().flatten()
 }
 
-/// The parser.
-pub(super) fn command() -> Command {
-    let ours = ours().map(|flag| {
-        let help = match flag.default {
+/// All flags for the parser. `other_default` overrides the defaults that `--help` shows.
+pub(super) fn arguments(
+    other_default: fn(&str) -> Option<&'static str>,
+) -> impl Iterator<Item = Arg> {
+    let ours = ours().map(move |flag| {
+        let help = match other_default(flag.name).unwrap_or(flag.default) {
             "" => flag.help.to_owned(),
             default => format!("{} [{default}]", flag.help),
         };
         argument(flag.name, flag.kind).help_heading(flag.section).help(help)
     });
-    let accepted = accepted().map(|(name, kind)| argument(name, kind).help_heading(ACCEPTED));
-    Command::new("apiserver")
-        .about("A small Kubernetes API server for FlowSchemas and PriorityLevelConfigurations")
-        .override_usage("apiserver [flags]\n       apiserver <command>")
-        .subcommands(crate::commands::parsers())
-        .disable_help_flag(true)
-        .disable_version_flag(true)
-        .disable_help_subcommand(true)
-        .args(ours)
-        .arg(
-            Arg::new("help")
-                .short('h')
-                .long("help")
-                .action(ArgAction::Help)
-                .help_heading(OUTPUT)
-                .help("Print this and exit"),
-        )
-        .arg(
-            Arg::new("version")
-                .long("version")
-                .action(ArgAction::SetTrue)
-                .help_heading(OUTPUT)
-                .help("Print the version and exit"),
-        )
-        .args(accepted)
+    ours.chain(accepted().map(|(name, kind)| argument(name, kind).help_heading(ACCEPTED)))
+}
+
+/// The defaults that differ for a temporary server: that of `apiserver run` or a `TestServer`.
+pub(super) fn temporary_default(name: &str) -> Option<&'static str> {
+    match name {
+        "data-dir" => Some(""),
+        "storage-backend" => Some("memory"),
+        "secure-port" => Some("0"),
+        "controllers" => Some("*"),
+        _ => None,
+    }
 }
 
 fn argument(name: &'static str, kind: Kind) -> Arg {
@@ -396,6 +392,7 @@ fn argument(name: &'static str, kind: Kind) -> Arg {
     let arg = if name == "v" { arg.short('v') } else { arg };
     match kind {
         Kind::Bool => arg.num_args(0..=1).require_equals(true).default_missing_value("true"),
+        Kind::Text | Kind::Array => arg.allow_hyphen_values(true).value_hint(ValueHint::AnyPath),
         _ => arg.allow_hyphen_values(true),
     }
 }

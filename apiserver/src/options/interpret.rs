@@ -11,13 +11,14 @@ use kinds::services::{Network, NodePorts, RangeError};
 use storage::BackendKind;
 use validation::text::go_quote;
 
-use super::reader::Reader;
+use super::reader::{Mode, Reader};
 use super::{
     AdmissionPlugins, Config, Controllers, FeatureGates, RuntimeConfig, audit_flags,
     identity_flags, life_flags, serving_flags,
 };
 use crate::envtest::Persona;
 use crate::handlers::Admission;
+use crate::load::ManifestSource;
 
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";
@@ -30,9 +31,12 @@ const GOAWAY_CHANCE_MAX: f64 = 0.02;
 /// # Errors
 ///
 /// Everything that is wrong, a line each.
-pub(super) fn interpret(matches: &ArgMatches, persona: Persona) -> Result<Config, Vec<String>> {
-    let mut reader = Reader::new(matches, persona);
+pub(super) fn interpret(matches: &ArgMatches, mode: Mode) -> Result<Config, Vec<String>> {
+    let mut reader = Reader::new(matches, mode);
     let config = config(&mut reader);
+    if config.storage_backend != BackendKind::Memory && !reader.writes_to("data-dir") {
+        reader.refuse("a temporary server needs --data-dir to store objects on disk");
+    }
     if config.priority_and_fairness && config.server_concurrency() == 0 && reader.errors.is_empty()
     {
         reader.refuse(
@@ -99,7 +103,10 @@ fn config(reader: &mut Reader<'_>) -> Config {
         shutdown: life_flags::shutdown(reader),
         logging_format: life_flags::logging_format(reader),
         verbosity: reader.count("v"),
-        ends_with_parent: reader.persona.ends_with_parent(),
+        ends_with_parent: matches!(reader.mode, Mode::Program(persona) if persona.ends_with_parent()),
+        load: load(reader),
+        keeps_pki: reader.writes_to("cert-dir"),
+        writes_kubeconfig: reader.writes_to("kubeconfig-out"),
         without_effect: reader.without_effect(),
         cert_dir: reader.path("cert-dir").unwrap_or_else(|| data_dir.join("pki")),
         kubeconfig_out: reader
@@ -107,6 +114,15 @@ fn config(reader: &mut Reader<'_>) -> Config {
             .unwrap_or_else(|| data_dir.join("kubeconfig")),
         data_dir,
     }
+}
+
+fn load(reader: &mut Reader<'_>) -> Vec<ManifestSource> {
+    let paths = reader.given("load");
+    // Most likely a shell variable that is not set.
+    if paths.contains(&"") {
+        reader.wrong("load", "", "must name a file or directory");
+    }
+    paths.into_iter().map(|path| ManifestSource::Path(path.into())).collect()
 }
 
 fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
@@ -121,7 +137,7 @@ fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
 /// A test that starts the server by another's name expects nothing in its own folder.
 fn data_dir(reader: &Reader<'_>) -> PathBuf {
     let certificates = reader.path("cert-dir").filter(|_| {
-        reader.persona == Persona::KubeApiserver && reader.given("data-dir").is_empty()
+        reader.mode == Mode::Program(Persona::KubeApiserver) && reader.given("data-dir").is_empty()
     });
     certificates.unwrap_or_else(|| PathBuf::from(reader.text("data-dir")))
 }

@@ -14,6 +14,7 @@ mod flags;
 mod identity_flags;
 mod interpret;
 mod life_flags;
+mod parser;
 mod reader;
 mod runtime_config;
 mod serving_flags;
@@ -21,6 +22,11 @@ mod values;
 
 use std::ffi::OsString;
 
+use clap::ArgMatches;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+
+use self::reader::Mode;
 use crate::commands::Subcommand;
 use crate::envtest::{Etcd, Persona};
 
@@ -48,29 +54,98 @@ pub enum Command {
     StandIn(Etcd),
 }
 
+/// `apiserver run`: a temporary server, and the command to run against it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Run {
+    pub(crate) config: Box<Config>,
+    pub(crate) program: OsString,
+    pub(crate) arguments: Vec<OsString>,
+}
+
+/// A whole command line. `run` is no variant of [`Command`], which released programs match in full.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Invocation {
+    Command(Command),
+    Run(Run),
+}
+
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
 ///
 /// # Errors
 ///
-/// [`Exit`] where there is nothing to do but to say something.
+/// [`Exit`] where there is nothing to do but to say something, and for `run`, which only
+/// [`crate::cli::main`] carries out.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
-    let mut arguments = arguments.into_iter();
-    let program = arguments.next().unwrap_or_default();
-    let persona = Persona::of(&program);
+    match invocation(arguments.into_iter().collect())? {
+        Invocation::Command(command) => Ok(command),
+        Invocation::Run(_) => {
+            Err(Exit::failure(["this program has no command \"run\"".to_owned()]))
+        }
+    }
+}
+
+pub(crate) fn invocation(arguments: Vec<OsString>) -> Result<Invocation, Exit> {
+    let persona = arguments.first().map_or(Persona::Own, |program| Persona::of(program));
     if persona == Persona::Etcd {
-        return Etcd::parse(arguments).map(Command::StandIn);
+        return Etcd::parse(arguments.into_iter().skip(1))
+            .map(Command::StandIn)
+            .map(Invocation::Command);
     }
-    let matches = flags::command()
-        .try_get_matches_from(std::iter::once(program).chain(arguments))
-        .map_err(|error| Exit::from_parser(&error))?;
+    let is_run = arguments.get(1).is_some_and(|argument| argument == parser::RUN);
+    let matches = parser::program().try_get_matches_from(arguments).map_err(|error| {
+        let mut exit = Exit::from_parser(&error);
+        if let (true, ErrorKind::UnknownArgument, Exit::Failure(text)) =
+            (is_run, error.kind(), &mut exit)
+        {
+            text.push_str(RUN_USAGE);
+        }
+        exit
+    })?;
     if let Some(subcommand) = Subcommand::from_matches(&matches)? {
-        return Ok(Command::Run(subcommand));
+        return Ok(Invocation::Command(Command::Run(subcommand)));
     }
-    if matches.get_flag("version") {
-        return Err(Exit::Success(format!("apiserver {VERSION} (Kubernetes v1.37.2)\n")));
+    match matches.subcommand() {
+        Some((parser::RUN, of_run)) => run(&matches, of_run).map(Invocation::Run),
+        Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
+            Some(shell) => Exit::Success(parser::completion_script(*shell)),
+            None => {
+                Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
+            }
+        }),
+        Some((parser::VERSION, _)) => Err(version()),
+        _ if matches.get_flag(parser::VERSION) => Err(version()),
+        _ => {
+            let config =
+                interpret::interpret(&matches, Mode::Program(persona)).map_err(Exit::failure)?;
+            Ok(Invocation::Command(Command::Serve(Box::new(config))))
+        }
     }
-    let config = interpret::interpret(&matches, persona).map_err(Exit::failure)?;
-    Ok(Command::Serve(Box::new(config)))
+}
+
+const RUN_USAGE: &str = "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
+
+fn version() -> Exit {
+    Exit::Success(format!("apiserver {VERSION} (Kubernetes v1.37.2)\n"))
+}
+
+fn run(before: &ArgMatches, matches: &ArgMatches) -> Result<Run, Exit> {
+    let is_given =
+        |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);
+    if let Some(flag) = before.ids().find(is_given) {
+        return Err(Exit::failure([format!("--{flag} must stand behind \"run\"")]));
+    }
+    let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
+    let program = command
+        .next()
+        .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{RUN_USAGE}")))?;
+    let config = interpret::interpret(matches, Mode::Temporary).map_err(Exit::failure)?;
+    Ok(Run { config: Box::new(config), program, arguments: command.collect() })
+}
+
+/// Reads the flags of a temporary server; the error has a message for each that is wrong.
+pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Config, Vec<String>> {
+    let matches = parser::server_flags().no_binary_name(true).try_get_matches_from(flags);
+    interpret::interpret(&matches.map_err(|error| vec![exit::describe(&error)])?, Mode::Temporary)
 }
 
 #[cfg(test)]

@@ -12,17 +12,26 @@ use super::{duration, values};
 use crate::envtest::Persona;
 use crate::request::query::parse_int;
 
+/// How a server was started, which decides the defaults of some flags.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Mode {
+    /// As a program, under one of its names.
+    Program(Persona),
+    /// By `apiserver run` or as a `TestServer`: it writes only the files that flags name.
+    Temporary,
+}
+
 /// The flags as they were given. What is wrong is noted and read as something harmless, so that
 /// everything is said at once.
 pub(super) struct Reader<'a> {
     matches: &'a ArgMatches,
-    pub(super) persona: Persona,
+    pub(super) mode: Mode,
     pub(super) errors: Vec<String>,
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(matches: &'a ArgMatches, persona: Persona) -> Self {
-        Self { matches, persona, errors: Vec::new() }
+    pub(super) fn new(matches: &'a ArgMatches, mode: Mode) -> Self {
+        Self { matches, mode, errors: Vec::new() }
     }
 
     /// The values as they were given, without the default.
@@ -31,7 +40,13 @@ impl<'a> Reader<'a> {
     }
 
     fn default(&self, name: &str) -> &'static str {
-        self.persona.default(name).unwrap_or_else(|| flags::default(name))
+        let other = match self.mode {
+            Mode::Program(persona) => persona.default(name),
+            // Whoever names a data directory expects the objects there.
+            Mode::Temporary if name == "storage-backend" && self.path("data-dir").is_some() => None,
+            Mode::Temporary => flags::temporary_default(name),
+        };
+        other.unwrap_or_else(|| flags::default(name))
     }
 
     /// The last value, or the default.
@@ -45,6 +60,11 @@ impl<'a> Reader<'a> {
 
     pub(super) fn path(&self, name: &str) -> Option<PathBuf> {
         self.optional(name).map(PathBuf::from)
+    }
+
+    /// Whether the server may write where this flag, or else `--data-dir`, says.
+    pub(super) fn writes_to(&self, name: &str) -> bool {
+        self.mode != Mode::Temporary || self.path(name).or_else(|| self.path("data-dir")).is_some()
     }
 
     /// Every value of every occurrence, split at commas.

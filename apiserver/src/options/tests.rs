@@ -122,7 +122,7 @@ fn no_flag_stands_in_both_tables() {
     names.dedup();
     assert_eq!(names.len(), flags::accepted().count());
     // The parser panics over flags that it has twice.
-    flags::command().debug_assert();
+    parser::program().debug_assert();
 }
 
 #[test]
@@ -328,4 +328,63 @@ fn connections_are_bounded_and_encrypted_as_flags_say() {
     let text = failure(&["--tls-min-version=X", "--tls-cipher-suites=Y"]);
     assert!(text.contains("unknown tls version \"X\""), "{text}");
     assert!(text.contains("Cipher suite Y not supported or doesn't exist"), "{text}");
+}
+
+fn success(arguments: &[&str]) -> String {
+    match read(arguments) {
+        Err(Exit::Success(text)) => text,
+        other => panic!("{arguments:?}: {other:?}"),
+    }
+}
+
+#[test]
+fn help_version_and_completions_are_commands() {
+    assert_eq!(success(&["help"]), success(&["--help"]));
+    assert_eq!(success(&["version"]), success(&["--version"]));
+    assert_eq!(success(&["help", "storage", "check"]), success(&["storage", "check", "--help"]));
+    assert!(success(&["help", "run"]).contains("0 takes any free one [0]"));
+    for shell in ["bash", "elvish", "fish", "powershell", "zsh"] {
+        let script = success(&["completions", shell]);
+        assert!(
+            ["secure-port", "envtest-assets", "load"].iter().all(|word| script.contains(word)),
+            "{shell}"
+        );
+    }
+}
+
+#[test]
+fn a_slip_is_answered_with_what_may_have_been_meant() {
+    for (arguments, last_line) in [
+        (&["valdate"][..], "Did you mean \"validate\"?"),
+        (&["storage", "exprot"], "Did you mean \"export\"?"),
+        (&["--secure-prot=1"], "Did you mean \"--secure-port\"?"),
+        (&["validate", "--filname=a"], "Did you mean \"--filename\"?"),
+        (&["completions", "bsh"], "Did you mean \"bash\"?"),
+        (&["completions", "nu"], "Possible values: bash, elvish, fish, powershell, zsh"),
+        (&["run", "kubectl", "version"], RUN_USAGE.trim_end()),
+        (&["run"], RUN_USAGE.trim_end()),
+        (
+            &["--anonymous-auth=false", "run", "--", "true"],
+            "Error: --anonymous-auth must stand behind \"run\"",
+        ),
+        (
+            &["--load="],
+            "Error: invalid argument \"\" for \"--load\" flag: must name a file or directory",
+        ),
+    ] {
+        assert_eq!(failure(arguments).lines().last(), Some(last_line), "{arguments:?}");
+    }
+}
+
+#[test]
+fn a_temporary_server_writes_only_where_flags_say() {
+    let writes = |flag: &str| {
+        let config = parse_temporary(vec![flag.into()]).unwrap();
+        assert!(config.secure_port == 0 && config.controllers.has(Controller::GarbageCollector));
+        (config.storage_backend, config.keeps_pki, config.writes_kubeconfig)
+    };
+    assert_eq!(writes("-v=0"), (BackendKind::Memory, false, false));
+    assert_eq!(writes("--cert-dir=c"), (BackendKind::Memory, true, false));
+    assert_eq!(writes("--kubeconfig-out=k"), (BackendKind::Memory, false, true));
+    assert_eq!(writes("--data-dir=d"), (BackendKind::Sled, true, true));
 }

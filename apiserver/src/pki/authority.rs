@@ -58,6 +58,15 @@ impl Authority {
             Some(pair) => pair,
             None => files.save(make_authority()?)?,
         };
+        Self::from_pair(pair, files)
+    }
+
+    /// A new authority that is written nowhere. Errors name its files in `directory`.
+    pub(super) fn in_memory(directory: &Path) -> Result<Self, Error> {
+        Self::from_pair(make_authority()?, store::PairFiles::new(directory, AUTHORITY))
+    }
+
+    fn from_pair(pair: Pair, files: store::PairFiles) -> Result<Self, Error> {
         let broken = |path: &Path| {
             let path = path.to_owned();
             move |error: rcgen::Error| Error::Content { path, why: error.to_string() }
@@ -93,7 +102,7 @@ impl Authority {
         }
     }
 
-    fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
+    pub(super) fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
         let key = generate_key()?;
         let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })

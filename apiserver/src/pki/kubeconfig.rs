@@ -38,7 +38,13 @@ impl Kubeconfig {
     ///
     /// [`Error::File`]
     pub fn write(&self, path: &Path) -> Result<(), Error> {
-        store::write(path, &crate::codec::yaml::to_vec(&self.document()), 0o600)
+        store::write(path, self.to_yaml().as_bytes(), 0o600)
+    }
+
+    /// The text of the file.
+    #[must_use]
+    pub fn to_yaml(&self) -> String {
+        String::from_utf8_lossy(&crate::codec::yaml::to_vec(&self.document())).into_owned()
     }
 
     fn document(&self) -> Value {

@@ -1,6 +1,8 @@
 //! Everything that the flags ask for, read or made.
 
-use std::path::Path;
+use auth::authenticate::Holder;
+use rustls_pki_types::CertificateDer;
+use rustls_pki_types::pem::PemObject as _;
 
 use super::{
     Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, Error, Identity, Kubeconfig, Pair,
@@ -44,7 +46,10 @@ impl Pki {
     ///
     /// See [`Error`]; one line, which begins with the file at fault.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let authority = Authority::load_or_make(&config.cert_dir)?;
+        let authority = match config.keeps_pki {
+            true => Authority::load_or_make(&config.cert_dir)?,
+            false => Authority::in_memory(&config.cert_dir)?,
+        };
         let (certificate, key, server_authority) = match &config.tls {
             Some((certificate, key)) => {
                 let certificate = store::read(certificate)?;
@@ -74,13 +79,22 @@ impl Pki {
     ///
     /// See [`Error`].
     pub fn reread(&self, config: &Config) -> Result<Self, Error> {
+        let is_on_disk = config.keeps_pki || config.tls.is_some();
+        let reread =
+            |file: &PemFile| if is_on_disk { store::read(&file.path) } else { Ok(file.clone()) };
         Ok(Self {
-            certificate: store::read(&self.certificate.path)?,
-            key: store::read(&self.key.path)?,
+            certificate: reread(&self.certificate)?,
+            key: reread(&self.key)?,
             client_authorities: client_authorities(&self.made_authority, config)?,
             front_proxy_authorities: front_proxy_authorities(config)?,
             ..self.clone()
         })
+    }
+
+    /// The holder of the kubeconfig's first certificate, who is in `system:masters`.
+    pub(crate) fn administrator(&self) -> Option<Holder> {
+        let (_, pair) = self.clients.first()?;
+        Some(Holder::of(&CertificateDer::from_pem_slice(pair.certificate.as_bytes()).ok()?))
     }
 
     /// The kubeconfig for a server at `https://host:port`: a context for each made client
@@ -110,16 +124,31 @@ fn serving(
     let files = store::PairFiles::new(&config.cert_dir, SERVING);
     let is_operators =
         |pair: &Pair| inspect::is_by_another(&pair.certificate, &authority.certificate);
-    let (pair, trusted) = match files.load()?.filter(is_operators) {
+    let found = if config.keeps_pki { files.load()? } else { None };
+    let (pair, trusted) = match found.filter(is_operators) {
         Some(pair) => (pair.clone(), pair.certificate),
         None => {
             let subject = names::server(config, hostname);
-            let pair = authority.load_or_issue(&config.cert_dir, SERVING, &subject, now)?;
+            let pair = certificate(authority, config, SERVING, &subject, now)?;
             (pair, authority.certificate.clone())
         }
     };
     let certificate = PemFile { path: files.certificate, text: pair.certificate };
     Ok((certificate, PemFile { path: files.key, text: pair.key }, trusted))
+}
+
+/// A certificate from our CA, kept in `--cert-dir` under `name` unless the server keeps none.
+fn certificate(
+    authority: &Authority,
+    config: &Config,
+    name: &str,
+    subject: &Subject<'_>,
+    now: i64,
+) -> Result<Pair, Error> {
+    match config.keeps_pki {
+        true => authority.load_or_issue(&config.cert_dir, name, subject, now),
+        false => authority.issue(subject, now),
+    }
 }
 
 /// Ours stays among them, so that the kubeconfig's identities go on being known.
@@ -150,7 +179,7 @@ fn clients(
     let issue = |identity: CertificateIdentity| {
         let subject = Subject::Client { user: identity.user, groups: &[identity.group] };
         let files = format!("client-{}", identity.context);
-        let pair = authority.load_or_issue(&config.cert_dir, &files, &subject, now)?;
+        let pair = certificate(authority, config, &files, &subject, now)?;
         Ok((identity.context, pair))
     };
     CERTIFICATE_IDENTITIES.into_iter().map(issue).collect()
@@ -162,14 +191,18 @@ fn token_keys(config: &Config) -> Result<(PemFile, Vec<PemFile>), Error> {
     let keys = named.collect::<Result<Vec<_>, _>>()?;
     let signing_key = match &config.service_account_signing_key_file {
         Some(path) => store::read(path)?,
-        None => signing_key(&config.cert_dir)?,
+        None => signing_key(config)?,
     };
     Ok((signing_key, keys))
 }
 
-fn signing_key(directory: &Path) -> Result<PemFile, Error> {
+fn signing_key(config: &Config) -> Result<PemFile, Error> {
     let make = || Ok(generate_key()?.serialize_pem());
-    store::load_or_make_key(directory.join("sa.key"), make)
+    let path = config.cert_dir.join("sa.key");
+    match config.keeps_pki {
+        true => store::load_or_make_key(path, make),
+        false => Ok(PemFile { path, text: make()? }),
+    }
 }
 
 #[cfg(test)]

@@ -44,20 +44,31 @@ pub struct TokenFile {
 }
 
 impl TokenFile {
+    /// No tokens yet.
+    #[must_use]
+    pub fn empty(api_audiences: Vec<String>) -> Self {
+        Self { users: BTreeMap::new(), api_audiences }
+    }
+
+    /// Adds a token, or gives it to another user. An empty token is ignored.
+    pub fn insert(&mut self, token: &str, user: User) {
+        if !token.is_empty() {
+            self.users.insert(hash(token), user);
+        }
+    }
+
     /// Reads lines `token,user,uid[,"group,group"]`. Further columns and lines with an empty token
     /// are ignored; of several lines with the same token the last counts.
     ///
     /// # Errors
     /// [`TokenFileError`] with the line of the first mistake.
     pub fn parse(text: &str, api_audiences: Vec<String>) -> Result<Self, TokenFileError> {
-        let mut users = BTreeMap::new();
+        let mut file = Self::empty(api_audiences);
         for record in csv::records(text)? {
             let (token, user) = read_record(record)?;
-            if !token.is_empty() {
-                users.insert(hash(&token), user);
-            }
+            file.insert(&token, user);
         }
-        Ok(Self { users, api_audiences })
+        Ok(file)
     }
 
     /// Reads a file.

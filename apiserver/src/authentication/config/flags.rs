@@ -18,7 +18,7 @@ pub struct OidcFlags {
     pub client_id: String,
     /// `--oidc-username-claim`
     pub username_claim: String,
-    /// `--oidc-username-prefix`; see [`OidcFlags::username_prefix`].
+    /// `--oidc-username-prefix`.
     pub username_prefix: String,
     /// `--oidc-groups-claim`
     pub groups_claim: String,

@@ -1,6 +1,7 @@
 use std::ffi::OsString;
 use std::path::Path;
 
+use rcgen::KeyPair;
 use x509_parser::extensions::GeneralName;
 use x509_parser::pem::parse_x509_pem;
 

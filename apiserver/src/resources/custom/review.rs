@@ -75,7 +75,7 @@ impl Reviewed {
     ///
     /// # Errors
     ///
-    /// [`ReviewError`]
+    /// `ReviewError`
     pub async fn to_served(
         &self,
         services: &dyn Services,
@@ -95,7 +95,7 @@ impl Reviewed {
     ///
     /// # Errors
     ///
-    /// [`ReviewError`]
+    /// `ReviewError`
     pub async fn only_converted(
         &self,
         services: &dyn Services,
@@ -108,7 +108,7 @@ impl Reviewed {
     ///
     /// # Errors
     ///
-    /// [`ReviewError`]
+    /// `ReviewError`
     pub async fn to_stored(
         &self,
         services: &dyn Services,

@@ -1,7 +1,7 @@
 //! PodSecurity: what pods must not be, by the labels of their namespace.
 //!
-//! [`checks`] is the table of all checks of Kubernetes 1.37; `kinds/tests/data/pod-security.jsonl`
-//! holds what it answered to each of them, release by release. [`plugin`] decides who is asked.
+//! `checks` is the table of all checks of Kubernetes 1.37; `kinds/tests/data/pod-security.jsonl`
+//! holds what it answered to each of them, release by release. `plugin` decides who is asked.
 
 mod check;
 mod checks;

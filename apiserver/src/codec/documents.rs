@@ -1,18 +1,20 @@
 //! A file as the documents in it: YAML documents between `---`, or JSON values one after another.
 
+use std::borrow::Cow;
+
 use api::decode::Tree;
 
 use crate::codec::yaml;
 
 /// A document of a file.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Document {
+pub(crate) struct Document {
     /// The line where it starts, from 1.
-    pub(super) line: usize,
+    pub(crate) line: usize,
     /// What it says, or why it cannot be read.
-    pub(super) content: Result<Tree, String>,
+    pub(crate) content: Result<Tree, String>,
     /// The keys that stand twice in YAML, with their lines. In JSON they are still in the tree.
-    pub(super) repeated_keys: Vec<String>,
+    pub(crate) repeated_keys: Vec<String>,
 }
 
 impl Document {
@@ -22,15 +24,30 @@ impl Document {
 }
 
 /// The documents of a file; empty ones are left out.
-pub(super) fn split(bytes: &[u8]) -> Vec<Document> {
-    let text = match std::str::from_utf8(bytes) {
-        Ok(text) => text.trim_start_matches('\u{feff}'),
-        Err(error) => {
-            let line = 1 + newlines(&bytes[..error.valid_up_to()]);
-            return vec![Document::new(line, Err(error.to_string()))];
+pub(crate) fn split(bytes: &[u8]) -> Vec<Document> {
+    match decode(bytes) {
+        Ok(text) => chunks(text.trim_start_matches('\u{feff}'))
+            .flat_map(|(line, chunk)| documents(line, chunk))
+            .collect(),
+        Err(unreadable) => vec![unreadable],
+    }
+}
+
+/// UTF-8, or UTF-16 behind a byte order mark, as Windows PowerShell writes it.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Document> {
+    let unit = match bytes {
+        [0xff, 0xfe, ..] => u16::from_le_bytes,
+        [0xfe, 0xff, ..] => u16::from_be_bytes,
+        _ => {
+            return std::str::from_utf8(bytes).map(Cow::Borrowed).map_err(|error| {
+                Document::new(1 + newlines(&bytes[..error.valid_up_to()]), Err(error.to_string()))
+            });
         }
     };
-    chunks(text).flat_map(|(line, chunk)| documents(line, chunk)).collect()
+    let (pairs, rest) = bytes.as_chunks();
+    let text = String::from_utf16(&pairs.iter().copied().map(unit).collect::<Vec<_>>());
+    let text = text.ok().filter(|_| rest.is_empty());
+    text.map(Cow::Owned).ok_or_else(|| Document::new(1, Err("invalid UTF-16".to_owned())))
 }
 
 fn newlines(text: &[u8]) -> usize {
@@ -67,9 +84,13 @@ fn documents(first_line: usize, chunk: &str) -> Vec<Document> {
     {
         return documents;
     }
-    // The parser counts lines too, so it gets as many as were before.
-    let padded = "\n".repeat(first_line - 1) + chunk;
-    vec![match yaml::read(padded.as_bytes()) {
+    let read = match yaml::read(chunk.as_bytes()) {
+        Ok(document) if document.repeated_keys.lines.is_empty() => Ok(document),
+        // Messages name lines, so the parser gets as many as were before. Padding every document
+        // would take quadratic time.
+        _ => yaml::read(("\n".repeat(first_line - 1) + chunk).as_bytes()),
+    };
+    vec![match read {
         Ok(yaml::Document { tree, repeated_keys }) => {
             Document { line, content: Ok(tree), repeated_keys: repeated_keys.lines }
         }
@@ -96,11 +117,12 @@ fn content_start(chunk: &str) -> Option<usize> {
 fn json_documents(first_line: usize, text: &str) -> Option<Vec<Document>> {
     let mut documents = Vec::new();
     let mut values = serde_json::Deserializer::from_str(text).into_iter::<Tree>();
-    let mut start = 0;
+    let (mut start, mut counted, mut line) = (0, 0, first_line);
     loop {
         let rest = &text[start..];
         start += rest.len() - rest.trim_start().len();
-        let line = first_line + newlines(&text.as_bytes()[..start]);
+        line += newlines(&text.as_bytes()[counted..start]);
+        counted = start;
         match values.next() {
             None => return Some(documents),
             Some(Err(_)) if documents.is_empty() => return None,
@@ -152,6 +174,19 @@ mod tests {
             lines_and_values(text),
             [(1, json!({"a": 1})), (3, json!({"b": 2})), (4, json!({"c": 3}))]
         );
+    }
+
+    #[test]
+    fn utf_16_reads_like_utf_8() {
+        let text = "\u{feff}a: \u{e4}\r\n---\r\nb: \u{1f600}\r\n";
+        for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<u8> = text.encode_utf16().flat_map(to_bytes).collect();
+            assert_eq!(split(&bytes), split(text.as_bytes()));
+            assert_eq!(
+                split(&bytes[..bytes.len() - 1])[0].content,
+                Err("invalid UTF-16".to_owned())
+            );
+        }
     }
 
     #[test]

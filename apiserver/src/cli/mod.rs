@@ -1,0 +1,124 @@
+//! The `apiserver` program: reads the command line, and serves or runs a command.
+
+mod run;
+
+use std::io::Write as _;
+use std::process::ExitCode;
+
+use tokio::runtime::Builder;
+
+use crate::commands::Subcommand;
+use crate::connection::Shutdown;
+use crate::connection::signals::shutdown_on_signal;
+use crate::envtest::{Etcd, Parent};
+use crate::options::{self, Command, Config, Exit, Invocation};
+use crate::server;
+
+/// For controllers and the feed of the watch cache; connections have other threads.
+const OWN_THREADS: usize = 2;
+
+/// Does what the process's arguments ask for.
+#[must_use]
+pub fn main() -> ExitCode {
+    let parent = Parent::now();
+    match options::invocation(std::env::args_os().collect()) {
+        Ok(Invocation::Command(Command::Serve(config))) => serve(&config, parent),
+        Ok(Invocation::Command(Command::Run(subcommand))) => offline(&subcommand),
+        Ok(Invocation::Command(Command::StandIn(etcd))) => stand_in(&etcd, parent),
+        Ok(Invocation::Run(run)) => {
+            crate::logging::start(run.config.verbosity, run.config.logging_format);
+            run::run(run).unwrap_or_else(|error| {
+                fail(&format!("Error: {error}\n"));
+                error.exit_code()
+            })
+        }
+        Err(exit) => end(&exit),
+    }
+}
+
+fn offline(subcommand: &Subcommand) -> ExitCode {
+    match subcommand.run(&mut std::io::stdin().lock()) {
+        Ok(findings) => {
+            drop(write!(std::io::stdout(), "{}", findings.text));
+            if findings.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+        }
+        Err(exit) => end(&exit),
+    }
+}
+
+fn end(exit: &Exit) -> ExitCode {
+    match exit {
+        Exit::Success(text) => {
+            // Nobody is left to tell if this cannot be written.
+            drop(write!(std::io::stdout(), "{text}"));
+            ExitCode::SUCCESS
+        }
+        Exit::Failure(text) => fail(text),
+    }
+}
+
+fn fail(text: &str) -> ExitCode {
+    drop(write!(std::io::stderr(), "{text}"));
+    ExitCode::FAILURE
+}
+
+fn serve(config: &Config, parent: Parent) -> ExitCode {
+    crate::logging::start(config.verbosity, config.logging_format);
+    if let Some(limit) = crate::descriptors::raise_limit() {
+        tracing::debug!("up to {limit} files and sockets may be open");
+    }
+    let parent = config.ends_with_parent.then_some(parent);
+    let mut builder = Builder::new_multi_thread();
+    builder.worker_threads(OWN_THREADS);
+    until_stopped(builder, parent, async |shutdown| {
+        let ready = server::start(config, shutdown).await?;
+        let text = format!(
+            "Ready at {}. Next: kubectl --kubeconfig {} get flowschemas\n",
+            ready.url,
+            config.kubeconfig_out.display()
+        );
+        drop(write!(std::io::stdout(), "{text}"));
+        ready.run().await;
+        Ok(())
+    })
+}
+
+fn stand_in(etcd: &Etcd, parent: Parent) -> ExitCode {
+    until_stopped(Builder::new_current_thread(), Some(parent), async |shutdown| {
+        let bound = etcd.bind().await?;
+        for url in bound.urls() {
+            drop(writeln!(std::io::stdout(), "Ready at {url}"));
+        }
+        bound.run(shutdown).await;
+        Ok(())
+    })
+}
+
+/// Runs something until a signal stops it, or the end of the process that it is not to outlive.
+fn until_stopped(
+    mut builder: Builder,
+    parent: Option<Parent>,
+    run: impl AsyncFnOnce(Shutdown) -> Result<(), String>,
+) -> ExitCode {
+    let runtime = match builder.enable_all().build() {
+        Ok(runtime) => runtime,
+        Err(error) => return fail(&format!("Error: {error}\n")),
+    };
+    let served = runtime.block_on(async {
+        let shutdown = shutdown_on_signal().map_err(|error| error.to_string())?;
+        if let Some(parent) = parent {
+            let stop = shutdown.initiated.clone();
+            tokio::spawn(async move {
+                parent.ended().await;
+                stop.cancel();
+            });
+        }
+        run(shutdown).await
+    });
+    // What still runs has had its time.
+    runtime.shutdown_timeout(std::time::Duration::from_millis(200));
+    match served {
+        Ok(()) => ExitCode::SUCCESS,
+        Err(error) => fail(&format!("Error: {error}\n")),
+    }
+}

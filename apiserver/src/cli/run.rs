@@ -1,0 +1,90 @@
+//! `apiserver run`: a temporary server around one command.
+
+use std::ffi::OsString;
+use std::io;
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Child, Command, ExitCode, ExitStatus};
+
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2};
+use signal_hook::iterator::SignalsInfo;
+use signal_hook::iterator::exfiltrator::WithOrigin;
+
+use crate::options::Run;
+use crate::{TestServer, os, pki};
+
+const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum RunError {
+    #[error(transparent)]
+    Server(#[from] crate::Error),
+    #[error("cannot create a temporary directory for the kubeconfig: {0}")]
+    Directory(#[source] io::Error),
+    #[error(transparent)]
+    Kubeconfig(#[from] pki::Error),
+    #[error("cannot run {program:?}: {source}")]
+    Spawn { program: OsString, source: io::Error },
+    #[error("cannot wait for the command: {0}")]
+    Wait(#[source] io::Error),
+}
+
+impl RunError {
+    /// 127 and 126 are what a shell returns for a command that is missing or cannot be executed.
+    pub(super) fn exit_code(&self) -> ExitCode {
+        match self {
+            Self::Spawn { source, .. } if source.kind() == io::ErrorKind::NotFound => 127.into(),
+            Self::Spawn { .. } => 126.into(),
+            _ => ExitCode::FAILURE,
+        }
+    }
+}
+
+/// Starts the server, runs the command, and returns the command's exit code.
+pub(super) fn run(Run { config, program, arguments }: Run) -> Result<ExitCode, RunError> {
+    // Up to here a signal just ends the process: nothing is on disk yet.
+    let server = TestServer::start_blocking_with(*config)?;
+    let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
+        .map_err(RunError::Wait)?;
+    let directory =
+        tempfile::Builder::new().prefix("apiserver-run-").tempdir().map_err(RunError::Directory)?;
+    let kubeconfig = directory.path().join("kubeconfig");
+    server.access.write(&kubeconfig)?;
+
+    let mut command = Command::new(&program);
+    command.args(arguments).env("KUBECONFIG", kubeconfig);
+    if std::env::var_os("KUBECACHEDIR").is_none() {
+        // kubectl would leave a discovery cache in ~/.kube for every port.
+        command.env("KUBECACHEDIR", directory.path().join("cache"));
+    }
+    let child = command.spawn().map_err(|source| RunError::Spawn { program, source })?;
+    // Only now, so that the command keeps the limits it would have had.
+    crate::descriptors::raise_limit();
+    wait(child, &mut signals).map(exit_code).map_err(RunError::Wait)
+}
+
+/// Waits for the command to end, and forwards signals to it meanwhile.
+fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<ExitStatus> {
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok(status);
+        }
+        for origin in signals.wait() {
+            // The terminal sends Ctrl-C to the whole process group. A second copy would tell many
+            // programs to skip their cleanup.
+            let is_from_terminal =
+                matches!(origin.signal, SIGINT | SIGQUIT) && origin.process.is_none();
+            if origin.signal != SIGCHLD
+                && !is_from_terminal
+                && let Err(error) = os::send_signal(&child, origin.signal)
+            {
+                tracing::warn!(%error, signal = origin.signal, "cannot forward a signal");
+            }
+        }
+    }
+}
+
+/// As a shell reports it: the command's own code, or 128 plus the signal that ended it.
+fn exit_code(status: ExitStatus) -> ExitCode {
+    let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
+    code.and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from)
+}

@@ -1,0 +1,187 @@
+//! Sends manifests to the server from inside the process, as the kubeconfig's administrator.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::header::{CONTENT_TYPE, USER_AGENT, WARNING};
+use http::{Method, Request};
+use http_body_util::BodyExt as _;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde_json::Value;
+use validation::format::path_segment;
+use validation::text::go_quote;
+
+use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
+use super::{Manifest, ManifestError, ManifestFault};
+use crate::catalog::Catalog;
+use crate::connection::{Arriving, Connection as _, ConnectionInfo};
+use crate::objects::metadata;
+use crate::options::{Controller, Controllers};
+use crate::serve::Service;
+
+const FIELD_MANAGER: &str = "apiserver-load";
+
+/// How long a controller may take to react to a loaded object.
+const CONTROLLER_WAIT_MAX: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_');
+
+/// Applies manifests.
+pub(crate) struct Loader<'a> {
+    pub(crate) service: Service,
+    pub(crate) connection: Arc<ConnectionInfo>,
+    pub(crate) catalog: &'a Catalog,
+    /// Only a controller that runs is waited for.
+    pub(crate) controllers: &'a Controllers,
+}
+
+impl Loader<'_> {
+    /// Applies objects in order, and stops at the first that is rejected.
+    pub(crate) async fn apply(&self, manifests: &[Manifest]) -> Result<(), ManifestError> {
+        for manifest in manifests {
+            self.apply_one(manifest).await.map_err(|cause| manifest.location.error(cause))?;
+        }
+        Ok(())
+    }
+
+    async fn apply_one(&self, manifest: &Manifest) -> Result<(), ManifestFault> {
+        if manifest.group_kind() == ("", "Pod") {
+            self.wait_for_service_account(manifest.namespace()).await?;
+        }
+        let request = self.request(manifest)?;
+        let response = Box::pin(self.service.serve(request, Arc::clone(&self.connection))).await;
+        for warning in response.headers().get_all(WARNING) {
+            let warning = String::from_utf8_lossy(warning.as_bytes());
+            tracing::warn!("{}: {}", manifest.location, warning.trim_start_matches("299 - "));
+        }
+        let code = response.status();
+        if code.is_success() {
+            return Ok(());
+        }
+        let body =
+            response.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
+        let status: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let message =
+            status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
+        Err(ManifestFault::Rejected { code: code.as_u16(), message: message.into_owned() })
+    }
+
+    /// A server-side apply; a create if the object has only a `generateName`.
+    fn request(&self, manifest: &Manifest) -> Result<Request<Arriving>, ManifestFault> {
+        let (api_version, kind) = (manifest.api_version(), manifest.kind());
+        let served = self.catalog.now();
+        let resource = served.resources.of_kind(api_version, kind).ok_or_else(|| {
+            ManifestFault::UnknownKind {
+                api_version: api_version.to_owned(),
+                kind: kind.to_owned(),
+            }
+        })?;
+        let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
+        let mut path = format!("/{root}/{api_version}");
+        let mut object = manifest.object.clone();
+        if resource.described.namespaced {
+            path += &format!("/namespaces/{}", segment("namespace", manifest.namespace())?);
+        } else {
+            metadata::set(&mut object, "namespace", Value::Null);
+        }
+        path += &format!("/{}", resource.described.plural);
+        let query = format!("fieldManager={FIELD_MANAGER}&fieldValidation=Strict");
+        let (method, uri, content_type) = match manifest.name() {
+            "" => (Method::POST, format!("{path}?{query}"), "application/json"),
+            name => {
+                let uri = format!("{path}/{}?{query}&force=true", segment("name", name)?);
+                (Method::PATCH, uri, "application/apply-patch+yaml")
+            }
+        };
+        Request::builder()
+            .method(method)
+            .uri(uri)
+            .header(CONTENT_TYPE, content_type)
+            .header(USER_AGENT, FIELD_MANAGER)
+            .body(Arriving::whole(object.to_string().into()))
+            .map_err(|error| ManifestFault::Malformed(error.to_string()))
+    }
+
+    /// Waits until the controllers have made these objects usable.
+    pub(crate) async fn settle(&self, manifests: &[Manifest]) -> Result<(), ManifestError> {
+        for manifest in manifests {
+            let settled = match manifest.group_kind() {
+                CRD => self.check_established(manifest.name()),
+                NAMESPACE => self.wait_for_service_account(manifest.name()).await,
+                RESOURCE_QUOTA => self.wait_for_usage(manifest).await,
+                _ => Ok(()),
+            };
+            settled.map_err(|cause| manifest.location.error(cause))?;
+        }
+        Ok(())
+    }
+
+    /// The CRD controller has made its first pass before this is asked.
+    fn check_established(&self, name: &str) -> Result<(), ManifestFault> {
+        let crd = self.stored(CRD.0, "customresourcedefinitions", "", name).unwrap_or_default();
+        let conditions = || crd["status"]["conditions"].as_array().into_iter().flatten();
+        if conditions().any(|it| it["type"] == "Established" && it["status"] == "True") {
+            return Ok(());
+        }
+        let failed = conditions().find(|condition| condition["status"] == "False");
+        let why =
+            failed.and_then(|it| it["message"].as_str()).unwrap_or("its resource cannot be served");
+        Err(ManifestFault::NotReady(format!("CRD {} is not established: {why}", go_quote(name))))
+    }
+
+    /// Admission rejects a pod until its namespace has the service account `default`.
+    async fn wait_for_service_account(&self, namespace: &str) -> Result<(), ManifestFault> {
+        self.wait_for(Controller::ServiceAccount, "create the default service account", || {
+            self.stored("", "serviceaccounts", namespace, "default").is_some()
+                || self
+                    .stored("", "namespaces", "", namespace)
+                    .is_none_or(|it| metadata::is_being_deleted(&it))
+        })
+        .await
+    }
+
+    /// Admission rejects every create under a quota until its usage is counted.
+    async fn wait_for_usage(&self, quota: &Manifest) -> Result<(), ManifestFault> {
+        self.wait_for(Controller::ResourceQuota, "count the quota's usage", || {
+            let stored = self.stored("", "resourcequotas", quota.namespace(), quota.name());
+            stored.is_none_or(|quota| quota["status"]["hard"] == quota["spec"]["hard"])
+        })
+        .await
+    }
+
+    async fn wait_for(
+        &self,
+        controller: Controller,
+        task: &str,
+        is_done: impl Fn() -> bool,
+    ) -> Result<(), ManifestFault> {
+        let done = async {
+            while self.controllers.has(controller) && !is_done() {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        tokio::time::timeout(CONTROLLER_WAIT_MAX, done).await.map_err(|_| {
+            ManifestFault::NotReady(format!(
+                "the controller did not {task} within {CONTROLLER_WAIT_MAX:?}"
+            ))
+        })
+    }
+
+    fn stored(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+        let served = self.catalog.peek();
+        let entry = served.stores.peek(group, plural, namespace, name)?;
+        Some(entry.object.value(&served.stores.find(group, plural)?.resource))
+    }
+}
+
+/// A name as a path segment. One with a slash would address a subresource.
+fn segment(field: &str, name: &str) -> Result<String, ManifestFault> {
+    match path_segment(name).first() {
+        Some(why) => Err(ManifestFault::Malformed(format!(
+            "metadata.{field}: Invalid value: {}: {why}",
+            go_quote(name)
+        ))),
+        None => Ok(utf8_percent_encode(name, ESCAPED).to_string()),
+    }
+}

@@ -1,0 +1,135 @@
+//! `--load`: applies manifests before the server is ready.
+//!
+//! `read` turns files into objects before anything is stored, `order` sorts them, and [`Loader`]
+//! sends each through the usual request path as a server-side apply.
+
+mod apply;
+mod order;
+mod read;
+
+use std::fmt;
+use std::path::PathBuf;
+
+use serde_json::Value;
+use validation::text::go_quote;
+
+pub(crate) use apply::Loader;
+pub(crate) use order::Plan;
+
+use crate::objects::metadata;
+
+/// Where manifests come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ManifestSource {
+    /// A file, a directory of `.yaml`, `.yml` and `.json` files, or `-` for standard input.
+    Path(PathBuf),
+    /// YAML or JSON documents.
+    Text(String),
+}
+
+/// A manifest that cannot be read or that the server rejects.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{location}: {cause}")]
+#[non_exhaustive]
+pub struct ManifestError {
+    /// Where it is.
+    pub location: Location,
+    /// What is wrong with it.
+    pub cause: ManifestFault,
+}
+
+/// A file, and the line where a document starts in it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Location {
+    /// The file; `<text N>` for the Nth [`ManifestSource::Text`].
+    pub file: PathBuf,
+    /// From 1; `None` if the whole file is at fault.
+    pub line: Option<usize>,
+    /// The index among the `items` of a List.
+    pub item: Option<usize>,
+}
+
+/// What is wrong with a manifest.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum ManifestFault {
+    /// The file or directory cannot be read.
+    #[error("{0}")]
+    Unreadable(String),
+    /// The directory holds no manifest.
+    #[error("the directory has no .yaml, .yml or .json file (subdirectories are not read)")]
+    EmptyDirectory,
+    /// The document is no YAML or JSON, or no Kubernetes object.
+    #[error("{0}")]
+    Malformed(String),
+    /// Neither a built-in resource nor a CRD has this kind.
+    #[error("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version))]
+    UnknownKind {
+        /// The document's `apiVersion`.
+        api_version: String,
+        /// The document's `kind`.
+        kind: String,
+    },
+    /// The server rejected the object.
+    #[error("{message}")]
+    Rejected {
+        /// The HTTP status code.
+        code: u16,
+        /// The message of the Status.
+        message: String,
+    },
+    /// The object was stored but did not take effect, such as a CRD whose names are taken.
+    #[error("{0}")]
+    NotReady(String),
+}
+
+impl Location {
+    fn error(&self, cause: ManifestFault) -> ManifestError {
+        ManifestError { location: self.clone(), cause }
+    }
+}
+
+impl fmt::Display for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}", self.file.display())?;
+        if let Some(line) = self.line {
+            write!(f, ":{line}")?;
+        }
+        self.item.map_or(Ok(()), |item| write!(f, ": item {item}"))
+    }
+}
+
+/// One object of a manifest. It has an `apiVersion` and a `kind`.
+#[derive(Debug)]
+pub(crate) struct Manifest {
+    location: Location,
+    object: Value,
+}
+
+impl Manifest {
+    fn api_version(&self) -> &str {
+        self.object["apiVersion"].as_str().unwrap_or_default()
+    }
+
+    fn kind(&self) -> &str {
+        self.object["kind"].as_str().unwrap_or_default()
+    }
+
+    fn group_kind(&self) -> (&str, &str) {
+        (self.api_version().split_once('/').map_or("", |(group, _)| group), self.kind())
+    }
+
+    fn name(&self) -> &str {
+        metadata::text(&self.object, "name")
+    }
+
+    /// The namespace, if its kind has one.
+    fn namespace(&self) -> &str {
+        match metadata::text(&self.object, "namespace") {
+            "" => "default",
+            namespace => namespace,
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The order in which manifests are applied.
+
+use super::{Manifest, ManifestError, ManifestSource, read};
+
+pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
+pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
+pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
+
+/// Within a rank, objects keep the order of their files.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// Other objects live in it, or are of its kind.
+    Foundation,
+    /// Admission and allocation look it up for other objects.
+    LookedUp,
+    Other,
+    /// A quota rejects every create until its controller has counted.
+    Quota,
+}
+
+fn rank(manifest: &Manifest) -> Rank {
+    match manifest.group_kind() {
+        NAMESPACE | CRD => Rank::Foundation,
+        ("", "ServiceAccount" | "LimitRange")
+        | ("scheduling.k8s.io", "PriorityClass")
+        | ("node.k8s.io", "RuntimeClass")
+        | ("storage.k8s.io", "StorageClass")
+        | ("networking.k8s.io", "IngressClass" | "ServiceCIDR") => Rank::LookedUp,
+        RESOURCE_QUOTA => Rank::Quota,
+        _ => Rank::Other,
+    }
+}
+
+/// All objects to apply, in order.
+#[derive(Debug)]
+pub(crate) struct Plan {
+    /// Namespaces and CRDs, which are applied before the controllers start.
+    pub(crate) foundations: Vec<Manifest>,
+    pub(crate) objects: Vec<Manifest>,
+}
+
+impl Plan {
+    pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
+        let mut manifests = read::all(sources)?;
+        manifests.sort_by_cached_key(rank);
+        let (foundations, objects) =
+            manifests.into_iter().partition(|it| rank(it) == Rank::Foundation);
+        Ok(Self { foundations, objects })
+    }
+}

@@ -1,0 +1,75 @@
+//! The clap parser of the whole command line: the server's flags and all commands.
+
+use std::ffi::OsString;
+
+use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
+use clap_complete::Shell;
+
+use super::flags::{self, OUTPUT};
+use crate::commands::{self, with_help};
+
+pub(super) const RUN: &str = "run";
+pub(super) const COMPLETIONS: &str = "completions";
+pub(super) const VERSION: &str = "version";
+
+const PROGRAM: &str = "apiserver";
+
+/// The parser of the program.
+pub(super) fn program() -> Command {
+    let version = Arg::new(VERSION).long(VERSION).action(ArgAction::SetTrue).help_heading(OUTPUT);
+    server_flags()
+        .about("A small Kubernetes API server that enforces API Priority and Fairness")
+        .override_usage("apiserver [flags]\n       apiserver <command>")
+        .subcommand(run())
+        .subcommands(commands::parsers())
+        .subcommand(completions())
+        .subcommand(with_help(Command::new(VERSION).about("Print the version")))
+        .arg(help())
+        .arg(version.help("Print the version and exit"))
+}
+
+/// The parser of the server's flags alone.
+pub(super) fn server_flags() -> Command {
+    Command::new(PROGRAM)
+        .disable_help_flag(true)
+        .disable_version_flag(true)
+        .args(flags::arguments(|_| None))
+}
+
+fn help() -> Arg {
+    let help = Arg::new("help").short('h').long("help").action(ArgAction::Help);
+    help.help_heading(OUTPUT).help("Print this and exit")
+}
+
+fn run() -> Command {
+    Command::new(RUN)
+        .about("Run a command against a temporary server")
+        .long_about(
+            "Start a server in memory on a free port, run COMMAND with KUBECONFIG set, and exit \
+             with its exit code. Signals are forwarded to COMMAND. Nothing is left on disk.",
+        )
+        .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
+        // Deferred, or every start would build all flags twice.
+        .defer(|run| {
+            let command = Arg::new("command")
+                .value_name("COMMAND")
+                .value_parser(value_parser!(OsString))
+                .value_hint(ValueHint::Other)
+                .num_args(1..)
+                .last(true)
+                .help("The command and its arguments");
+            run.args(flags::arguments(flags::temporary_default)).arg(help()).arg(command)
+        })
+}
+
+fn completions() -> Command {
+    let shell = Arg::new("shell").value_name("SHELL").value_parser(value_parser!(Shell));
+    with_help(Command::new(COMPLETIONS).about("Print a completion script for a shell").arg(shell))
+}
+
+/// The completion script for a shell.
+pub(super) fn completion_script(shell: Shell) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut program(), PROGRAM, &mut script);
+    String::from_utf8_lossy(&script).into_owned()
+}

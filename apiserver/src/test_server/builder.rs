@@ -1,0 +1,96 @@
+//! Options of a test server.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use super::{Error, TestServer};
+use crate::load::ManifestSource;
+use crate::options::{self, Config};
+
+/// Configures a [`TestServer`].
+///
+/// ```
+/// # fn main() -> Result<(), apiserver::Error> {
+/// let server = apiserver::TestServer::builder()
+///     .manifest_text("{apiVersion: v1, kind: Namespace, metadata: {name: shop}}")
+///     .feature_gate("APIServerIdentity", false)
+///     .controllers(["*", "-garbage-collector"])
+///     .flag("--max-requests-inflight=10")
+///     .start_blocking()?;
+/// # Ok(()) }
+/// ```
+#[derive(Debug, Clone, Default)]
+pub struct TestServerBuilder {
+    flags: Vec<OsString>,
+    manifests: Vec<ManifestSource>,
+}
+
+impl TestServerBuilder {
+    /// Applies a file, or the `.yaml`, `.yml` and `.json` files of a directory, before the server
+    /// is ready. Namespaces and CRDs go first, whichever call names them.
+    #[must_use]
+    pub fn manifests(mut self, path: impl Into<PathBuf>) -> Self {
+        self.manifests.push(ManifestSource::Path(path.into()));
+        self
+    }
+
+    /// Applies YAML or JSON documents, like [`Self::manifests`].
+    #[must_use]
+    pub fn manifest_text(mut self, text: impl Into<String>) -> Self {
+        self.manifests.push(ManifestSource::Text(text.into()));
+        self
+    }
+
+    /// Sets a Kubernetes feature gate.
+    #[must_use]
+    pub fn feature_gate(self, name: &str, enabled: bool) -> Self {
+        self.flag(format!("--feature-gates={name}={enabled}"))
+    }
+
+    /// Runs only these controllers, as `--controllers` names them: `*` for all, `name` for one,
+    /// `-name` to leave one out. An empty list runs none.
+    #[must_use]
+    pub fn controllers(self, names: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
+        let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
+        // The flag reads an empty list as its default; leaving one out of none is none.
+        let list = if names.is_empty() { "-namespace".to_owned() } else { names.join(",") };
+        self.flag(format!("--controllers={list}"))
+    }
+
+    /// Adds a flag of the `apiserver` program, such as `--max-requests-inflight=10`.
+    #[must_use]
+    pub fn flag(self, flag: impl Into<OsString>) -> Self {
+        self.flags([flag])
+    }
+
+    /// Adds several flags.
+    #[must_use]
+    pub fn flags(mut self, flags: impl IntoIterator<Item = impl Into<OsString>>) -> Self {
+        self.flags.extend(flags.into_iter().map(Into::into));
+        self
+    }
+
+    /// Starts the server, and returns when it is ready.
+    ///
+    /// # Errors
+    ///
+    /// See [`Error`].
+    pub async fn start(self) -> Result<TestServer, Error> {
+        TestServer::start_with(self.config()?).await
+    }
+
+    /// The same for a test that is not async.
+    ///
+    /// # Errors
+    ///
+    /// See [`Error`].
+    pub fn start_blocking(self) -> Result<TestServer, Error> {
+        TestServer::start_blocking_with(self.config()?)
+    }
+
+    fn config(self) -> Result<Config, Error> {
+        let mut config = options::parse_temporary(self.flags).map_err(Error::Flags)?;
+        config.load.extend(self.manifests);
+        Ok(config)
+    }
+}

@@ -1,0 +1,46 @@
+//! kube-rs clients of a test server.
+
+use kube::config::Kubeconfig;
+use kube::{Client, Config};
+
+use super::{Error, TestServer};
+
+impl TestServer {
+    /// A client of the administrator, who may do everything and is exempt from API Priority and
+    /// Fairness.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Client`]
+    ///
+    /// # Panics
+    ///
+    /// Outside a tokio runtime, as every kube client does.
+    pub fn client(&self) -> Result<Client, Error> {
+        connect(self.kubeconfig()).map_err(Error::Client)
+    }
+
+    /// A client of an ordinary user; see [`Self::kubeconfig_as`].
+    ///
+    /// Neither client retries, so a test sees every 429. For kube's default of retrying, build a
+    /// client from the kubeconfig.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Client`]
+    ///
+    /// # Panics
+    ///
+    /// Outside a tokio runtime, as every kube client does.
+    pub fn client_as(&self, user: &str, groups: &[&str]) -> Result<Client, Error> {
+        connect(&self.kubeconfig_as(user, groups)).map_err(Error::Client)
+    }
+}
+
+fn connect(kubeconfig: &str) -> Result<Client, Box<dyn std::error::Error + Send + Sync>> {
+    let mut config = Config::try_from(Kubeconfig::from_yaml(kubeconfig)?)?;
+    // HTTPS_PROXY is not meant for a server in this process.
+    config.proxy_url = None;
+    config.default_retry = false;
+    Ok(Client::try_from(config)?)
+}

@@ -1,0 +1,143 @@
+//! A server inside the process of a test.
+
+mod builder;
+#[cfg(feature = "kube")]
+mod kube_client;
+mod thread;
+mod users;
+
+use std::{fmt, io};
+
+use auth::User;
+
+pub use builder::TestServerBuilder;
+use thread::ServerThread;
+use users::Users;
+
+use crate::load::ManifestError;
+use crate::options::Config;
+use crate::pki::{Identity, Kubeconfig};
+use crate::server::StartError;
+
+/// Why a [`TestServer`] did not start, or gave no client.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// Flags, feature gates or controllers are wrong: one message for each.
+    #[error("{}", .0.join("; "))]
+    Flags(Vec<String>),
+    /// A manifest cannot be read or was rejected.
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+    /// A port, store or file that a flag names cannot be used.
+    #[error("{0}")]
+    Start(String),
+    /// The server's threads cannot be started, or ended during the start.
+    #[error("the server's threads failed: {0}")]
+    Threads(#[source] io::Error),
+    /// kube could not build a client.
+    #[cfg(feature = "kube")]
+    #[error("cannot build a kube client: {0}")]
+    Client(#[source] Box<dyn std::error::Error + Send + Sync>),
+}
+
+impl From<StartError> for Error {
+    fn from(error: StartError) -> Self {
+        match error {
+            StartError::Manifest(error) => Self::Manifest(error),
+            StartError::Other(message) => Self::Start(message),
+        }
+    }
+}
+
+/// An API server in memory on a free loopback port, with all controllers, garbage collection and
+/// namespace deletion among them. It writes no file.
+///
+/// It runs on threads of its own, so it works under any async runtime, with paused time, and in
+/// tests that block. Dropping it closes its port and connections and joins its threads. It logs
+/// through `tracing`, to the global subscriber if the test installs one.
+///
+/// Starting one installs a default `CryptoProvider` for rustls if the process has none. This crate
+/// enables both of rustls's providers, and rustls then no longer picks one by itself.
+pub struct TestServer {
+    pub(crate) access: Kubeconfig,
+    kubeconfig: String,
+    users: Users,
+    _thread: ServerThread,
+}
+
+impl TestServer {
+    /// Starts a server with the defaults, and returns when it is ready.
+    ///
+    /// # Errors
+    ///
+    /// If the system has no port or thread to spare.
+    pub async fn start() -> Result<Self, Error> {
+        Self::builder().start().await
+    }
+
+    /// A builder for a server with manifests, feature gates, controllers or flags.
+    #[must_use]
+    pub fn builder() -> TestServerBuilder {
+        TestServerBuilder::default()
+    }
+
+    async fn start_with(config: Config) -> Result<Self, Error> {
+        let (sender, started) = tokio::sync::oneshot::channel();
+        let users = Users::new(config.api_audiences.clone());
+        let thread =
+            ServerThread::spawn(config, users.clone(), |result| drop(sender.send(result)))?;
+        Self::new(started.await.ok(), users, thread)
+    }
+
+    pub(crate) fn start_blocking_with(config: Config) -> Result<Self, Error> {
+        let (sender, started) = std::sync::mpsc::sync_channel(1);
+        let users = Users::new(config.api_audiences.clone());
+        let thread =
+            ServerThread::spawn(config, users.clone(), move |result| drop(sender.send(result)))?;
+        Self::new(started.recv().ok(), users, thread)
+    }
+
+    fn new(
+        started: Option<Result<Kubeconfig, Error>>,
+        users: Users,
+        thread: ServerThread,
+    ) -> Result<Self, Error> {
+        let access = started
+            .unwrap_or_else(|| Err(Error::Threads(io::Error::other("the start panicked"))))?;
+        // It fails only if there is a default already.
+        drop(crate::crypto::provider().install_default());
+        Ok(Self { kubeconfig: access.to_yaml(), access, users, _thread: thread })
+    }
+
+    /// Where it listens: `https://127.0.0.1:PORT`.
+    #[must_use]
+    pub fn url(&self) -> &str {
+        &self.access.server
+    }
+
+    /// The text of a kubeconfig. Its current context, `admin`, is in `system:masters`: it may do
+    /// everything and is exempt from API Priority and Fairness.
+    #[must_use]
+    pub fn kubeconfig(&self) -> &str {
+        &self.kubeconfig
+    }
+
+    /// The text of a kubeconfig for an ordinary user, who is in `groups` and in
+    /// `system:authenticated`.
+    ///
+    /// API Priority and Fairness limits this user, and RBAC allows only what is bound to them. The
+    /// group `apiserver:administrators` is bound to `cluster-admin`.
+    #[must_use]
+    pub fn kubeconfig_as(&self, user: &str, groups: &[&str]) -> String {
+        let token = self.users.add(User::new(user).with_groups(groups.iter().copied()));
+        Kubeconfig { users: vec![("user", Identity::Token(token))], ..self.access.clone() }
+            .to_yaml()
+    }
+}
+
+impl fmt::Debug for TestServer {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TestServer").field("url", &self.url()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,81 @@
+//! The thread that owns a test server's runtime.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use api::time::SystemClock;
+use tokio::runtime::Builder;
+use tokio_util::sync::CancellationToken;
+
+use super::Error;
+use super::users::Users;
+use crate::connection::{Shutdown, Workers};
+use crate::options::Config;
+use crate::pki::Kubeconfig;
+use crate::server::{self, Setup};
+
+/// Few, because a test process runs a server for each of its tests.
+const WORKER_THREADS: usize = 2;
+/// As much as a main thread has: the start needs it in a debug build.
+const STACK_BYTES: usize = 8 << 20;
+const THREAD_NAME: &str = "apiserver";
+
+/// Dropping it stops the server and waits for all of its threads.
+pub(super) struct ServerThread {
+    stop: CancellationToken,
+    handle: Option<JoinHandle<()>>,
+}
+
+impl ServerThread {
+    /// Starts a server. `report` is called once, when it is ready or has failed.
+    pub(super) fn spawn(
+        config: Config,
+        users: Users,
+        report: impl FnOnce(Result<Kubeconfig, Error>) + Send + 'static,
+    ) -> Result<Self, Error> {
+        let stop = CancellationToken::new();
+        let stopped = stop.clone();
+        let run = move || {
+            let mut runtime = Builder::new_multi_thread();
+            runtime.worker_threads(WORKER_THREADS).thread_name(THREAD_NAME).enable_all();
+            match runtime.build() {
+                // Dropping the runtime joins its threads.
+                Ok(runtime) => runtime.block_on(serve(&config, users, &stopped, report)),
+                Err(error) => report(Err(Error::Threads(error))),
+            }
+        };
+        let thread =
+            std::thread::Builder::new().name(THREAD_NAME.to_owned()).stack_size(STACK_BYTES);
+        Ok(Self { stop, handle: Some(thread.spawn(run).map_err(Error::Threads)?) })
+    }
+}
+
+async fn serve(
+    config: &Config,
+    users: Users,
+    stop: &CancellationToken,
+    report: impl FnOnce(Result<Kubeconfig, Error>),
+) {
+    let setup = Setup {
+        clock: Arc::new(SystemClock),
+        workers: Workers::default(),
+        tokens: Some(Box::new(users)),
+    };
+    let starting = Box::pin(server::start_with(config, Shutdown::default(), setup));
+    match stop.run_until_cancelled(starting).await {
+        Some(Ok(ready)) => {
+            report(Ok(ready.kubeconfig.clone()));
+            ready.run_until(stop.cancelled()).await;
+        }
+        Some(Err(error)) => report(Err(error.into())),
+        None => {}
+    }
+}
+
+impl Drop for ServerThread {
+    fn drop(&mut self) {
+        self.stop.cancel();
+        // A panic was printed when it happened; a second one here could abort the test process.
+        drop(self.handle.take().map(JoinHandle::join));
+    }
+}

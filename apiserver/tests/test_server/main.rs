@@ -1,0 +1,150 @@
+//! `TestServer`, as the tests of another crate use it.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
+
+mod client;
+mod manifests;
+
+use std::time::Duration;
+
+use apiserver::{Error, TestServer};
+use client::Client;
+use serde_json::{Value, json};
+
+const NAMESPACES: &str = "/api/v1/namespaces";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+
+async fn wait_until_gone(client: &mut Client, path: &str) {
+    let gone = async {
+        while client.get(path).await.0 != 404 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), gone).await.unwrap();
+}
+
+#[tokio::test]
+async fn garbage_is_collected_and_namespaces_are_deleted() {
+    let server = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, owner) = admin.call("POST", NAMESPACES, &json!({ "metadata": { "name": "a" } })).await;
+    let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": "a", "uid": owner["metadata"]["uid"] });
+    let owned = json!({ "metadata": { "name": "owned", "ownerReferences": [owner] } });
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &owned).await.0, 201);
+
+    assert_eq!(admin.call("DELETE", "/api/v1/namespaces/a", &Value::Null).await.0, 200);
+    wait_until_gone(&mut admin, "/api/v1/namespaces/a").await;
+    wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/owned")).await;
+}
+
+#[tokio::test]
+async fn an_ordinary_user_has_all_groups_and_only_the_permissions_bound_to_them() {
+    let (server, other) = (TestServer::start().await.unwrap(), TestServer::start().await.unwrap());
+    let kubeconfig = server.kubeconfig_as("tenant ü", &["a,b", "c"]);
+    let mut tenant = Client::connect(&kubeconfig).await;
+    let reviews = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+    let (_, review) = tenant.call("POST", reviews, &json!({})).await;
+    let expected =
+        json!({ "username": "tenant ü", "groups": ["a,b", "c", "system:authenticated"] });
+    assert_eq!(review["status"]["userInfo"], expected);
+    assert_eq!(tenant.get(CONFIG_MAPS).await.0, 403);
+
+    let mut operator =
+        Client::connect(&server.kubeconfig_as("operator", &["apiserver:administrators"])).await;
+    assert_eq!(operator.get(CONFIG_MAPS).await.0, 200);
+
+    let token = kubeconfig.split("token: ").nth(1).unwrap().trim();
+    let review = json!({ "spec": { "token": token } });
+    for (server, known) in [(&server, true), (&other, false)] {
+        let mut admin = Client::connect(server.kubeconfig()).await;
+        let (_, review) =
+            admin.call("POST", "/apis/authentication.k8s.io/v1/tokenreviews", &review).await;
+        assert_eq!(review["status"]["authenticated"] == true, known, "{review}");
+    }
+}
+
+#[tokio::test]
+async fn the_builder_sets_feature_gates_controllers_and_flags() {
+    let server = TestServer::builder()
+        .feature_gate("APIServerIdentity", false)
+        .controllers([""; 0])
+        .flags(["--service-cluster-ip-range", "10.9.0.0/24"])
+        .manifest_text("{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
+    let server = server.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, service) = admin.get("/api/v1/namespaces/default/services/kubernetes").await;
+    assert_eq!(service["spec"]["clusterIP"], "10.9.0.1");
+    assert_eq!(admin.get("/apis/coordination.k8s.io/v1/leases").await.1["items"], json!([]));
+    assert_eq!(admin.get("/api/v1/namespaces/a/serviceaccounts/default").await.0, 404);
+}
+
+#[test]
+fn errors_are_typed_and_name_their_cause() {
+    let error = |flags: &[&str]| TestServer::builder().flags(flags).start_blocking().unwrap_err();
+    for (flags, expected) in [
+        (
+            &["--secure-prot=1"][..],
+            &["unknown flag: --secure-prot\nDid you mean \"--secure-port\"?"][..],
+        ),
+        (&["validate"], &["\"apiserver\" does not take any arguments, got [\"validate\"]"]),
+        (
+            &["--storage-backend=sled"],
+            &["a temporary server needs --data-dir to store objects on disk"],
+        ),
+        (
+            &["--secure-port=70000", "--controllers=x"],
+            &[
+                "--secure-port 70000 must be between 0 and 65535, inclusive",
+                "\"x\" is not in the list of known controllers",
+            ],
+        ),
+    ] {
+        let Error::Flags(messages) = error(flags) else { panic!("{flags:?}") };
+        assert_eq!(messages, expected);
+    }
+    let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = format!("--secure-port={}", taken.local_addr().unwrap().port());
+    assert!(matches!(error(&[&port]), Error::Start(why) if why.starts_with("cannot listen on")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_clock_of_the_test_does_not_hold_the_server() {
+    let namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: a}}";
+    let server = TestServer::builder().manifest_text(namespace).start().await.unwrap();
+    assert_eq!(Client::connect(server.kubeconfig()).await.get("/readyz").await.0, 200);
+}
+
+#[tokio::test]
+async fn files_that_flags_name_are_written_and_complete_after_the_drop() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, policy, log] =
+        ["data", "policy.yaml", "audit.log"].map(|name| directory.path().join(name));
+    std::fs::write(
+        &policy,
+        "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}",
+    )
+    .unwrap();
+    let builder = TestServer::builder()
+        .flag("--data-dir")
+        .flag(&data)
+        .flag("--audit-policy-file")
+        .flag(&policy)
+        .flag("--audit-log-path")
+        .flag(&log)
+        .flags([
+            "--audit-log-mode=batch",
+            "--audit-log-batch-max-size=1000",
+            "--audit-log-batch-max-wait=1h",
+        ]);
+    let server = builder.clone().start().await.unwrap();
+    let kept = json!({ "metadata": { "name": "kept" } });
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &kept).await.0, 201);
+    assert_eq!(std::fs::read_to_string(data.join("kubeconfig")).unwrap(), server.kubeconfig());
+    drop(server);
+    assert!(std::fs::read_to_string(&log).unwrap().contains("\"name\":\"kept\""));
+
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kept")).await.0, 200);
+}

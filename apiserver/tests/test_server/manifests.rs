@@ -1,0 +1,178 @@
+//! Manifests that are applied before the server is ready.
+
+use std::path::Path;
+
+use apiserver::{Error, ManifestError, ManifestFault, TestServer, TestServerBuilder};
+use serde_json::{Value, json};
+
+use crate::CONFIG_MAPS;
+use crate::client::Client;
+
+/// Each object stands before what it depends on.
+const BACKWARDS: &str = include_str!("backwards.yaml");
+
+fn config_map(name: &str) -> Value {
+    json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": { "name": name } })
+}
+
+fn crd(plural: &str, kind: &str) -> String {
+    let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": { "name": format!("{plural}.example.com") },
+        "spec": {
+            "group": "example.com",
+            "scope": "Cluster",
+            "names": { "plural": plural, "kind": kind },
+            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+        },
+    })
+    .to_string()
+}
+
+fn rejection(builder: TestServerBuilder) -> ManifestError {
+    match builder.start_blocking() {
+        Err(Error::Manifest(error)) => error,
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test]
+async fn objects_load_in_any_order_and_hold_from_the_first_request() {
+    let server = TestServer::builder().manifest_text(BACKWARDS).start().await.unwrap();
+    let mut tenant = Client::connect(&server.kubeconfig_as("tenant", &["shoppers"])).await;
+    let response =
+        tenant.send("GET", "/apis/example.com/v1/namespaces/shop/widgets/one", &Value::Null).await;
+    assert_eq!(response.status(), 200, "the RoleBinding holds");
+
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, schema) = admin.get("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas/shoppers").await;
+    assert_eq!(
+        response.headers()["x-kubernetes-pf-flowschema-uid"],
+        schema["metadata"]["uid"].as_str().unwrap()
+    );
+
+    let (_, pod) = admin.get("/api/v1/namespaces/shop/pods/web").await;
+    assert_eq!(pod["spec"]["priority"], 7);
+    assert_eq!(pod["spec"]["containers"][0]["resources"]["limits"]["cpu"], "1");
+    let second = json!({ "metadata": { "name": "b" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    let (_, status) = admin.call("POST", "/api/v1/namespaces/shop/pods", &second).await;
+    assert!(status["message"].as_str().unwrap().contains("exceeded quota: one-pod"), "{status}");
+
+    // The webhook is unreachable. It did not see the loaded ConfigMap, and sees this one.
+    assert_eq!(admin.get("/api/v1/namespaces/shop/configmaps/settings").await.0, 200);
+    let (_, status) =
+        admin.call("POST", "/api/v1/namespaces/shop/configmaps", &config_map("b")).await;
+    assert!(status["message"].as_str().unwrap().contains("failed calling webhook"), "{status}");
+}
+
+#[tokio::test]
+async fn a_second_start_applies_what_changed() {
+    let data = tempfile::tempdir().unwrap();
+    let changed = BACKWARDS
+        .replace("{size: {type: integer}}", "{color: {type: string}}")
+        .replace("size: 3", "color: red");
+    for (manifests, spec) in
+        [(BACKWARDS, json!({ "size": 3 })), (&changed, json!({ "color": "red" }))]
+    {
+        let builder = TestServer::builder().flag("--data-dir").flag(data.path());
+        let server = builder.manifest_text(manifests).start().await.unwrap();
+        let mut admin = Client::connect(server.kubeconfig()).await;
+        let (_, widget) = admin.get("/apis/example.com/v1/namespaces/shop/widgets/one").await;
+        assert_eq!(widget["spec"], spec);
+    }
+}
+
+#[tokio::test]
+async fn a_directory_gives_its_manifests_however_they_were_saved() {
+    let directory = tempfile::tempdir().unwrap();
+    let write =
+        |name: &str, content: &[u8]| std::fs::write(directory.path().join(name), content).unwrap();
+    let yaml =
+        |name| format!("\u{feff}apiVersion: v1\r\nkind: ConfigMap\r\nmetadata:\r\n  name: {name}");
+    write("a.YML", yaml("crlf").as_bytes());
+    write("b.yaml", &yaml("utf-16").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>());
+    let mut dumped = config_map("dumped");
+    dumped["metadata"] =
+        json!({ "name": "dumped", "uid": "1", "resourceVersion": "99", "managedFields": [{}] });
+    let generated = json!({ "metadata": { "generateName": "generated-" } });
+    write(
+        "c.json",
+        json!({ "apiVersion": "v1", "kind": "ConfigMapList", "items": [dumped, generated] })
+            .to_string()
+            .as_bytes(),
+    );
+    write("d.yaml", b"# switched off\n---\nnull\n");
+    let role = "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: 'a b?c', namespace: x}}";
+    write("e.yaml", role.as_bytes());
+    write("README.md", b"no manifest");
+    write("._a.yaml", b"\0\x05\x16\x07");
+    std::fs::create_dir(directory.path().join("below.yaml")).unwrap();
+    write("below.yaml/f.yaml", b"not read");
+
+    let server = TestServer::builder().controllers(["namespace"]).manifests(directory.path());
+    let server = server.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, list) = admin.get(CONFIG_MAPS).await;
+    let items = list["items"].as_array().unwrap().iter().map(|item| &item["metadata"]);
+    let names: Vec<_> = items.map(|it| it.get("generateName").unwrap_or(&it["name"])).collect();
+    assert_eq!(names, ["crlf", "dumped", "generated-", "utf-16"]);
+    assert_eq!(admin.get("/apis/rbac.authorization.k8s.io/v1/clusterroles/a%20b%3Fc").await.0, 200);
+}
+
+#[test]
+fn a_bad_manifest_ends_the_start_with_its_line_and_cause() {
+    let taken = format!("{}\n{}", crd("as", "Same"), crd("bs", "Same"));
+    for (document, expected) in [
+        ("a: [1\nb: 2", "3: yaml: illegal placement of ':' indicator at line 4"),
+        ("- a", "3: an object is needed, not a value of type array"),
+        ("kind: Pod", "3: apiVersion is missing"),
+        (
+            "{apiVersion: v1, kind: Pod, metadata: {name: 1}}",
+            "3: metadata.name must be of type string, not number",
+        ),
+        (
+            "{apiVersion: v1, kind: Pod, metadata: {name: a/status}}",
+            "3: metadata.name: Invalid value: \"a/status\": may not contain '/'",
+        ),
+        (
+            "{apiVersion: v1, kind: List, items: [{kind: Widget}]}",
+            "3: item 0: no matches for kind \"Widget\" in version \"v1\"",
+        ),
+        (
+            "{apiVersion: v1, kind: Secret, metadata: {name: A}}",
+            "3: Secret \"A\" is invalid: metadata.name: Invalid value",
+        ),
+        (
+            "{apiVersion: v1, kind: Secret, metadata: {name: a}, dta: {}}",
+            ".dta: field not declared in schema",
+        ),
+        (
+            "{apiVersion: v1, kind: Pod, metadata: {name: a, namespace: b}}",
+            "3: namespaces \"b\" not found",
+        ),
+        (&taken, "4: CRD \"bs.example.com\" is not established: \"SameList\" is already in use"),
+    ] {
+        let text = format!("{}\n---\n{document}", config_map("good"));
+        let error = rejection(TestServer::builder().manifest_text(text)).to_string();
+        assert!(error.starts_with("<text 1>:") && error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    let load = |path: &Path| {
+        rejection(TestServer::builder().flag("--data-dir").flag(&data).manifests(path))
+    };
+    assert_eq!(load(directory.path()).cause, ManifestFault::EmptyDirectory);
+    let missing = load(&directory.path().join("missing.yaml"));
+    assert!(matches!(missing.cause, ManifestFault::Unreadable(_)), "{missing}");
+    assert_eq!(
+        (missing.location.file, missing.location.line),
+        (directory.path().join("missing.yaml"), None)
+    );
+    assert!(!data.exists());
+}

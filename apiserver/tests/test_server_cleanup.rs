@@ -1,0 +1,61 @@
+//! Twenty test servers leave nothing behind. The test has a process of its own, because it counts
+//! the process's threads and descriptors.
+
+#![cfg(target_os = "linux")]
+#![expect(clippy::unwrap_used, reason = "all of this is tests")]
+
+#[path = "test_server/client.rs"]
+mod client;
+
+use std::time::Duration;
+
+use apiserver::TestServer;
+use client::Client;
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use http_body_util::BodyExt as _;
+use serde_json::{Value, json};
+
+const SERVERS: usize = 20;
+
+fn threads_and_descriptors() -> [usize; 2] {
+    ["/proc/self/task", "/proc/self/fd"].map(|path| std::fs::read_dir(path).unwrap().count())
+}
+
+#[tokio::test]
+async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
+    let directory = tempfile::tempdir().unwrap();
+    std::env::set_current_dir(&directory).unwrap();
+    let before = threads_and_descriptors();
+
+    let servers = join_all((0..SERVERS).map(|_| TestServer::start())).await;
+    let servers: Vec<_> = servers.into_iter().map(Result::unwrap).collect();
+    let mut watches = Vec::new();
+    for server in &servers {
+        let mut admin = Client::connect(server.kubeconfig()).await;
+        let namespace = json!({ "metadata": { "name": "same-everywhere" } });
+        assert_eq!(admin.call("POST", "/api/v1/namespaces", &namespace).await.0, 201);
+        assert_eq!(admin.get("/readyz").await.0, 200);
+        watches.push(admin.send("GET", "/api/v1/namespaces?watch=true", &Value::Null).await);
+    }
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 0);
+    let addresses: Vec<_> = servers.iter().map(|it| it.url().replace("https://", "")).collect();
+    drop(servers);
+    // One whose start is abandoned stops too.
+    drop(TestServer::start().now_or_never());
+
+    for address in addresses {
+        assert!(std::net::TcpStream::connect(&address).is_err(), "{address} is open");
+    }
+    for watch in watches {
+        drop(watch.into_body().collect().await);
+    }
+    // The client's sockets close in tasks, and the kernel lists a joined thread a moment longer.
+    let settled = async {
+        while threads_and_descriptors() != before {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    let _late = tokio::time::timeout(Duration::from_secs(5), settled).await;
+    assert_eq!(threads_and_descriptors(), before);
+}
