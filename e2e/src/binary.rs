@@ -45,9 +45,25 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
         None | Some("debug") => "dev",
         Some(profile) => profile,
     };
-    let output = Command::new(cargo)
+    // Features follow from what is selected. Selecting a test of the workspace gives those of
+    // `cargo test --workspace`, which has built the program already; others would build it again.
+    let selection: &[&str] = match own.parent().is_some_and(|folder| folder.ends_with("deps")) {
+        true => &["--workspace", "--bin", "apiserver", "--test", "test_server"],
+        false => &["--package", "apiserver"],
+    };
+    let mut command = Command::new(cargo);
+    // Build scripts watch the variables that cargo has set for this process, and would run again.
+    for (name, _) in std::env::vars_os() {
+        if name.to_str().is_some_and(|name| {
+            name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
+        }) {
+            command.env_remove(name);
+        }
+    }
+    let output = command
         .current_dir(home())
-        .args(["build", "--quiet", "--package", "apiserver", "--profile", profile])
+        .args(["build", "--quiet", "--profile", profile])
+        .args(selection)
         .arg("--target-dir")
         .arg(target)
         .output()
@@ -57,7 +73,7 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
         Ok(binary)
     } else {
         let why = String::from_utf8_lossy(&output.stderr).into_owned();
-        Err(Error::program("cargo build --package apiserver", why))
+        Err(Error::program("cargo build", why))
     }
 }
 

@@ -28,6 +28,10 @@ fn server_binary() -> PathBuf {
 
 fn replay(path: &str) {
     let _turn = TURN.lock();
+    replay_now(path);
+}
+
+fn replay_now(path: &str) {
     let suite = suite::find(path).unwrap();
     let list: Ratchet =
         std::fs::read_to_string(binary::home().join(FILE)).unwrap().parse().unwrap();
@@ -53,9 +57,10 @@ fn the_recorded_cases_agree() {
     replay("cases");
 }
 
+/// They spend two minutes waiting for timers, so they take no turn, and their name sorts first.
 #[test]
-fn the_slow_cases_agree() {
-    replay("cases-slow");
+fn slow_cases_agree() {
+    replay_now("cases-slow");
 }
 
 #[test]
