@@ -1,0 +1,43 @@
+//! Holds the promise that a program written against release 0.1.0 keeps working.
+//!
+//! If this crate fails, re-export the moved item at its old path or take the flag again.
+
+#![deny(rustdoc::broken_intra_doc_links)]
+
+#[doc = include_str!("members.md")]
+pub mod members {}
+mod paths;
+
+#[cfg(test)]
+mod tests {
+    use apiserver::commands::Subcommand;
+    use apiserver::options::{Command, parse};
+
+    /// Matches in full, as a released program may: a new variant would break it.
+    fn name(command: &Command) -> &'static str {
+        match command {
+            Command::Serve(_) => "serve",
+            Command::StandIn(_) => "etcd",
+            Command::Run(Subcommand::Validate(_)) => "validate",
+            Command::Run(Subcommand::Convert(_)) => "convert",
+            Command::Run(Subcommand::ExplainValidation(_)) => "explain-validation",
+            Command::Run(Subcommand::EnvtestAssets(_)) => "envtest-assets",
+            Command::Run(Subcommand::Storage(_)) => "storage",
+        }
+    }
+
+    /// The file has each flag and command of 0.1.0's `--help`, with values that 0.1.0 took.
+    #[test]
+    fn every_flag_and_command_of_0_1_0_is_taken() {
+        for line in include_str!("command_lines.txt").lines() {
+            let first = line.split(' ').next().unwrap();
+            let expected = if first.starts_with('-') { "serve" } else { first };
+            for (program, expected) in
+                [("apiserver", expected), ("kube-apiserver", expected), ("etcd", "etcd")]
+            {
+                let parsed = parse([program].into_iter().chain(line.split(' ')).map(Into::into));
+                assert_eq!(parsed.as_ref().map(name), Ok(expected), "{program} {line}");
+            }
+        }
+    }
+}
