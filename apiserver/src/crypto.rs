@@ -21,6 +21,12 @@ pub(crate) fn provider() -> CryptoProvider {
     provider
 }
 
+/// Gives the rest of the process a default provider unless it has one: with both of its providers
+/// enabled, rustls would panic rather than choose.
+pub(crate) fn install_default() {
+    drop(provider().install_default());
+}
+
 /// The provider without the post-quantum key exchange, which Go clients prefer and only AWS-LC has.
 /// It protects recorded traffic, and loopback traffic crosses no network.
 pub(crate) fn provider_for_loopback() -> CryptoProvider {

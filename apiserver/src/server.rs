@@ -179,6 +179,7 @@ pub(crate) async fn start_with(
     setup: Setup,
 ) -> Result<Ready, StartError> {
     let Setup { clock, workers, tokens } = setup;
+    crate::crypto::install_default();
     for flag in &config.without_effect {
         tracing::warn!("--{flag} is accepted for compatibility and does nothing");
     }

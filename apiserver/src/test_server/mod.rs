@@ -105,8 +105,6 @@ impl TestServer {
     ) -> Result<Self, Error> {
         let access = started
             .unwrap_or_else(|| Err(Error::Threads(io::Error::other("the start panicked"))))?;
-        // It fails only if there is a default already.
-        drop(crate::crypto::provider().install_default());
         Ok(Self { kubeconfig: access.to_yaml(), access, users, _thread: thread })
     }
 
