@@ -61,6 +61,9 @@ pub enum ManifestFault {
     /// The directory holds no manifest.
     #[error("the directory has no .yaml, .yml or .json file (subdirectories are not read)")]
     EmptyDirectory,
+    /// The file, directory or text holds nothing but comments and empty documents.
+    #[error("no objects to apply")]
+    NoObjects,
     /// The document is no YAML or JSON, or no Kubernetes object.
     #[error("{0}")]
     Malformed(String),

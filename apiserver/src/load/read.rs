@@ -16,17 +16,25 @@ const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestError> {
     let (mut manifests, mut texts) = (Vec::new(), 0);
     for source in sources {
-        match source {
+        let before = manifests.len();
+        let name = match source {
             ManifestSource::Text(text) => {
                 texts += 1;
-                parse(Path::new(&format!("<text {texts}>")), text.as_bytes(), &mut manifests)?;
+                let name = PathBuf::from(format!("<text {texts}>"));
+                parse(&name, text.as_bytes(), &mut manifests)?;
+                name
             }
             ManifestSource::Path(path) => {
                 for file in files(path)? {
                     let content = content(&file).map_err(|error| unreadable(&file, &error))?;
                     parse(&file, &content, &mut manifests)?;
                 }
+                path.clone()
             }
+        };
+        // Most likely the command that should have rendered it failed.
+        if manifests.len() == before {
+            return Err(whole(&name).error(ManifestFault::NoObjects));
         }
     }
     Ok(manifests)

@@ -168,6 +168,8 @@ fn a_path_without_manifests_is_an_error_and_nothing_is_stored() {
         rejection(TestServer::builder().flag("--data-dir").flag(&data).manifests(path))
     };
     assert_eq!(load(directory.path()).cause, ManifestFault::EmptyDirectory);
+    std::fs::write(directory.path().join("empty.yaml"), "# nothing\n---\n").unwrap();
+    assert_eq!(load(directory.path()).cause, ManifestFault::NoObjects);
     let missing = load(&directory.path().join("missing.yaml"));
     assert!(matches!(missing.cause, ManifestFault::Unreadable(_)), "{missing}");
     assert_eq!(
