@@ -2,7 +2,7 @@
 //! server fills in, and what it refuses. Pure functions over objects in canonical JSON; the types
 //! themselves are recorded tables in crate `openapi`.
 //!
-//! A new object goes this way: it is decoded by its table, [`quantity`] writes its
+//! A new object goes this way: it is decoded by its table, [`api::quantity`] writes its
 //! quantities as one does, the table's own defaults and [`defaults::fill`] complete it; then it gets
 //! name, uid and creation time, the plugins of [`admission`] look at it, [`defaults::prepare_create`] decides what the server decides, the
 //! caller allocates addresses and ports, and [`rules::validate_create`] refuses. What is to be
