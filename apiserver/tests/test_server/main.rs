@@ -25,7 +25,8 @@ async fn wait_until_gone(client: &mut Client, path: &str) {
 
 #[tokio::test]
 async fn garbage_is_collected_and_namespaces_are_deleted() {
-    let server = TestServer::start().await.unwrap();
+    // Spawned, because tests on a runtime with threads need the start to be `Send`.
+    let server = tokio::spawn(TestServer::start()).await.unwrap().unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     let (_, owner) = admin.call("POST", NAMESPACES, &json!({ "metadata": { "name": "a" } })).await;
     let owner = json!({ "apiVersion": "v1", "kind": "Namespace", "name": "a", "uid": owner["metadata"]["uid"] });

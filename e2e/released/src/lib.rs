@@ -8,6 +8,11 @@
 pub mod members {}
 mod paths;
 
+/// A released program may spawn the start as a task.
+pub fn start_is_send(config: &apiserver::options::Config) -> impl Send {
+    apiserver::server::start(config, apiserver::connection::Shutdown::default())
+}
+
 #[cfg(test)]
 mod tests {
     use apiserver::commands::Subcommand;
