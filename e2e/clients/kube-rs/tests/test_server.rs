@@ -2,16 +2,17 @@
 
 use apiserver::TestServer;
 use k8s_openapi::api::core::v1::ConfigMap;
-use kube::api::ListParams;
+use kube::api::{ListParams, PostParams};
+use tokio::net::TcpListener;
 
 // The example of the crate's front page.
 include!("../../../../apiserver/src/test_server/example.rs");
 
-/// A priority level that has no seat and borrows none, for the group `jailed`.
-const NO_SEATS: &str = "
+/// A priority level that serves one request at a time, for the group `jailed`.
+const JAIL: &str = "
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
-metadata: {name: no-seats}
+metadata: {name: jail}
 spec:
   type: Limited
   limited:
@@ -24,20 +25,46 @@ kind: FlowSchema
 metadata: {name: jailed}
 spec:
   matchingPrecedence: 100
-  priorityLevelConfiguration: {name: no-seats}
+  priorityLevelConfiguration: {name: jail}
   rules:
   - subjects: [{kind: Group, group: {name: jailed}}]
     resourceRules: [{apiGroups: ['*'], resources: ['*'], verbs: ['*'], namespaces: ['*']}]
 ";
 
+/// A webhook that holds every create of a ConfigMap while its socket is silent.
+const WEBHOOK: &str = "
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: silent}
+webhooks:
+- name: silent.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  timeoutSeconds: 30
+  clientConfig: {url: 'https://ADDRESS'}
+  rules: [{apiGroups: [''], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]
+";
+
 #[tokio::test]
 async fn flow_control_limits_a_client_by_its_groups() {
-    let server = TestServer::builder().manifest_text(NO_SEATS).start().await.unwrap();
-    let list = async |groups: &[&str]| {
-        let client = server.client_as("operator", groups).unwrap();
-        Api::<ConfigMap>::default_namespaced(client).list(&ListParams::default()).await
+    let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let webhook = WEBHOOK.replace("ADDRESS", &silent.local_addr().unwrap().to_string());
+    let server = TestServer::builder().manifest_text(JAIL).manifest_text(webhook);
+    let server = server.start().await.unwrap();
+    let [free, jailed] = ["free", "jailed"].map(|group| {
+        let client = server.client_as("operator", &["apiserver:administrators", group]);
+        Api::<ConfigMap>::default_namespaced(client.unwrap())
+    });
+
+    let (holder, mut held) = (jailed.clone(), ConfigMap::default());
+    held.metadata.name = Some("held".to_owned());
+    let create = tokio::spawn(async move { holder.create(&PostParams::default(), &held).await });
+    let _holding_the_seat = tokio::select! {
+        accepted = silent.accept() => accepted.unwrap(),
+        ended = create => panic!("the create did not reach the webhook: {ended:?}"),
     };
-    list(&["apiserver:administrators"]).await.unwrap();
-    let rejected = list(&["apiserver:administrators", "jailed"]).await;
+
+    let rejected = jailed.list(&ListParams::default()).await;
     assert!(matches!(&rejected, Err(kube::Error::Api(it)) if it.code == 429), "{rejected:?}");
+    free.list(&ListParams::default()).await.unwrap();
 }
