@@ -41,7 +41,7 @@ impl RunError {
 
 /// Starts the server, runs the command, and returns the command's exit code.
 pub(super) fn run(Run { config, program, arguments }: Run) -> Result<ExitCode, RunError> {
-    // Up to here a signal just ends the process: nothing is on disk yet.
+    // Signals are caught only after the start, so that Ctrl-C can end a slow one.
     let server = TestServer::start_blocking_with(*config)?;
     let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
         .map_err(RunError::Wait)?;

@@ -32,7 +32,7 @@ pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestE
                 path.clone()
             }
         };
-        // Most likely the command that should have rendered it failed.
+        // An empty source usually means that a command such as `helm template` failed.
         if manifests.len() == before {
             return Err(whole(&name).error(ManifestFault::NoObjects));
         }

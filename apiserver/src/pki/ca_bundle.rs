@@ -43,7 +43,7 @@ pub(crate) enum ChainError {
 impl From<webpki::Error> for ChainError {
     fn from(error: webpki::Error) -> Self {
         match error {
-            // The second: a CA has the issuer's name but another key.
+            // A bad signature means that a CA has the issuer's name but another key.
             webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => {
                 Self::UnknownAuthority
             }
