@@ -1,4 +1,5 @@
-//! The types on the wire and the table that describes them. No I/O, no tasks, no clock.
+//! The types on the wire and the table that describes them. No tasks, no clock, and no I/O
+//! but [`text::read`].
 //!
 //! [`schema::TypeDef`] is the hub: strict decoding, defaulting, validation, patching, apply,
 //! OpenAPI, protobuf and `kubectl explain` all read the same table. Built-in kinds get theirs from
@@ -14,6 +15,7 @@ pub mod quantity;
 pub mod quote;
 pub mod schema;
 pub mod status;
+pub mod text;
 pub mod time;
 
 pub use api_derive::Schema;

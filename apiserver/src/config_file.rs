@@ -1,8 +1,7 @@
 //! Files of the operator's, such as those in the group `apiserver.config.k8s.io`: YAML or JSON, read
 //! strictly.
 
-use std::fs;
-use std::io::{self, Read as _};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use api::decode::decode;
@@ -31,9 +30,6 @@ impl Expected {
     }
 }
 
-/// The most that a file may hold.
-const BYTES_MAX: u64 = 4 * 1024 * 1024;
-
 /// A file that cannot be read as a configuration.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigFileError {
@@ -55,19 +51,15 @@ pub enum ConfigFileError {
     },
 }
 
-/// What is in a file.
+/// The text of a file, in UTF-8.
 ///
 /// # Errors
 ///
 /// [`ConfigFileError::Unreadable`], also for files that are too large.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, ConfigFileError> {
-    let mut text = Vec::new();
-    let read =
-        fs::File::open(path).and_then(|file| file.take(BYTES_MAX + 1).read_to_end(&mut text));
-    let too_large = || io::Error::other("the file is too large");
-    read.and_then(|bytes| if bytes as u64 > BYTES_MAX { Err(too_large()) } else { Ok(()) })
-        .map_err(|source| ConfigFileError::Unreadable { path: path.to_owned(), source })?;
-    Ok(text)
+    api::text::read(path)
+        .map(String::into_bytes)
+        .map_err(|source| ConfigFileError::Unreadable { path: path.to_owned(), source })
 }
 
 /// Reads a text as an object of that kind: nothing unknown, nothing twice.

@@ -76,7 +76,7 @@ impl TokenFile {
     /// # Errors
     /// [`TokenFileError`]
     pub fn read(path: &Path, api_audiences: Vec<String>) -> Result<Self, TokenFileError> {
-        let text = std::fs::read_to_string(path)
+        let text = api::text::read(path)
             .map_err(|source| TokenFileError::Unreadable { path: path.to_owned(), source })?;
         Self::parse(&text, api_audiences)
     }
