@@ -1,18 +1,26 @@
-//! YAML: read into the same tree as JSON, written in the reference's layout.
+//! YAML, read and written as Kubernetes does it.
+//!
+//! libyaml parses a text into nodes (`node`, helped by `dialect`). `expand` and `resolve` then give
+//! them the meaning that go-yaml gives them, as the same tree that JSON is read into.
 
+mod dialect;
 mod errors;
+mod expand;
+mod limits;
 mod node;
+mod outline;
+mod resolve;
 mod scalar;
 mod write;
 
+use std::borrow::Cow;
+
 use api::decode::Tree;
-use serde_saphyr::{Error, Options};
 
-use node::{InText, Node, Place};
+use errors::{Error, Problem};
+use expand::RepeatedKey;
+pub(crate) use outline::Outline;
 pub use write::to_vec;
-
-/// How many nodes a document may have; aliases count each time.
-const NODES_MAX: usize = 250_000;
 
 /// A document, and what a strict reader has to say of it.
 #[derive(Debug, Clone, PartialEq)]
@@ -40,50 +48,39 @@ impl RepeatedKeys {
     }
 }
 
-/// Reads a document. Scalars have the types that the reference's older YAML gives them: `yes`,
-/// `no`, `on` and `off` are booleans, and a leading zero makes a number octal.
+/// Reads the first document of a request's body. Scalars have the types of YAML 1.1: `yes`, `no`,
+/// `on` and `off` are booleans, and a leading zero makes a number octal.
 ///
 /// # Errors
 ///
-/// The parser's message.
+/// The message of kube-apiserver's parser.
 pub fn read(text: &[u8]) -> Result<Document, String> {
-    let text = std::str::from_utf8(text).map_err(|error| errors::no_text(text, &error))?;
-    if text.chars().any(errors::is_control) {
-        return Err("yaml: control characters are not allowed".to_owned());
-    }
-    if text.trim().is_empty() {
-        return Ok(Document { tree: Tree::Null, repeated_keys: RepeatedKeys::default() });
-    }
-    let options = serde_saphyr::options! {
-        duplicate_keys: serde_saphyr::options::DuplicateKeyPolicy::PassThrough,
-        strict_booleans: false,
-        legacy_octal_numbers: true,
-        with_snippet: false,
-        budget: serde_saphyr::budget! { max_nodes: NODES_MAX },
-    };
-    let in_other_words = |error: Error| errors::in_other_words(&error.to_string(), text);
-    let node: Node<()> = first_document(text, options.clone()).map_err(in_other_words)?;
-    let mut lines = Vec::new();
-    if node.repeats_keys() {
-        let node: Node<InText> = first_document(text, options).map_err(in_other_words)?;
-        node.repeated_keys(&text.lines().collect::<Vec<_>>(), &mut lines);
-    }
-    Ok(Document { tree: node.into_tree(), repeated_keys: RepeatedKeys { lines } })
+    let read = decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all));
+    let (tree, repeated) = read.map_err(|error| error.go_message())?;
+    let message =
+        |RepeatedKey { line, key, .. }| format!("line {}: key {key} already set in map", line + 1);
+    Ok(Document {
+        tree,
+        repeated_keys: RepeatedKeys { lines: repeated.into_iter().map(message).collect() },
+    })
 }
 
-/// The first document of a text; what follows is not looked at.
-fn first_document<P: Place>(text: &str, options: Options) -> Result<Node<P>, Error> {
-    match serde_saphyr::from_str_with_options(text, options.clone()) {
-        Err(Error::MultipleDocuments { .. }) => {
-            let mut bytes = text.as_bytes();
-            let first = serde_saphyr::read_with_options(&mut bytes, options).next();
-            first.unwrap_or_else(|| serde_saphyr::from_str("null"))
-        }
-        Err(error) => match errors::whole_document(&error.to_string(), text) {
-            Some(first) => serde_saphyr::from_str_with_options(first, options),
-            None => Err(error),
-        },
-        only => only,
+/// UTF-8, or UTF-16 behind a byte order mark.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes {
+        return api::text::decode(bytes)
+            .map_err(|_| Problem::Encoding("incomplete UTF-16 character").at(0));
+    }
+    let text = std::str::from_utf8(bytes).map_err(|error| errors::no_text(bytes, &error))?;
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into())
+}
+
+/// Reads one document of a file. Unlike in a body, nothing may follow it.
+pub(crate) fn read_manifest(text: &str) -> Result<(Tree, Vec<RepeatedKey>), Error> {
+    let nodes = node::parse(text)?;
+    match nodes.trailing_line {
+        Some(line) => Err(Problem::TrailingText.at(line)),
+        None => expand::expand(&nodes.all),
     }
 }
 
@@ -186,6 +183,35 @@ mod tests {
     fn what_follows_a_document_is_not_looked_at() {
         for text in ["{\"a\": 1} x", "\n[é] {} {}"] {
             assert!(parse(text.as_bytes()).is_ok(), "{text}");
+        }
+    }
+
+    #[test]
+    fn utf_16_is_read_behind_its_byte_order_mark() {
+        let bytes: Vec<_> =
+            "\u{feff}a: \u{e4}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(parse(&bytes).unwrap().into_value(), json!({ "a": "\u{e4}" }));
+    }
+
+    #[test]
+    fn limits_lie_above_real_documents_and_are_named() {
+        let nested = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
+        let aliased = |anchor: &str, times| format!("a: &a {anchor}\nb: [{}]", "*a,".repeat(times));
+        for text in [nested(127), aliased("1", 10_000), format!("[{}]", "1,".repeat(300_000))] {
+            assert!(parse(text.as_bytes()).is_ok());
+        }
+        let aliasing = "document contains excessive aliasing";
+        for (text, expected) in [
+            (nested(128), "exceeded max depth of 127".to_owned()),
+            ("[".repeat(1_000_000), "exceeded max depth of 127".to_owned()),
+            (aliased(&nested(126), 1), "exceeded max depth of 127".to_owned()),
+            (aliased(&format!("[{}]", "1,".repeat(1_000)), 1_000), aliasing.to_owned()),
+            (
+                aliased(&"x".repeat(100_000), 1_000),
+                format!("{aliasing}: aliases expand to more than 32 MiB"),
+            ),
+        ] {
+            assert_eq!(parse(text.as_bytes()).unwrap_err(), format!("yaml: {expected}"));
         }
     }
 

@@ -74,7 +74,7 @@ fn is_number(text: &str) -> bool {
 }
 
 /// `2006-01-02`, or with a time behind it.
-fn is_time(text: &str) -> bool {
+pub(super) fn is_time(text: &str) -> bool {
     let bytes = text.as_bytes();
     let digits = |range: std::ops::Range<usize>| {
         bytes.get(range).is_some_and(|part| part.iter().all(u8::is_ascii_digit))

@@ -1,0 +1,18 @@
+//! What one YAML document may hold. Nodes that are written out are limited only by its size.
+
+/// Collections inside each other, as in JSON.
+pub(super) const DEPTH_MAX: usize = 127;
+
+/// The text that aliases may add to a document.
+pub(super) const ALIASED_BYTES_MAX: usize = 32 << 20;
+
+/// go-yaml's limit: aliases may make 99 % of up to 400,000 nodes, falling evenly to 10 % of
+/// 4,000,000 and more. Small documents are not limited.
+pub(super) fn is_excessive_aliasing(aliased: usize, visited: usize) -> bool {
+    if aliased <= 100 || visited <= 1_000 {
+        return false;
+    }
+    let (aliased, visited) = (aliased as f64, visited as f64);
+    let progress = ((visited - 400_000.0) / 3_600_000.0).clamp(0.0, 1.0);
+    aliased / visited > 0.99 - 0.89 * progress
+}

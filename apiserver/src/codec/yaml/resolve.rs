@@ -1,0 +1,188 @@
+//! The type of a scalar, by go-yaml's reading of YAML 1.1.
+
+use api::decode::{Tree, canonical_base64};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::Number;
+use validation::text::go_quote;
+
+use super::errors::Problem;
+use super::node::Scalar;
+
+/// What the tags that begin with `!!` expand to.
+const TAG_PREFIX: &str = "tag:yaml.org,2002:";
+
+/// A scalar with its type.
+#[derive(Debug, Clone, PartialEq)]
+pub(super) enum Typed {
+    Null,
+    Bool(bool),
+    Int(i64),
+    /// Above the largest `i64`.
+    Uint(u64),
+    Float(f64),
+    Text(String),
+}
+
+impl Scalar {
+    fn standard_tag(&self) -> Option<&str> {
+        self.tag.as_deref()?.strip_prefix(TAG_PREFIX)
+    }
+
+    /// Whether it is the key `<<`, whose value is merged into the mapping.
+    pub(super) fn is_merge_key(&self) -> bool {
+        let is_implicit = self.tag.as_deref().map_or(self.is_plain, |tag| tag == "!");
+        self.text == "<<" && (is_implicit || self.standard_tag() == Some("merge"))
+    }
+
+    pub(super) fn typed(&self) -> Result<Typed, Problem> {
+        let text = || Ok(Typed::Text(self.text.clone()));
+        match self.standard_tag() {
+            None if self.tag.is_none() && self.is_plain => Ok(plain(&self.text)),
+            Some("binary") => {
+                let bytes =
+                    canonical_base64(&self.text).ok().and_then(|it| STANDARD.decode(it).ok());
+                Ok(Typed::Text(
+                    String::from_utf8_lossy(&bytes.ok_or(Problem::Binary)?).into_owned(),
+                ))
+            }
+            Some("timestamp") if super::scalar::is_time(&self.text) => text(),
+            Some(wanted @ ("null" | "bool" | "int" | "float" | "timestamp")) => {
+                match plain(&self.text) {
+                    typed if typed.tag() == wanted => Ok(typed),
+                    Typed::Int(number) if wanted == "float" => Ok(Typed::Float(number as f64)),
+                    typed => Err(Problem::WrongTag {
+                        found: typed.tag(),
+                        text: self.text.clone(),
+                        wanted: wanted.to_owned(),
+                    }),
+                }
+            }
+            _ => text(),
+        }
+    }
+}
+
+fn plain(text: &str) -> Typed {
+    match text {
+        "" | "~" | "null" | "Null" | "NULL" => Typed::Null,
+        "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
+            Typed::Bool(true)
+        }
+        "n" | "N" | "no" | "No" | "NO" | "false" | "False" | "FALSE" | "off" | "Off" | "OFF" => {
+            Typed::Bool(false)
+        }
+        ".nan" | ".NaN" | ".NAN" => Typed::Float(f64::NAN),
+        ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => Typed::Float(f64::INFINITY),
+        "-.inf" | "-.Inf" | "-.INF" => Typed::Float(f64::NEG_INFINITY),
+        _ => number(text).unwrap_or_else(|| Typed::Text(text.to_owned())),
+    }
+}
+
+/// Underscores count for nothing; behind a leading point they must stand between digits.
+fn number(text: &str) -> Option<Typed> {
+    let is_digit = |character: char| character.is_ascii_digit();
+    let is_between_digits =
+        |(at, _)| text[..at].ends_with(is_digit) && text[at + 1..].starts_with(is_digit);
+    match text.chars().next()? {
+        '.' if text.match_indices('_').all(is_between_digits) => float(&text.replace('_', "")),
+        '0'..='9' | '+' | '-' => {
+            let digits = text.replace('_', "");
+            integer(&digits).or_else(|| float(&digits))
+        }
+        _ => None,
+    }
+}
+
+/// As in Go source: `0x`, `0o`, `0b` or a leading zero name the base.
+fn integer(text: &str) -> Option<Typed> {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let (radix, digits) = match unsigned.as_bytes() {
+        [b'0', b'x' | b'X', ..] => (16, &unsigned[2..]),
+        [b'0', b'o' | b'O', ..] => (8, &unsigned[2..]),
+        [b'0', b'b' | b'B', ..] => (2, &unsigned[2..]),
+        [b'0', ..] => (8, unsigned),
+        _ => (10, unsigned),
+    };
+    if digits.starts_with(['+', '-']) {
+        // go-yaml reads what follows `0b` a second time, with its sign.
+        return i64::from_str_radix(text.strip_prefix("0b")?, 2).ok().map(Typed::Int);
+    }
+    let size = u64::from_str_radix(digits, radix).ok()?;
+    let signed = if text.starts_with('-') { -i128::from(size) } else { size.into() };
+    i64::try_from(signed).ok().map(Typed::Int).or((text == unsigned).then_some(Typed::Uint(size)))
+}
+
+/// A number too large for a float, such as the hash `123e4567`, is text.
+fn float(text: &str) -> Option<Typed> {
+    text.parse().ok().filter(|number: &f64| number.is_finite()).map(Typed::Float)
+}
+
+impl Typed {
+    fn tag(&self) -> &'static str {
+        match self {
+            Self::Null => "null",
+            Self::Bool(_) => "bool",
+            Self::Int(_) | Self::Uint(_) => "int",
+            Self::Float(_) => "float",
+            Self::Text(_) => "str",
+        }
+    }
+
+    /// The value after its way through JSON, where a whole float has no point.
+    pub(super) fn into_tree(self) -> Result<Tree, Problem> {
+        Ok(match self {
+            Self::Null => Tree::Null,
+            Self::Bool(value) => Tree::Bool(value),
+            Self::Int(number) => Tree::Number(number.into()),
+            Self::Uint(number) => Tree::Number(number.into()),
+            Self::Float(number) => {
+                let digits = number.to_string();
+                let whole = digits.parse::<i64>().map(Number::from);
+                let whole = whole.or_else(|_| digits.parse::<u64>().map(Number::from)).ok();
+                let finite = whole.or_else(|| Number::from_f64(number));
+                Tree::Number(finite.ok_or(Problem::NotFinite(match digits.as_str() {
+                    "inf" => "+Inf",
+                    "-inf" => "-Inf",
+                    _ => "NaN",
+                }))?)
+            }
+            Self::Text(text) => Tree::String(text),
+        })
+    }
+
+    /// The name of a JSON field with this key; `None` for the types that cannot be one.
+    pub(super) fn name(&self) -> Option<String> {
+        match self {
+            Self::Null | Self::Uint(_) => None,
+            Self::Bool(value) => Some(value.to_string()),
+            Self::Int(number) => Some(number.to_string()),
+            Self::Float(number) => Some(match *number as f32 {
+                number if number.is_nan() => ".nan".to_owned(),
+                number if number.is_infinite() => number.to_string().replace("inf", ".inf"),
+                number => shortest(number),
+            }),
+            Self::Text(text) => Some(text.clone()),
+        }
+    }
+
+    /// As Go's `%#v` shows it.
+    pub(super) fn shown(&self) -> String {
+        match self {
+            Self::Null => "<nil>".to_owned(),
+            Self::Uint(number) => format!("{number:#x}"),
+            Self::Text(text) => go_quote(text),
+            other => other.name().unwrap_or_default(),
+        }
+    }
+}
+
+/// Go's format `g`.
+fn shortest(number: f32) -> String {
+    let scientific = format!("{number:e}");
+    let (digits, exponent) = scientific.split_once('e').unwrap_or_default();
+    match exponent.parse::<i32>().unwrap_or_default() {
+        -4..6 => number.to_string(),
+        exponent => format!("{digits}e{exponent:+03}"),
+    }
+}
