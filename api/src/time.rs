@@ -1,22 +1,26 @@
 //! Points in time as they stand in objects, and where they come from.
 
 mod layout;
+mod utc;
 
 use std::fmt;
 use std::str::FromStr;
 
+use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
+
+pub use utc::UtcTime;
 
 /// RFC 3339 in UTC with whole seconds: `2006-01-02T15:04:05Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Timestamp(jiff::Timestamp);
+pub struct Timestamp(UtcTime);
 
 /// RFC 3339 in UTC with six digits of microseconds: `2006-01-02T15:04:05.000000Z`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct MicroTime(jiff::Timestamp);
+pub struct MicroTime(UtcTime);
 
-const NANOS_PER_SECOND: i128 = 1_000_000_000;
-const NANOS_PER_MICROSECOND: i128 = 1_000;
+const NANOS_PER_SECOND: i32 = 1_000_000_000;
+const NANOS_PER_MICROSECOND: i32 = 1_000;
 
 /// The text is not a point in time in RFC 3339.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -27,23 +31,23 @@ impl Timestamp {
     /// The second in which `time` lies.
     #[must_use]
     pub fn from_system_time(time: std::time::SystemTime) -> Self {
-        jiff::Timestamp::try_from(time).map_or_else(|_| Self::default(), Self::from_jiff)
+        UtcTime::from_system_time(time).map(Self::from_utc).unwrap_or_default()
     }
 
     /// Seconds since the Unix epoch.
     #[must_use]
     pub fn from_unix_seconds(seconds: i64) -> Option<Self> {
-        jiff::Timestamp::from_second(seconds).ok().map(Self)
+        UtcTime::from_unix(SignedDuration::from_secs(seconds)).map(Self)
     }
 
     /// Seconds since the Unix epoch.
     #[must_use]
     pub fn unix_seconds(self) -> i64 {
-        self.0.as_second()
+        self.0.unix_seconds()
     }
 
-    fn from_jiff(time: jiff::Timestamp) -> Self {
-        Self(begin_of(time, NANOS_PER_SECOND))
+    fn from_utc(time: UtcTime) -> Self {
+        Self(time.truncated(NANOS_PER_SECOND))
     }
 }
 
@@ -51,19 +55,12 @@ impl MicroTime {
     /// The microsecond in which `time` lies.
     #[must_use]
     pub fn from_system_time(time: std::time::SystemTime) -> Self {
-        jiff::Timestamp::try_from(time).map_or_else(|_| Self::default(), Self::from_jiff)
+        UtcTime::from_system_time(time).map(Self::from_utc).unwrap_or_default()
     }
 
-    fn from_jiff(time: jiff::Timestamp) -> Self {
-        Self(begin_of(time, NANOS_PER_MICROSECOND))
+    fn from_utc(time: UtcTime) -> Self {
+        Self(time.truncated(NANOS_PER_MICROSECOND))
     }
-}
-
-/// When the unit of time began in which a point in time lies, before 1970 too.
-fn begin_of(time: jiff::Timestamp, unit_nanos: i128) -> jiff::Timestamp {
-    let nanos = time.as_nanosecond();
-    // The first second that there is may not have begun.
-    jiff::Timestamp::from_nanosecond(nanos - nanos.rem_euclid(unit_nanos)).unwrap_or(time)
 }
 
 impl fmt::Display for Timestamp {
@@ -82,7 +79,7 @@ impl FromStr for Timestamp {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        parse(text).map(Self::from_jiff)
+        text.parse().map(Self::from_utc)
     }
 }
 
@@ -90,12 +87,8 @@ impl FromStr for MicroTime {
     type Err = ParseError;
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
-        parse(text).map(Self::from_jiff)
+        text.parse().map(Self::from_utc)
     }
-}
-
-fn parse(text: &str) -> Result<jiff::Timestamp, ParseError> {
-    text.parse().map_err(|_| ParseError(text.to_owned()))
 }
 
 macro_rules! as_text {

@@ -1,9 +1,8 @@
 //! Reading times as the reference reads them, and what it says of text that is none.
 
 use jiff::civil::{Date, Time};
-use jiff::tz::Offset;
 
-use super::{MicroTime, Timestamp};
+use super::{MicroTime, Timestamp, UtcTime};
 
 /// How fractions of seconds are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -21,7 +20,7 @@ impl Timestamp {
     ///
     /// What is wrong with the text, in the reference's words.
     pub fn from_object(text: &str) -> Result<Self, String> {
-        parse(text, Fraction::Free).map(Self::from_jiff)
+        parse(text, Fraction::Free).map(Self::from_utc)
     }
 }
 
@@ -32,7 +31,7 @@ impl MicroTime {
     ///
     /// What is wrong with the text, in the reference's words.
     pub fn from_object(text: &str) -> Result<Self, String> {
-        parse(text, Fraction::Micros).map(Self::from_jiff)
+        parse(text, Fraction::Micros).map(Self::from_utc)
     }
 }
 
@@ -120,7 +119,7 @@ impl<'t> Reader<'t> {
     }
 }
 
-fn parse(text: &str, fraction: Fraction) -> Result<jiff::Timestamp, String> {
+fn parse(text: &str, fraction: Fraction) -> Result<UtcTime, String> {
     let layout = match fraction {
         Fraction::Free => "2006-01-02T15:04:05Z07:00",
         Fraction::Micros => "2006-01-02T15:04:05.000000Z07:00",
@@ -150,8 +149,7 @@ fn parse(text: &str, fraction: Fraction) -> Result<jiff::Timestamp, String> {
     let date = i8::try_from(day).ok().and_then(|day| Date::new(year, month, day).ok());
     let date = date.ok_or_else(|| reader.out_of_range("day"))?;
     let time = Time::new(hour, minute, second, nanos).map_err(|_| reader.out_of_range("second"))?;
-    let time = Offset::from_seconds(offset).and_then(|at| at.to_timestamp(date.to_datetime(time)));
-    time.map_err(|_| reader.out_of_range("year"))
+    UtcTime::from_civil(date.to_datetime(time), offset).ok_or_else(|| reader.out_of_range("year"))
 }
 
 /// Text in double quotes; bytes that are not plain are written as numbers.

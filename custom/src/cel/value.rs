@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::quantity::Quantity;
+use api::time::UtcTime;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::civil::Date;
-use jiff::tz::Offset;
 use serde_json::{Map, Value as Json};
 
 use super::authorization::Question;
@@ -40,7 +40,7 @@ pub enum Value<'v> {
     /// Nanoseconds.
     Duration(i64),
     /// A point in time.
-    Timestamp(jiff::Timestamp),
+    Timestamp(UtcTime),
     /// A type, by its name.
     Type(&'static str),
     /// A list that was computed.
@@ -290,10 +290,10 @@ impl<'v> Value<'v> {
     }
 }
 
-fn moment(text: &str) -> Option<jiff::Timestamp> {
+fn moment(text: &str) -> Option<UtcTime> {
     if let Ok(moment) = text.parse() {
         return Some(moment);
     }
     let date: Date = text.parse().ok()?;
-    Offset::UTC.to_timestamp(date.at(0, 0, 0, 0)).ok()
+    UtcTime::from_civil(date.at(0, 0, 0, 0), 0)
 }

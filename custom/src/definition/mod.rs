@@ -225,8 +225,7 @@ impl Column {
 }
 
 fn moment(text: &str) -> Option<Timestamp> {
-    let moment: jiff::Timestamp = text.parse().ok()?;
-    Timestamp::from_unix_seconds(moment.as_second())
+    text.parse().ok()
 }
 
 /// Why an object is no definition that can be served.

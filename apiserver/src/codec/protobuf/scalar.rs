@@ -1,6 +1,7 @@
 //! Times, quantities and numbers-or-text: single values that are messages.
 
-use api::time::Timestamp;
+use api::time::{Timestamp, UtcTime};
+use jiff::SignedDuration;
 use serde_json::{Number, Value};
 
 use super::DecodeError;
@@ -8,16 +9,15 @@ use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer};
 
 /// The zero time of Go, in seconds since the Unix epoch; it is written as an empty message.
 const ZERO_SECONDS: i64 = -62_135_596_800;
-const NANOS: i128 = 1_000_000_000;
 
 /// Writes a time; anything that is none is the zero time.
 pub(super) fn put_time(out: &mut Vec<u8>, value: &Value, with_nanos: bool) {
-    let Some(time) = value.as_str().and_then(|text| text.parse::<jiff::Timestamp>().ok()) else {
+    let Some(time) = value.as_str().and_then(|text| text.parse::<UtcTime>().ok()) else {
         return;
     };
-    let nanos = time.as_nanosecond();
-    let seconds = nanos.div_euclid(NANOS) as i64;
-    let nanos = if with_nanos { nanos.rem_euclid(NANOS) as i64 / 1000 * 1000 } else { 0 };
+    let seconds = time.unix_seconds();
+    let nanos = i64::from(time.civil().subsec_nanosecond());
+    let nanos = if with_nanos { nanos / 1000 * 1000 } else { 0 };
     if seconds == ZERO_SECONDS && nanos == 0 {
         return;
     }
@@ -54,8 +54,9 @@ pub(super) fn time(bytes: &[u8], with_nanos: bool) -> Result<Value, DecodeError>
         let time = Timestamp::from_unix_seconds(seconds).ok_or(DecodeError::Time)?;
         return Ok(Value::from(time.to_string()));
     }
-    let nanos = i128::from(seconds) * NANOS + i128::from(nanos);
-    let time = jiff::Timestamp::from_nanosecond(nanos).map_err(|_| DecodeError::Time)?;
+    let since =
+        SignedDuration::from_secs(seconds).saturating_add(SignedDuration::from_nanos(nanos.into()));
+    let time = UtcTime::from_unix(since).ok_or(DecodeError::Time)?;
     Ok(Value::from(format!("{time:.6}")))
 }
 

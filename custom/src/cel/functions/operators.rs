@@ -91,9 +91,9 @@ pub(super) fn negate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-fn moved<'v>(moment: jiff::Timestamp, nanos: i64) -> Evaluated<'v> {
+fn moved<'v>(moment: api::time::UtcTime, nanos: i64) -> Evaluated<'v> {
     let moment = moment.checked_add(jiff::SignedDuration::from_nanos(nanos));
-    moment.map(Value::Timestamp).map_err(|_| EvalError::message("timestamp overflow"))
+    moment.map(Value::Timestamp).ok_or_else(|| EvalError::message("timestamp overflow"))
 }
 
 pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {

@@ -1,8 +1,9 @@
 //! Points in time and spans of it.
 
-use jiff::Timestamp;
+use api::time::UtcTime;
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
+use jiff::{SignedDuration, Timestamp};
 
 use super::convert::unreadable;
 use super::{Evaluated, mismatch};
@@ -31,7 +32,7 @@ pub(in crate::cel) fn timestamp<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
             in_range(text.parse().map_err(|_| unreadable("google.protobuf.Timestamp"))?)
         }
         [Value::Int(seconds)] => {
-            in_range(Timestamp::from_second(*seconds).map_err(|_| overflow())?)
+            in_range(UtcTime::from_unix(SignedDuration::from_secs(*seconds)).ok_or_else(overflow)?)
         }
         _ => mismatch(),
     }
@@ -42,16 +43,22 @@ fn overflow() -> EvalError {
 }
 
 /// Years begin with 1.
-fn in_range<'v>(moment: Timestamp) -> Evaluated<'v> {
-    let is_known = moment.as_second() >= SECOND_MIN;
+fn in_range<'v>(moment: UtcTime) -> Evaluated<'v> {
+    let is_known = moment.unix_seconds() >= SECOND_MIN;
     if is_known { Ok(Value::Timestamp(moment)) } else { Err(overflow()) }
 }
 
 /// A moment as clocks show it, in UTC or in the zone that is named.
 fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     match args {
-        [Value::Timestamp(moment)] => Ok(Offset::UTC.to_datetime(*moment)),
-        [Value::Timestamp(moment), Value::Text(zone)] => Ok(time_zone(zone)?.to_datetime(*moment)),
+        [Value::Timestamp(moment)] => Ok(moment.civil()),
+        [Value::Timestamp(moment), Value::Text(zone)] => {
+            // Zones have no rules of their own for the last day of the year 9999.
+            let known = Timestamp::from_second(moment.unix_seconds()).unwrap_or(Timestamp::MAX);
+            let offset = time_zone(zone)?.to_offset(known).seconds();
+            let local = moment.checked_add(SignedDuration::from_secs(offset.into()));
+            local.map(UtcTime::civil).ok_or_else(overflow)
+        }
         _ => Err(EvalError::NoSuchOverload),
     }
 }
