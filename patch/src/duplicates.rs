@@ -21,7 +21,7 @@ fn note_below(tree: &Tree, path: &mut String, problems: &mut Vec<String>) {
             for (name, member) in members {
                 path.extend([if length == 0 { "" } else { "." }, name]);
                 if !seen.insert(name) && problems.len() < PROBLEMS_MAX {
-                    problems.push(format!("duplicate field \"{path}\""));
+                    problems.push(format!("duplicate field {}", api::quote::go_quote(path)));
                 }
                 note_below(member, path, problems);
                 path.truncate(length);

@@ -231,7 +231,8 @@ impl<'s> Reader<'s> {
 
     fn note(&mut self, problem: &str, member: &str) {
         if self.problems.len() < PROBLEMS_MAX {
-            let problem = format!("{problem} field \"{}\"", self.path_to(member));
+            let problem =
+                format!("{problem} field {}", crate::quote::go_quote(&self.path_to(member)));
             if !self.problems.contains(&problem) {
                 self.problems.push(problem);
             }

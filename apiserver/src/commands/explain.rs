@@ -40,7 +40,10 @@ pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
         .map(|resource| explained(resource))
         .collect();
     if found.is_empty() {
-        let error = format!("the server doesn't have a resource type \"{}\"", arguments.kind);
+        let error = format!(
+            "the server doesn't have a resource type {}",
+            api::quote::go_quote(&arguments.kind)
+        );
         return Err(Exit::failure([error]));
     }
     Ok(Findings { text: found.join("\n"), ok: true })

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::decode::Tree;
+use api::quote::go_quote;
 use serde_json::Value;
 
 use crate::PatchError;
@@ -94,11 +95,11 @@ fn operation(
     for (name, tree) in members {
         let path = format!("[{index}].{name}");
         if !matches!(name.as_str(), "op" | "path" | "from" | "value") {
-            note(problems, format!("json patch unknown field \"{path}\""));
+            note(problems, format!("json patch unknown field {}", go_quote(&path)));
             continue;
         }
         if seen.contains(&name) {
-            note(problems, format!("json patch duplicate field \"{path}\""));
+            note(problems, format!("json patch duplicate field {}", go_quote(&path)));
         }
         match name.as_str() {
             "op" => operation.op = text(tree, "op")?,

@@ -2,6 +2,7 @@
 
 use api::decode::{Decoded, Tree, decode};
 use api::meta::ObjectMeta;
+use api::quote::go_quote;
 use api::schema::Described as _;
 use custom::Schema;
 use patch::note_duplicates;
@@ -33,7 +34,8 @@ pub(super) fn read(
     // Documents of another kind are refused for that.
     if value["kind"] == *kind.kind && value["apiVersion"] == *kind.group_version() {
         let unknown = schema.prune(&mut value);
-        problems.extend(unknown.into_iter().map(|path| format!("unknown field \"{path}\"")));
+        problems
+            .extend(unknown.into_iter().map(|path| format!("unknown field {}", go_quote(&path))));
         schema.read_embedded(&mut value).map_err(|error| error.to_string())?;
     }
     Ok(Decoded { value, problems })
