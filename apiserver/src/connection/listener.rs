@@ -108,9 +108,10 @@ impl Listener {
                     Ok(stream) => stream,
                     Err(error) => return tracing::warn!(%error, "cannot serve a connection"),
                 };
-                let answered = plain_http::answered(&mut stream);
+                let deadline = tokio::time::Instant::now() + limits::HANDSHAKE_MAX;
+                let answered = plain_http::answered(&mut stream, deadline);
                 if shutdown.graceful.run_until_cancelled(answered).await == Some(false) {
-                    serve(stream, peer, &tls, service, &shutdown, streams_max).await;
+                    serve(stream, peer, deadline, &tls, service, &shutdown, streams_max).await;
                 }
                 drop(place);
             };

@@ -66,8 +66,12 @@ pub mod limits {
     pub const HEADERS_MAX: usize = 1_000;
     /// Streams at a time in an HTTP/2 connection, unless a flag says otherwise.
     pub const STREAMS_MAX: u32 = 250;
-    /// Streams that were reset by the client and not heard of yet; more end the connection.
-    pub const RESET_STREAMS_MAX: usize = 20;
+    /// Streams that a client reset before the server saw them; more end the connection. Twice
+    /// the open streams, so that a client can cancel all it has and then the next ones too.
+    pub const RESET_STREAMS_MAX: usize = 2 * STREAMS_MAX as usize;
+    /// Bytes of the body of one stream that are buffered. The connection's window has that much
+    /// for every stream, or queued requests would starve those that have seats.
+    pub const RECEIVE_BYTES_MAX: u32 = 256 * 1024;
     /// Bytes of the answer of one stream that are buffered.
     pub const SEND_BYTES_MAX: usize = 128 * 1024;
     /// How long a client may take nothing of what is written to it.

@@ -2,8 +2,7 @@
 
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
-
-use super::limits;
+use tokio::time::{Instant, timeout_at};
 
 /// How requests begin. A TLS record begins with a byte below 0x20.
 const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
@@ -13,10 +12,10 @@ const ANSWER: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
 /// Whether the client spoke HTTP without TLS; it was told so then. Whoever says nothing at all is
-/// left to the time limit of the handshake.
-pub(super) async fn answered(stream: &mut TcpStream) -> bool {
+/// left to the handshake, which has the same deadline.
+pub(super) async fn answered(stream: &mut TcpStream, deadline: Instant) -> bool {
     let mut head = [0; 5];
-    let peeked = tokio::time::timeout(limits::HANDSHAKE_MAX, stream.peek(&mut head)).await;
+    let peeked = timeout_at(deadline, stream.peek(&mut head)).await;
     if !matches!(peeked, Ok(Ok(5))) || !METHODS.contains(&&head) {
         return false;
     }

@@ -18,6 +18,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 use tokio_util::sync::CancellationToken;
 use tower::{Layer as _, service_fn};
@@ -33,6 +34,9 @@ use super::{ConnectionInfo, Shutdown, Tls, limits, pace};
 /// A WebSocket's protocols may hold a token.
 const SECRETS: [HeaderName; 4] =
     [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL];
+
+/// The largest flow control window of HTTP/2.
+const WINDOW_MAX: u32 = (1 << 31) - 1;
 
 /// What serves the requests of a connection.
 pub trait Connection: Clone + Send + Sync + 'static {
@@ -56,6 +60,7 @@ pub trait Connection: Clone + Send + Sync + 'static {
 pub(super) async fn serve<IO>(
     stream: IO,
     peer: SocketAddr,
+    handshake_deadline: Instant,
     tls: &Tls,
     service: impl Connection,
     shutdown: &Shutdown,
@@ -63,7 +68,7 @@ pub(super) async fn serve<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let handshake = tokio::time::timeout(limits::HANDSHAKE_MAX, tls.accept(Patient::new(stream)));
+    let handshake = tokio::time::timeout_at(handshake_deadline, tls.accept(Patient::new(stream)));
     let stream = match shutdown.graceful.run_until_cancelled(handshake).await {
         Some(Ok(Ok(stream))) => stream,
         Some(Ok(Err(error))) => {
@@ -222,11 +227,15 @@ fn builder(protocol: Option<&[u8]>, streams_max: u32) -> auto::Builder<TokioExec
         .header_read_timeout(limits::IDLE_MAX)
         .max_buf_size(limits::HEAD_BYTES_MAX)
         .max_headers(limits::HEADERS_MAX);
+    let stream_window = limits::RECEIVE_BYTES_MAX.min(WINDOW_MAX / streams_max.max(1)).max(1);
+    let connection_window = stream_window.saturating_mul(streams_max).min(WINDOW_MAX);
     builder
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(streams_max)
-        .max_pending_accept_reset_streams(limits::RESET_STREAMS_MAX)
+        .initial_stream_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
+        .max_pending_accept_reset_streams(limits::RESET_STREAMS_MAX.max(streams_max as usize))
         .max_send_buf_size(limits::SEND_BYTES_MAX)
         .max_header_list_size(u32::try_from(limits::HEAD_BYTES_MAX).unwrap_or(u32::MAX))
         .keep_alive_interval(limits::PING_INTERVAL)

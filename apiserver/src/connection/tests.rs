@@ -4,6 +4,7 @@ mod certificates;
 mod http;
 mod limits;
 mod stopping;
+mod streams;
 mod taking_over;
 
 use std::net::SocketAddr;
@@ -32,7 +33,7 @@ const NOW: i64 = 1_780_000_000;
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Says how the request came, or its headers if some are secrets; `/wait` never answers, `/large`
-/// does with [`LARGE_BYTES`], `/close` asks for the connection to end, and `/upgrade` makes it one on
+/// does with [`LARGE_BYTES`], `/read` with the size of the body, `/close` asks for the connection to end, and `/upgrade` makes it one on
 /// which the other end says one byte and all go on.
 #[derive(Clone)]
 struct Echo {
@@ -75,6 +76,10 @@ impl Connection for Echo {
             "/wait" => {
                 self.waiting.add_permits(1);
                 std::future::pending::<()>().await;
+            }
+            "/read" => {
+                let body = http_body_util::BodyExt::collect(request.into_body()).await.unwrap();
+                return Response::new(Body::from(body.to_bytes().len().to_string()));
             }
             "/close" => connection.close(),
             "/large" => return Response::new(Body::from(vec![b'x'; LARGE_BYTES])),
@@ -156,7 +161,12 @@ impl Made {
             Some(pair) => {
                 let der = CertificateDer::from_pem_slice(pair.certificate.as_bytes()).unwrap();
                 let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
-                builder.with_client_auth_cert(vec![der], key).unwrap()
+                // Not `with_client_auth_cert`, which rejects version 1.
+                let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();
+                let shown = rustls::sign::CertifiedKey::new(vec![der], key);
+                builder.with_client_cert_resolver(Arc::new(rustls::sign::SingleCertAndKey::from(
+                    shown,
+                )))
             }
             None => builder.with_no_client_auth(),
         };

@@ -133,6 +133,22 @@ fn requests_that_are_taken_back_at_once_end_the_connection() {
 }
 
 #[test]
+fn a_client_may_cancel_all_its_requests_at_once_and_keep_its_connection() {
+    let victim = Victim::start();
+    let mut connection = BufReader::new(victim.http_2());
+    let ask = |stream| frame(HEADERS, END_STREAM | END_HEADERS, stream, &request(FLOW_SCHEMAS));
+    let streams = || (0..STREAMS_MAX).map(|number| number * 2 + 1);
+    let cancelled = streams().map(|stream| frame(RST_STREAM, 0, stream, &[0, 0, 0, 8]));
+    let last = STREAMS_MAX * 2 + 1;
+    let frames: Vec<u8> =
+        streams().map(ask).chain(cancelled).chain([ask(last)]).flatten().collect();
+    connection.get_mut().write_all(&frames).unwrap();
+    connection.get_mut().flush().unwrap();
+    let mut frames = std::iter::repeat_with(|| read_frame(&mut connection));
+    assert_eq!(frames.find(|(_, _, stream, _)| *stream == last).unwrap().0, HEADERS);
+}
+
+#[test]
 fn pings_and_settings_that_are_never_heard_do_not_pile_up() {
     let victim = Victim::start();
     let before = victim.memory_kib();

@@ -13,15 +13,15 @@ use crate::connection::limits::{
 use crate::connection::serve::serve;
 
 /// Serves one end of a pipe.
-fn serve_pipe(made: &Made) -> (DuplexStream, Shutdown, JoinHandle<()>) {
+pub(super) fn serve_pipe(made: &Made) -> (DuplexStream, Shutdown, JoinHandle<()>) {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
     let (tls, shutdown) = (made.tls(), Shutdown::default());
     let told = shutdown.clone();
     let peer = SocketAddr::from(([192, 0, 2, 1], 1));
-    let served =
-        tokio::spawn(
-            async move { serve(theirs, peer, &tls, Echo::new(), &told, STREAMS_MAX).await },
-        );
+    let deadline = Instant::now() + HANDSHAKE_MAX;
+    let served = tokio::spawn(async move {
+        serve(theirs, peer, deadline, &tls, Echo::new(), &told, STREAMS_MAX).await;
+    });
     (ours, shutdown, served)
 }
 
