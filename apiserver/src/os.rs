@@ -1,8 +1,13 @@
 //! System calls that the standard library lacks, and everything that differs between Linux and macOS.
 
 use std::io;
+use std::os::fd::AsFd;
+use std::path::Path;
 use std::process::Child;
+use std::time::Duration;
 
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::fs::{Access, access};
 use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
 
 /// The signal for a write past the limit on file sizes.
@@ -14,6 +19,22 @@ const MACOS_OPEN_MAX: u64 = 10_240;
 /// Clock ticks per second in `/proc/self/stat`; the same on every Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
 const KILOBYTE: f64 = 1024.0;
+
+/// How much a pipe that reports room takes without blocking.
+pub(crate) const PIPE_BYTES: usize = if cfg!(target_os = "linux") { 4096 } else { 512 };
+
+/// Whether a write would return at once, now or within a time. It may return an error.
+pub(crate) fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
+    let timeout = Timespec::try_from(within).unwrap_or_default();
+    poll(&mut [PollFd::new(file, PollFlags::OUT)], Some(&timeout)) != Ok(0)
+}
+
+/// Whether a directory exists and is not to be written. Root could write despite its mode.
+pub(crate) fn is_read_only(directory: &Path) -> bool {
+    directory.metadata().is_ok_and(|metadata| {
+        metadata.permissions().readonly() || access(directory, Access::WRITE_OK).is_err()
+    })
+}
 
 /// This machine's name.
 pub(crate) fn hostname() -> Option<String> {
