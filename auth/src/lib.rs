@@ -8,6 +8,7 @@
 pub mod authenticate;
 pub mod authorize;
 pub mod impersonate;
+pub mod pem;
 pub mod percent;
 pub mod request_info;
 pub mod user;

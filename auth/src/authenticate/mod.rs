@@ -9,6 +9,7 @@ mod bearer;
 mod bootstrap;
 mod csv;
 mod front_proxy;
+mod jws;
 pub mod jwt;
 pub mod service_account;
 mod token;
@@ -32,6 +33,7 @@ pub use bootstrap::{
 };
 pub use csv::CsvError;
 pub use front_proxy::{FrontProxy, NameNotAllowed};
+pub use jws::RSA_BITS_MIN;
 pub use token::{Known, TokenAuthenticator, TokenUser};
 pub use token_cache::TokenCache;
 pub use token_file::{TokenFile, TokenFileError};
@@ -132,6 +134,15 @@ impl fmt::Display for AuthenticationError {
 
 impl std::error::Error for AuthenticationError {}
 
+/// The token of a request, from `Authorization` or from a WebSocket protocol.
+#[must_use]
+pub fn bearer_token(headers: &HeaderMap) -> Option<String> {
+    match Bearer::read(headers) {
+        Bearer::Token(token) => Some(token.to_string()),
+        Bearer::Absent | Bearer::ExtraSpace => web_socket::token(headers).ok()?,
+    }
+}
+
 /// Everything that can tell who is asking.
 #[derive(Default)]
 pub struct Authenticator {
@@ -192,13 +203,7 @@ impl Authenticator {
     /// if that would change nothing.
     #[must_use]
     pub fn issuer_to_ask(&self, headers: &HeaderMap) -> Option<String> {
-        let external = self.external.as_ref()?;
-        match Bearer::read(headers) {
-            Bearer::Token(token) => external.issuer_to_ask(&token),
-            Bearer::Absent | Bearer::ExtraSpace => {
-                external.issuer_to_ask(&web_socket::token(headers).ok()??)
-            }
-        }
+        self.external.as_ref()?.issuer_to_ask(&bearer_token(headers)?)
     }
 
     /// Removes everything that identified the sender, once it is known.

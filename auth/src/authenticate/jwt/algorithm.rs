@@ -64,7 +64,7 @@ impl SigningAlgorithm {
     }
 
     /// The algorithm in the library; `None` for the one that it does not know.
-    pub(super) fn jwt(self) -> Option<Algorithm> {
+    pub(crate) fn jwt(self) -> Option<Algorithm> {
         Some(match self {
             Self::Es256 => Algorithm::ES256,
             Self::Es384 => Algorithm::ES384,

@@ -3,34 +3,9 @@
 use std::cell::OnceCell;
 
 use api::decode::kind_of;
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use custom::authentication::Seen;
 use serde::Deserialize;
-use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
-
-/// The parts of a token's header that count.
-#[derive(Debug, Deserialize)]
-pub(super) struct Header {
-    pub(super) alg: String,
-    pub(super) kid: Option<String>,
-}
-
-/// Header and claims of a token, which nobody has verified yet.
-pub(super) fn unverified(token: &str) -> Option<(Header, Claims)> {
-    let mut parts = token.split('.');
-    let (Some(header), Some(payload), Some(_), None) =
-        (parts.next(), parts.next(), parts.next(), parts.next())
-    else {
-        return None;
-    };
-    Some((part(header)?, part(payload)?))
-}
-
-fn part<T: DeserializeOwned>(encoded: &str) -> Option<T> {
-    serde_json::from_slice(&URL_SAFE_NO_PAD.decode(encoded).ok()?).ok()
-}
+use serde_json::{Map, Number, Value};
 
 /// The claims of a token.
 #[derive(Debug, Deserialize)]
@@ -46,6 +21,15 @@ impl Claims {
     /// All of them, as expressions see them.
     pub(super) fn seen(&self) -> &Seen {
         self.seen.get_or_init(|| Seen::claims(Value::Object(self.members.clone())))
+    }
+
+    pub(super) fn get(&self, claim: &str) -> Option<&Value> {
+        self.members.get(claim)
+    }
+
+    /// Adds a distributed claim, before any expression has looked.
+    pub(super) fn insert(&mut self, claim: String, value: Value) {
+        self.members.insert(claim, value);
     }
 
     pub(super) fn has(&self, claim: &str) -> bool {
@@ -83,13 +67,20 @@ impl Claims {
         }
     }
 
-    /// Seconds since 1970; fractions are cut off.
-    pub(super) fn seconds(&self, claim: &str) -> Option<i64> {
-        let number = self.members.get(claim)?.as_number()?;
-        // Cutting off is meant, and numbers that are too large become the largest.
+    /// Seconds since 1970, as a number or a number in quotes; fractions are cut off.
+    pub(super) fn seconds(&self, claim: &str) -> Result<Option<i64>, String> {
+        let number = match self.members.get(claim) {
+            None | Some(Value::Null) => return Ok(None),
+            Some(Value::Number(number)) => Some(number.clone()),
+            Some(other) => other.as_str().and_then(|text| text.parse::<Number>().ok()),
+        };
+        let number = number.ok_or_else(|| {
+            let why = mismatch(&self.members[claim], "json.Number");
+            format!("oidc: failed to unmarshal claims: {why}")
+        })?;
         #[expect(clippy::cast_possible_truncation, reason = "saturates, which is what is wanted")]
         let cut = |number: f64| number as i64;
-        number.as_i64().or_else(|| number.as_f64().map(cut))
+        Ok(number.as_i64().or_else(|| number.as_f64().map(cut)))
     }
 }
 

@@ -4,14 +4,12 @@ use std::fmt;
 use std::sync::Arc;
 
 use arc_swap::ArcSwapOption;
-use jsonwebtoken::jwk::{AlgorithmParameters, EllipticCurve, Jwk, PublicKeyUse};
-use jsonwebtoken::{DecodingKey, Validation, decode};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::SigningAlgorithm;
-use super::claims::{Claims, unverified};
-use super::p521::P521Key;
+use crate::authenticate::jws::{CURVES, Header, Material, RSA_BITS_MIN};
 
 /// The most keys that are read of one set.
 const KEYS_MAX: usize = 256;
@@ -32,14 +30,7 @@ pub struct KeySet(Vec<Key>);
 
 struct Key {
     id: Option<String>,
-    public: PublicKey,
-}
-
-enum PublicKey {
-    /// One that the library knows how to use.
-    Known(DecodingKey),
-    /// One for `ES512`, which it does not.
-    P521(P521Key),
+    material: Material,
 }
 
 impl KeySet {
@@ -52,11 +43,11 @@ impl KeySet {
         struct Document {
             keys: Vec<Value>,
         }
-        let document: Document = serde_json::from_slice(text)?;
+        let document: Document = serde_json::from_str(&api::text::decode_lossy(text))?;
         if document.keys.len() > KEYS_MAX {
             return Err(KeySetError::TooMany);
         }
-        Ok(Self(document.keys.into_iter().filter_map(Key::read).collect()))
+        Ok(Self(document.keys.iter().filter_map(Key::read).collect()))
     }
 
     /// How many keys there are.
@@ -71,69 +62,44 @@ impl KeySet {
         self.0.is_empty()
     }
 
-    /// The keys with this id; all of them for a token that names none.
-    fn candidates(&self, id: Option<&str>) -> impl Iterator<Item = &Key> {
-        let fits = move |key: &&Key| id.is_none_or(|id| key.id.as_deref() == Some(id));
-        self.0.iter().filter(fits)
-    }
-
-    /// Whether there is a key with this id.
-    pub(super) fn has(&self, id: Option<&str>) -> bool {
-        self.candidates(id).next().is_some()
-    }
-
-    /// The claims of a token that one of the keys with this id signed so.
-    pub(super) fn verified(
-        &self,
-        id: Option<&str>,
-        algorithm: SigningAlgorithm,
-        token: &str,
-    ) -> Option<Claims> {
-        self.candidates(id).find_map(|key| key.verified(algorithm, token))
+    /// Checks a token's signature with the keys of its `kid`, or with all if it names none.
+    pub(super) fn verify(&self, token: &str, header: &Header) -> Result<(), String> {
+        let id = header.kid.as_deref().filter(|id| !id.is_empty());
+        let keys = self.0.iter().filter(|key| id.is_none() || key.id.as_deref() == id);
+        let mut keys = keys.map(|key| &key.material);
+        if keys.clone().any(|key| key.signed(token, header)) {
+            return Ok(());
+        }
+        Err(match keys.find_map(Material::too_few_bits) {
+            Some(bits) => format!(
+                "failed to verify signature: the issuer's RSA key has {bits} bits, and at least \
+                 {RSA_BITS_MIN} are required"
+            ),
+            None => "failed to verify signature: failed to verify id token signature".to_owned(),
+        })
     }
 }
 
 impl Key {
-    fn read(key: Value) -> Option<Self> {
-        let key: Jwk = serde_json::from_value(key).ok()?;
-        let is_pair = matches!(
-            key.algorithm,
-            AlgorithmParameters::EllipticCurve(_) | AlgorithmParameters::RSA(_)
-        );
-        if !is_pair || key.common.public_key_use == Some(PublicKeyUse::Encryption) {
+    /// Looks only at the fields that it needs: issuers fill the others in every way.
+    fn read(key: &Value) -> Option<Self> {
+        let number = |field: &str| {
+            let text = key[field].as_str()?.trim_end_matches('=');
+            URL_SAFE_NO_PAD.decode(text.replace('+', "-").replace('/', "_")).ok()
+        };
+        if key["use"] == "enc" {
             return None;
         }
-        let public = match &key.algorithm {
-            AlgorithmParameters::EllipticCurve(curve) if curve.curve == EllipticCurve::P521 => {
-                PublicKey::P521(P521Key::from_coordinates(&curve.x, &curve.y)?)
+        let material = match key["kty"].as_str()? {
+            "RSA" => Material::rsa(&number("n")?, &number("e")?),
+            "EC" => {
+                let curve = CURVES.into_iter().find(|curve| key["crv"] == curve.name)?;
+                Material::ec(curve, &number("x")?, &number("y")?)?
             }
-            _ => PublicKey::Known(DecodingKey::from_jwk(&key).ok()?),
+            _ => return None,
         };
-        Some(Self { public, id: key.common.key_id })
+        Some(Self { id: key["kid"].as_str().map(str::to_owned), material })
     }
-
-    fn verified(&self, algorithm: SigningAlgorithm, token: &str) -> Option<Claims> {
-        match (&self.public, algorithm.jwt()) {
-            (PublicKey::Known(key), Some(algorithm)) => {
-                let decoded = decode::<Claims>(token, key, &signature_only(algorithm));
-                decoded.ok().map(|decoded| decoded.claims)
-            }
-            (PublicKey::P521(key), None) => {
-                let (_, claims) = unverified(token)?;
-                key.signed(token).then_some(claims)
-            }
-            _ => None,
-        }
-    }
-}
-
-/// Times and audiences are checked elsewhere.
-fn signature_only(algorithm: jsonwebtoken::Algorithm) -> Validation {
-    let mut validation = Validation::new(algorithm);
-    validation.validate_exp = false;
-    validation.validate_aud = false;
-    validation.required_spec_claims.clear();
-    validation
 }
 
 impl fmt::Debug for KeySet {

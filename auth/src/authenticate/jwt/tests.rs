@@ -160,8 +160,48 @@ fn what_is_wrong_with_a_token_is_said_in_the_references_words() {
     ] {
         assert_eq!(user_of(issuer(), more).unwrap_err(), error);
     }
-    assert!(user_of(issuer(), json!({ "nbf": NOW + 301 })).is_err());
-    assert!(user_of(issuer(), json!({ "nbf": NOW + 300 })).is_ok());
+}
+
+#[test]
+fn a_token_may_come_one_minute_early_and_have_its_times_in_quotes() {
+    for (times, is_valid) in [
+        (json!({ "nbf": NOW + 60 }), true),
+        (json!({ "nbf": NOW + 61 }), false),
+        (json!({ "nbf": (NOW + 61).to_string() }), false),
+        (json!({ "nbf": "soon" }), false),
+        (json!({ "nbf": null, "exp": format!("{NOW}.5") }), true),
+    ] {
+        assert_eq!(user_of(issuer(), times.clone()).is_ok(), is_valid, "{times}");
+    }
+}
+
+#[test]
+fn keys_are_read_in_the_forms_that_issuers_publish() {
+    let pair = Pair::rsa("r", Algorithm::RS256);
+    let (token, modulus) = (pair.sign(&claims(json!({}))), pair.jwk()["n"].clone());
+    let modulus = URL_SAFE_NO_PAD.decode(modulus.as_str().unwrap()).unwrap();
+    let with = |field: &str, value: Value| {
+        let mut key = pair.jwk();
+        key[field] = value;
+        let keys = Arc::new(IssuerKeys::default());
+        keys.replace(KeySet::from_json(json!({ "keys": [key] }).to_string().as_bytes()).unwrap());
+        let tokens = ExternalTokens::default();
+        tokens.replace(vec![JwtTokens { issuer: issuer(), keys }]);
+        ask(&tokens, &token).map(drop)
+    };
+    for (field, value) in [
+        ("n", json!(URL_SAFE_NO_PAD.encode([&[0], modulus.as_slice()].concat()))),
+        ("n", json!(STANDARD.encode(&modulus))),
+        ("e", json!("AAEAAQ")),
+        ("alg", json!("RSA")),
+        ("use", json!("")),
+        ("key_ops", json!("verify")),
+        ("x5t", json!(null)),
+    ] {
+        assert_eq!(with(field, value), Ok(()), "{field}");
+    }
+    let short = with("n", json!(URL_SAFE_NO_PAD.encode(&modulus[..128]))).unwrap_err();
+    assert!(short.ends_with("the issuer's RSA key has 1024 bits, and at least 2048 are required"));
 }
 
 #[test]

@@ -3,15 +3,24 @@
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
+use serde_json::Value;
 use validation::text::go_quote;
 
-use super::claims::{Claims, Header, unverified};
-use super::{IssuerKeys, JwtIssuer, SigningAlgorithm};
+use super::claims::Claims;
+use super::distributed::{ClaimSource, Fetched};
+use super::{IssuerKeys, JwtIssuer, Source};
+use crate::authenticate::jws::{Header, unverified};
 use crate::authenticate::token::{TokenAuthenticator, TokenUser, implicit_audiences, quote_list};
-use crate::user::User;
 
 /// How much earlier than its time a token may come.
-const NOT_BEFORE_LEEWAY_SECONDS: i64 = 5 * 60;
+const NOT_BEFORE_LEEWAY_SECONDS: i64 = 60;
+
+/// The issuer that a token names, which nobody has verified.
+#[must_use]
+pub fn claimed_issuer(token: &str) -> Option<String> {
+    let (_, claims) = unverified::<Claims>(token)?;
+    claims.text("iss").ok().map(str::to_owned)
+}
 
 /// The tokens of one issuer.
 #[derive(Debug, Clone)]
@@ -23,30 +32,42 @@ pub struct JwtTokens {
 }
 
 impl JwtTokens {
-    fn user(
+    /// The value of a distributed claim in the JWT that its endpoint returned.
+    ///
+    /// # Errors
+    ///
+    /// Why that is no valid token of this issuer with that claim.
+    pub fn distributed_claim(
         &self,
-        header: &Header,
-        claims: &Claims,
-        token: &str,
-        now: i64,
-    ) -> Result<User, String> {
-        let verified = self
-            .verify(header, claims, token, now)
-            .map_err(|why| format!("oidc: verify token: {why}"))?;
-        self.issuer.user(&verified)
+        source: &ClaimSource,
+        jwt: &str,
+        now_unix_seconds: i64,
+    ) -> Result<Value, String> {
+        let own = unverified::<Claims>(jwt);
+        let own = own.filter(|(_, claims)| claims.text("iss") == Ok(&self.issuer.url));
+        let (header, claims) = own.ok_or("verify distributed claim token: oidc: malformed jwt")?;
+        self.verify(&header, &claims, jwt, now_unix_seconds)
+            .map_err(|why| format!("verify distributed claim token: {why}"))?;
+        claims.get(&source.claim).cloned().ok_or_else(|| {
+            format!(
+                "jwt returned by distributed claim endpoint {} did not contain claim: {}",
+                go_quote(&source.endpoint),
+                source.claim
+            )
+        })
     }
 
-    /// The claims, once times, signature and audience are known to be right.
+    /// Checks times, signature and audience.
     fn verify(
         &self,
         header: &Header,
         claims: &Claims,
         token: &str,
         now: i64,
-    ) -> Result<Claims, String> {
+    ) -> Result<(), String> {
         check_times(claims, now)?;
-        let algorithm = self.algorithm(&header.alg)?;
-        let verified = self.check_signature(header, algorithm, token)?;
+        self.check_algorithm(&header.alg)?;
+        self.check_signature(header, token)?;
         let own = claims.texts("aud").unwrap_or_default();
         let audiences = &self.issuer.audiences;
         if !audiences.iter().any(|audience| own.contains(&audience.as_str())) {
@@ -59,51 +80,45 @@ impl JwtTokens {
                 quote_list(&own)
             ));
         }
-        Ok(verified)
+        Ok(())
     }
 
-    fn algorithm(&self, name: &str) -> Result<SigningAlgorithm, String> {
-        let allowed = &self.issuer.algorithms;
-        let known = allowed.iter().copied().find(|algorithm| algorithm.name() == name);
-        known.ok_or_else(|| {
-            let names: Vec<_> = allowed.iter().map(|known| known.name().to_owned()).collect();
-            format!(
-                "oidc: id token signed with unsupported algorithm, expected {} got {}",
-                quote_list(&names),
-                go_quote(name)
-            )
-        })
+    fn check_algorithm(&self, name: &str) -> Result<(), String> {
+        let allowed = self.issuer.algorithms.iter().map(|algorithm| algorithm.name());
+        if allowed.clone().any(|allowed| allowed == name) {
+            return Ok(());
+        }
+        Err(format!(
+            "oidc: id token signed with unsupported algorithm, expected {} got {}",
+            quote_list(&allowed.map(str::to_owned).collect::<Vec<_>>()),
+            go_quote(name)
+        ))
     }
 
-    fn check_signature(
-        &self,
-        header: &Header,
-        algorithm: SigningAlgorithm,
-        token: &str,
-    ) -> Result<Claims, String> {
-        let keys = self.keys.current().ok_or("oidc: authenticator not initialized")?;
-        keys.verified(header.kid.as_deref(), algorithm, token).ok_or_else(|| {
-            "failed to verify signature: failed to verify id token signature".to_owned()
-        })
+    fn check_signature(&self, header: &Header, token: &str) -> Result<(), String> {
+        self.keys.current().ok_or("oidc: authenticator not initialized")?.verify(token, header)
     }
 
-    /// Whether the token names a key that has not been fetched.
-    fn lacks_key_of(&self, header: &Header) -> bool {
-        let keys = self.keys.current();
-        keys.is_none_or(|keys| !keys.has(header.kid.as_deref()))
+    /// Where the groups are, if the token leaves them to an endpoint.
+    fn groups_source(&self, claims: &Claims) -> Result<Option<ClaimSource>, String> {
+        match &self.issuer.groups {
+            Some(Source::Claim(groups)) => ClaimSource::of(claims, &groups.claim),
+            Some(Source::Expression(_)) | None => Ok(None),
+        }
     }
 }
 
 /// Times are checked here, by the caller's clock.
 fn check_times(claims: &Claims, now: i64) -> Result<(), String> {
-    match claims.seconds("exp") {
+    claims.seconds("iat")?;
+    match claims.seconds("exp")? {
         Some(expires) if now <= expires => {}
         Some(expires) => {
             return Err(format!("oidc: token is expired (Token Expiry: {expires})"));
         }
         None => return Err("oidc: token is expired (Token Expiry: none)".to_owned()),
     }
-    match claims.seconds("nbf") {
+    match claims.seconds("nbf")? {
         Some(not_before) if now.saturating_add(NOT_BEFORE_LEEWAY_SECONDS) < not_before => {
             Err(format!("oidc: current time {now} before the nbf (not before) time: {not_before}"))
         }
@@ -115,6 +130,7 @@ fn check_times(claims: &Claims, now: i64) -> Result<(), String> {
 #[derive(Debug, Clone, Default)]
 pub struct ExternalTokens {
     current: Arc<ArcSwap<Vec<JwtTokens>>>,
+    fetched: Arc<Fetched>,
     api_audiences: Vec<String>,
 }
 
@@ -122,7 +138,7 @@ impl ExternalTokens {
     /// Trusts nobody yet; tokens count as meant for these audiences.
     #[must_use]
     pub fn new(api_audiences: Vec<String>) -> Self {
-        Self { current: Arc::default(), api_audiences }
+        Self { api_audiences, ..Self::default() }
     }
 
     /// Trusts these issuers from now on, and no others.
@@ -130,14 +146,36 @@ impl ExternalTokens {
         self.current.store(Arc::new(issuers));
     }
 
-    /// The issuer of a token that cannot be judged before keys are fetched again.
+    /// The issuer of a token that none of its known keys signed, so that they may have changed.
     #[must_use]
     pub fn issuer_to_ask(&self, token: &str) -> Option<String> {
         let (header, claims) = unverified(token)?;
         let issuers = self.current.load();
-        let issuer = issuers.iter().find(|known| claims.text("iss") == Ok(&known.issuer.url))?;
-        issuer.lacks_key_of(&header).then(|| issuer.issuer.url.clone())
+        let issuer = issuer_of(&issuers, &claims)?;
+        issuer.check_algorithm(&header.alg).ok()?;
+        issuer.check_signature(&header, token).is_err().then(|| issuer.issuer.url.clone())
     }
+
+    /// The distributed claim that a valid token still lacks. A forged token names none, so it
+    /// cannot make the server call a URL.
+    #[must_use]
+    pub fn claim_to_fetch(&self, token: &str, now_unix_seconds: i64) -> Option<ClaimSource> {
+        let (header, claims) = unverified(token)?;
+        let issuers = self.current.load();
+        let issuer = issuer_of(&issuers, &claims)?;
+        let source = issuer.groups_source(&claims).ok()??;
+        issuer.verify(&header, &claims, token, now_unix_seconds).ok()?;
+        (!matches!(self.fetched.get(token, now_unix_seconds), Some(Ok(_)))).then_some(source)
+    }
+
+    /// Hands over what came of fetching a token's distributed claim.
+    pub fn supply_claim(&self, token: &str, value: Result<Value, String>, now_unix_seconds: i64) {
+        self.fetched.put(token, value, now_unix_seconds);
+    }
+}
+
+fn issuer_of<'i>(issuers: &'i [JwtTokens], claims: &Claims) -> Option<&'i JwtTokens> {
+    issuers.iter().find(|known| claims.text("iss") == Ok(&known.issuer.url))
 }
 
 impl TokenAuthenticator for ExternalTokens {
@@ -147,14 +185,21 @@ impl TokenAuthenticator for ExternalTokens {
         audiences: &[String],
         now_unix_seconds: i64,
     ) -> Result<Option<TokenUser>, String> {
-        let Some((header, claims)) = unverified(token) else { return Ok(None) };
+        let Some((header, mut claims)) = unverified(token) else { return Ok(None) };
         let issuers = self.current.load();
-        let issuer = issuers.iter().find(|known| claims.text("iss") == Ok(&known.issuer.url));
-        let Some(issuer) = issuer else { return Ok(None) };
+        let Some(issuer) = issuer_of(&issuers, &claims) else { return Ok(None) };
         let Some(audiences) = implicit_audiences(&self.api_audiences, audiences) else {
             return Ok(None);
         };
-        let user = issuer.user(&header, &claims, token, now_unix_seconds)?;
-        Ok(Some(TokenUser { user, audiences }))
+        issuer
+            .verify(&header, &claims, token, now_unix_seconds)
+            .map_err(|why| format!("oidc: verify token: {why}"))?;
+        let not_expanded = |why| format!("oidc: could not expand distributed claims: {why}");
+        if let Some(source) = issuer.groups_source(&claims).map_err(not_expanded)? {
+            let value = self.fetched.get(token, now_unix_seconds);
+            let value = value.unwrap_or_else(|| Err("they were not fetched".to_owned()));
+            claims.insert(source.claim, value.map_err(not_expanded)?);
+        }
+        Ok(Some(TokenUser { user: issuer.issuer.user(&claims)?, audiences }))
     }
 }

@@ -5,7 +5,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde::Serialize;
 
-use super::keys::{KeyAlgorithm, Material, PublicKey};
+use super::keys::PublicKey;
+use crate::authenticate::jws::Material;
 
 /// The public keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -74,7 +75,7 @@ impl JsonWebKey {
             kty: "RSA",
             kid: key.id().to_owned(),
             crv: None,
-            alg: key.algorithm().name(),
+            alg: key.signing_algorithm().name(),
             x: None,
             y: None,
             n: None,
@@ -84,9 +85,8 @@ impl JsonWebKey {
             Material::Rsa { modulus, exponent } => {
                 Self { n: number(modulus), e: number(exponent), ..empty }
             }
-            Material::Ec { algorithm, x, y } => {
-                let curve = if *algorithm == KeyAlgorithm::Es384 { "P-384" } else { "P-256" };
-                Self { kty: "EC", crv: Some(curve), x: number(x), y: number(y), ..empty }
+            Material::Ec { curve, x, y } => {
+                Self { kty: "EC", crv: Some(curve.name), x: number(x), y: number(y), ..empty }
             }
         }
     }
@@ -96,7 +96,8 @@ impl OpenIdConfiguration {
     /// The configuration of an issuer whose keys can be fetched at `jwks_uri`.
     #[must_use]
     pub fn new(issuer: &str, jwks_uri: &str, keys: &[PublicKey]) -> Self {
-        let mut algorithms: Vec<_> = keys.iter().map(|key| key.algorithm().name()).collect();
+        let mut algorithms: Vec<_> =
+            keys.iter().map(|key| key.signing_algorithm().name()).collect();
         algorithms.sort_unstable();
         algorithms.dedup();
         Self {

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::Header;
 use serde::Serialize;
+use serde_json::json;
 
 use super::claims::{Audiences, Claims, ObjectRef, PrivateClaims};
 use super::keys::SigningKey;
@@ -68,9 +68,7 @@ impl TokenIssuer {
         now_unix_seconds: i64,
     ) -> Result<String, IssueError> {
         let public = self.key.public();
-        let mut header = Header::new(public.algorithm().jwt());
-        header.typ = None;
-        header.kid = Some(public.id().to_owned());
+        let header = json!({ "alg": public.signing_algorithm().name(), "kid": public.id() });
         let claims = self.claims(spec, id, now_unix_seconds);
         let message = format!("{}.{}", encode(&header)?, encode(&claims)?);
         let signature = self.key.signer.sign(message.as_bytes())?;

@@ -6,20 +6,20 @@ use std::sync::Arc;
 
 use aws_lc_rs::digest::{SHA256, digest};
 use aws_lc_rs::encoding::{AsDer, PublicKeyX509Der};
-use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{
-    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _,
-    RsaKeyPair, RsaPublicKeyComponents,
+    ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING,
+    ECDSA_P521_SHA512_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RsaKeyPair,
+    RsaPublicKeyComponents,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey};
-use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer, SubjectPublicKeyInfo, X509Certificate};
 use x509_parser::public_key::{PublicKey as ParsedKey, RSAPublicKey};
 
-use super::pem;
 use super::signer::Signer;
+use crate::authenticate::jws::Material;
+use crate::authenticate::jwt::SigningAlgorithm;
+use crate::pem::{self, Block};
 
 /// Keys that cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -46,7 +46,7 @@ pub enum KeyError {
     Generation,
 }
 
-/// How tokens are signed; follows from the key.
+/// How tokens are signed. It has no name for `ES512`; [`SigningAlgorithm`] has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum KeyAlgorithm {
     /// ECDSA on P-256 with SHA-256.
@@ -67,14 +67,6 @@ impl KeyAlgorithm {
             Self::Rs256 => "RS256",
         }
     }
-
-    pub(super) fn jwt(self) -> Algorithm {
-        match self {
-            Self::Es256 => Algorithm::ES256,
-            Self::Es384 => Algorithm::ES384,
-            Self::Rs256 => Algorithm::RS256,
-        }
-    }
 }
 
 /// A key that verifies tokens.
@@ -83,14 +75,6 @@ pub struct PublicKey {
     /// base64url of the SHA-256 of the key in DER.
     id: String,
     pub(super) material: Material,
-    pub(super) decoding: DecodingKey,
-}
-
-/// The numbers of a public key, big-endian.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Material {
-    Rsa { modulus: Vec<u8>, exponent: Vec<u8> },
-    Ec { algorithm: KeyAlgorithm, x: Vec<u8>, y: Vec<u8> },
 }
 
 impl PublicKey {
@@ -102,35 +86,38 @@ impl PublicKey {
 
     /// How tokens of this key are signed.
     #[must_use]
-    pub fn algorithm(&self) -> KeyAlgorithm {
+    pub fn signing_algorithm(&self) -> SigningAlgorithm {
         match &self.material {
-            Material::Rsa { .. } => KeyAlgorithm::Rs256,
-            Material::Ec { algorithm, .. } => *algorithm,
+            Material::Rsa { .. } => SigningAlgorithm::Rs256,
+            Material::Ec { curve, .. } => curve.algorithm,
+        }
+    }
+
+    /// The same as release 0.1.0 named it. Prefer [`Self::signing_algorithm`]: a key on P-521,
+    /// which that release did not read, counts as the nearest here.
+    #[must_use]
+    pub fn algorithm(&self) -> KeyAlgorithm {
+        match self.signing_algorithm() {
+            SigningAlgorithm::Es256 => KeyAlgorithm::Es256,
+            SigningAlgorithm::Es384 | SigningAlgorithm::Es512 => KeyAlgorithm::Es384,
+            _ => KeyAlgorithm::Rs256,
         }
     }
 
     /// Reads a `SubjectPublicKeyInfo`; `None` if it is no key that can be used.
     fn from_spki(der: &[u8]) -> Option<Self> {
         let (_, info) = SubjectPublicKeyInfo::from_der(der).ok()?;
-        let (material, decoding) = match info.parsed().ok()? {
-            ParsedKey::RSA(key) => {
-                let (modulus, exponent) = (trim(key.modulus), trim(key.exponent));
-                let decoding = DecodingKey::from_rsa_raw_components(modulus, exponent);
-                (Material::Rsa { modulus: modulus.to_vec(), exponent: exponent.to_vec() }, decoding)
-            }
-            ParsedKey::EC(point) => {
-                let point = point.data();
-                (ec_material(point)?, DecodingKey::from_ec_der(point))
-            }
+        let material = match info.parsed().ok()? {
+            ParsedKey::RSA(key) => Material::rsa(key.modulus, key.exponent),
+            ParsedKey::EC(point) => Material::of_point(point.data())?,
             _ => return None,
         };
-        let id = URL_SAFE_NO_PAD.encode(digest(&SHA256, der));
-        Some(Self { id, material, decoding })
+        Some(Self { id: URL_SAFE_NO_PAD.encode(digest(&SHA256, der)), material })
     }
 
     /// Reads one PEM block; private keys give their public half.
-    fn from_block(block: &Pem) -> Option<Self> {
-        let der = block.contents.as_slice();
+    fn from_block(block: &Block) -> Option<Self> {
+        let der = block.der.as_slice();
         match block.label.as_str() {
             "PUBLIC KEY" => Self::from_spki(der),
             "RSA PUBLIC KEY" => {
@@ -160,7 +147,7 @@ impl fmt::Debug for PublicKey {
 /// # Errors
 /// [`KeyError`] if the text is not PEM or holds no key that can be used.
 pub fn public_keys(text: &[u8]) -> Result<Vec<PublicKey>, KeyError> {
-    let keys: Vec<_> = pem::blocks(text)?.iter().filter_map(PublicKey::from_block).collect();
+    let keys: Vec<_> = blocks(text)?.iter().filter_map(PublicKey::from_block).collect();
     if keys.is_empty() { Err(KeyError::NoPublicKeys) } else { Ok(keys) }
 }
 
@@ -185,7 +172,7 @@ impl SigningKey {
     /// # Errors
     /// [`KeyError`] if the text is not PEM or holds no key that can be used.
     pub fn from_pem(text: &[u8]) -> Result<Self, KeyError> {
-        pem::blocks(text)?.iter().find_map(Self::from_block).ok_or(KeyError::NoPrivateKey)
+        blocks(text)?.iter().find_map(Self::from_block).ok_or(KeyError::NoPrivateKey)
     }
 
     /// The same from a file (`--service-account-signing-key-file`).
@@ -201,10 +188,11 @@ impl SigningKey {
     /// # Errors
     /// [`KeyError::Generation`] if the system gives no randomness.
     pub fn generate_pem() -> Result<String, KeyError> {
-        let curve = &ECDSA_P256_SHA256_FIXED_SIGNING;
-        let document = EcdsaKeyPair::generate_pkcs8(curve, &SystemRandom::new())
-            .map_err(|_| KeyError::Generation)?;
-        Ok(pem::encode("PRIVATE KEY", document.as_ref()))
+        // By ring: AWS-LC's first random number takes over 100 ms.
+        let curve = &ring::signature::ECDSA_P256_SHA256_FIXED_SIGNING;
+        let random = ring::rand::SystemRandom::new();
+        let document = ring::signature::EcdsaKeyPair::generate_pkcs8(curve, &random);
+        Ok(pem::encode("PRIVATE KEY", document.map_err(|_| KeyError::Generation)?.as_ref()))
     }
 
     /// The public half.
@@ -213,40 +201,26 @@ impl SigningKey {
         &self.public
     }
 
-    fn new(spki: &[u8], encoding: EncodingKey) -> Option<Self> {
-        let public = PublicKey::from_spki(spki)?;
-        Some(Self { signer: Arc::new(Signer::new(encoding, public.algorithm())), public })
-    }
-
-    fn from_block(block: &Pem) -> Option<Self> {
-        let der = block.contents.as_slice();
-        match block.label.as_str() {
-            "RSA PRIVATE KEY" => Self::from_rsa(&RsaKeyPair::from_der(der).ok()?, block),
-            "EC PRIVATE KEY" => Self::from_ec(der),
-            "PRIVATE KEY" => match RsaKeyPair::from_pkcs8(der) {
-                Ok(pair) => Self::from_rsa(&pair, block),
-                Err(_) => Self::from_ec(der),
-            },
-            _ => None,
+    /// The label is not trusted to name the format, since tools mix them up.
+    fn from_block(block: &Block) -> Option<Self> {
+        let der = block.is_private_key().then_some(block.der.as_slice())?;
+        if let Ok(pair) = RsaKeyPair::from_der(der).or_else(|_| RsaKeyPair::from_pkcs8(der)) {
+            let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
+            let public = PublicKey::from_spki(spki.as_ref())?;
+            return Some(Self { public, signer: Arc::new(Signer::rsa(pair, der)) });
         }
-    }
-
-    fn from_rsa(pair: &RsaKeyPair, block: &Pem) -> Option<Self> {
-        let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
-        let text = pem::encode(&block.label, &block.contents);
-        let encoding = EncodingKey::from_rsa_pem(text.as_bytes()).ok()?;
-        Self::new(spki.as_ref(), encoding)
-    }
-
-    /// Takes PKCS#8 as well as SEC 1.
-    fn from_ec(der: &[u8]) -> Option<Self> {
-        let curves = [&ECDSA_P256_SHA256_FIXED_SIGNING, &ECDSA_P384_SHA384_FIXED_SIGNING];
+        let curves = [
+            &ECDSA_P256_SHA256_FIXED_SIGNING,
+            &ECDSA_P384_SHA384_FIXED_SIGNING,
+            &ECDSA_P521_SHA512_FIXED_SIGNING,
+        ];
+        // Takes PKCS#8 as well as SEC 1.
         let pair = curves
             .into_iter()
             .find_map(|curve| EcdsaKeyPair::from_private_key_der(curve, der).ok())?;
         let spki: PublicKeyX509Der<'_> = pair.public_key().as_der().ok()?;
-        let encoding = EncodingKey::from_ec_der(pair.to_pkcs8v1().ok()?.as_ref());
-        Self::new(spki.as_ref(), encoding)
+        let public = PublicKey::from_spki(spki.as_ref())?;
+        Some(Self { public, signer: Arc::new(Signer::ecdsa(pair)) })
     }
 }
 
@@ -257,18 +231,19 @@ impl fmt::Debug for SigningKey {
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, KeyError> {
-    std::fs::read(path).map_err(|source| KeyError::Unreadable { path: path.to_owned(), source })
+    api::text::read_bytes(path)
+        .map_err(|source| KeyError::Unreadable { path: path.to_owned(), source })
 }
 
-/// Coordinates of an uncompressed point; its length tells the curve.
-fn ec_material(point: &[u8]) -> Option<Material> {
-    let algorithm = match point.len() {
-        65 => KeyAlgorithm::Es256,
-        97 => KeyAlgorithm::Es384,
-        _ => return None,
-    };
-    let (x, y) = point.strip_prefix(&[4])?.split_at(point.len() / 2);
-    Some(Material::Ec { algorithm, x: x.to_vec(), y: y.to_vec() })
+/// The blocks of a file. A broken one is an error only if there is no other.
+fn blocks(file: &[u8]) -> Result<Vec<Block>, KeyError> {
+    let blocks = pem::blocks(&pem::text_of_file(file));
+    match blocks.first() {
+        Some(Err(broken)) if blocks.iter().all(Result::is_err) => {
+            Err(KeyError::Pem(broken.to_string()))
+        }
+        _ => Ok(blocks.into_iter().flatten().collect()),
+    }
 }
 
 /// DER puts a zero before numbers whose first bit is set.

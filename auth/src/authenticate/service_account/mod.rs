@@ -5,7 +5,6 @@ mod claims;
 mod discovery;
 mod issue;
 mod keys;
-mod pem;
 mod signer;
 #[cfg(test)]
 mod tests;

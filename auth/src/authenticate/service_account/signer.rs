@@ -1,11 +1,10 @@
 //! Signs tokens with ring where it takes the key.
 //!
-//! jsonwebtoken signs with AWS-LC, whose first random number costs over 100 ms, and every start
-//! signs a token for the kubeconfig.
+//! AWS-LC's first random number costs over 100 ms, and every start signs a token for the kubeconfig.
 
+use aws_lc_rs::signature as aws;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::EncodingKey;
 use jsonwebtoken::errors::{Error, ErrorKind};
 use ring::rand::SystemRandom;
 use ring::signature::{
@@ -13,50 +12,58 @@ use ring::signature::{
     RSA_PKCS1_SHA256, RsaKeyPair,
 };
 
-use super::keys::KeyAlgorithm;
-
 pub(super) enum Signer {
     Ecdsa(Box<EcdsaKeyPair>),
     Rsa(Box<RsaKeyPair>),
-    /// A key that ring rejects, such as RSA above 4,096 bits.
-    Other(EncodingKey, KeyAlgorithm),
+    /// A key on P-521.
+    OtherEcdsa(aws::EcdsaKeyPair),
+    /// A key above 4,096 bits, or with a small exponent.
+    OtherRsa(aws::RsaKeyPair),
 }
 
 impl Signer {
-    pub(super) fn new(key: EncodingKey, algorithm: KeyAlgorithm) -> Self {
-        let ecdsa = |curve| {
-            EcdsaKeyPair::from_pkcs8(curve, key.as_bytes(), &SystemRandom::new())
-                .map(Box::new)
-                .map(Self::Ecdsa)
-        };
-        let ring = match algorithm {
-            KeyAlgorithm::Es256 => ecdsa(&ECDSA_P256_SHA256_FIXED_SIGNING),
-            KeyAlgorithm::Es384 => ecdsa(&ECDSA_P384_SHA384_FIXED_SIGNING),
-            KeyAlgorithm::Rs256 => {
-                RsaKeyPair::from_der(key.as_bytes()).map(Box::new).map(Self::Rsa)
-            }
-        };
-        ring.unwrap_or(Self::Other(key, algorithm))
+    /// `der` is the same key in PKCS#1 or PKCS#8.
+    pub(super) fn rsa(key: aws::RsaKeyPair, der: &[u8]) -> Self {
+        let ring = RsaKeyPair::from_der(der).or_else(|_| RsaKeyPair::from_pkcs8(der));
+        ring.map_or(Self::OtherRsa(key), |key| Self::Rsa(Box::new(key)))
+    }
+
+    pub(super) fn ecdsa(key: aws::EcdsaKeyPair) -> Self {
+        let curves = [&ECDSA_P256_SHA256_FIXED_SIGNING, &ECDSA_P384_SHA384_FIXED_SIGNING];
+        let ring = key.to_pkcs8v1().ok().and_then(|pkcs8| {
+            let load =
+                |curve| EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &SystemRandom::new());
+            curves.into_iter().find_map(|curve| load(curve).ok())
+        });
+        ring.map_or(Self::OtherEcdsa(key), |key| Self::Ecdsa(Box::new(key)))
     }
 
     /// The signature of a message, in base64url.
     pub(super) fn sign(&self, message: &[u8]) -> Result<String, Error> {
-        let random = SystemRandom::new();
-        match self {
-            Self::Ecdsa(key) => {
-                let signature =
-                    key.sign(&random, message).map_err(|_| ErrorKind::InvalidEcdsaKey)?;
-                Ok(URL_SAFE_NO_PAD.encode(signature))
+        let (random, aws_random) = (SystemRandom::new(), aws_lc_rs::rand::SystemRandom::new());
+        let signature = match self {
+            Self::Ecdsa(key) => key
+                .sign(&random, message)
+                .map_err(|_| ErrorKind::InvalidEcdsaKey)?
+                .as_ref()
+                .to_vec(),
+            Self::OtherEcdsa(key) => {
+                let signature = key.sign(&aws_random, message);
+                signature.map_err(|_| ErrorKind::InvalidEcdsaKey)?.as_ref().to_vec()
             }
             Self::Rsa(key) => {
                 let mut signature = vec![0; key.public().modulus_len()];
                 key.sign(&RSA_PKCS1_SHA256, &random, message, &mut signature)
                     .map_err(|_| ErrorKind::RsaFailedSigning)?;
-                Ok(URL_SAFE_NO_PAD.encode(signature))
+                signature
             }
-            Self::Other(key, algorithm) => {
-                jsonwebtoken::crypto::sign(message, key, algorithm.jwt())
+            Self::OtherRsa(key) => {
+                let mut signature = vec![0; key.public_modulus_len()];
+                key.sign(&aws::RSA_PKCS1_SHA256, &aws_random, message, &mut signature)
+                    .map_err(|_| ErrorKind::RsaFailedSigning)?;
+                signature
             }
-        }
+        };
+        Ok(URL_SAFE_NO_PAD.encode(signature))
     }
 }

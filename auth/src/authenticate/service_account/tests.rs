@@ -238,6 +238,7 @@ const RSA_PUBLIC_PKCS1: &[u8] = include_bytes!("../../../tests/data/keys/rsa-pub
 const EC_SEC1: &[u8] = include_bytes!("../../../tests/data/keys/ec-sec1.pem");
 const EC_P384: &[u8] = include_bytes!("../../../tests/data/keys/ec-p384.pem");
 const RSA_EXPONENT_3: &[u8] = include_bytes!("../../../tests/data/keys/rsa-exponent-3.pem");
+const EC_P521: &[u8] = include_bytes!("../../../tests/data/keys/ec-p521.pem");
 const EC_CERTIFICATE: &[u8] = include_bytes!("../../../tests/data/keys/ec-certificate.pem");
 /// base64url SHA-256 of `rsa-public.pem` in DER, computed with other tools.
 const RSA_KEY_ID: &str = include_str!("../../../tests/data/keys/rsa-key-id.txt");
@@ -252,7 +253,10 @@ fn every_form_of_private_key_signs_what_its_public_form_verifies() {
     ] {
         let key = SigningKey::from_pem(private).unwrap();
         assert_eq!(key.public().algorithm().name(), algorithm);
-        assert!(!matches!(*key.signer, signer::Signer::Other(..)), "ring takes {algorithm} keys");
+        assert!(
+            matches!(*key.signer, signer::Signer::Rsa(_) | signer::Signer::Ecdsa(_)),
+            "ring takes {algorithm} keys"
+        );
         let issuer = TokenIssuer { issuer: ISSUER.to_owned(), key };
         let token = issuer.issue(&spec(), "id", NOW).unwrap();
         let keys = public_keys(public).unwrap();
@@ -264,11 +268,16 @@ fn every_form_of_private_key_signs_what_its_public_form_verifies() {
 
 #[test]
 fn a_key_that_ring_rejects_still_signs() {
-    let key = SigningKey::from_pem(RSA_EXPONENT_3).unwrap();
-    assert!(matches!(*key.signer, signer::Signer::Other(..)));
-    let issuer = TokenIssuer { issuer: ISSUER.to_owned(), key };
-    let token = issuer.issue(&spec(), "id", NOW).unwrap();
-    assert!(verifier(&issuer, objects()).authenticate_token(&token, &[], NOW).unwrap().is_some());
+    for (pem, algorithm) in [(RSA_EXPONENT_3, "RS256"), (EC_P521, "ES512")] {
+        let key = SigningKey::from_pem(pem).unwrap();
+        assert!(matches!(*key.signer, signer::Signer::OtherRsa(_) | signer::Signer::OtherEcdsa(_)));
+        assert_eq!(JsonWebKeySet::new(&public_keys(pem).unwrap()).keys[0].alg, algorithm);
+        let issuer = TokenIssuer { issuer: ISSUER.to_owned(), key };
+        let token = issuer.issue(&spec(), "id", NOW).unwrap();
+        assert!(
+            verifier(&issuer, objects()).authenticate_token(&token, &[], NOW).unwrap().is_some()
+        );
+    }
 }
 
 #[test]

@@ -2,15 +2,12 @@
 
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use jsonwebtoken::errors::ErrorKind;
-use jsonwebtoken::{Validation, decode, decode_header};
 use serde::Deserialize;
 use validation::text::go_quote;
 
 use super::claims::{Claims, ObjectRef};
 use super::keys::PublicKey;
+use crate::authenticate::jws::unverified;
 use crate::authenticate::token::{TokenAuthenticator, TokenUser, intersect, quote_list};
 use crate::user::{
     CREDENTIAL_ID_KEY, NODE_NAME_KEY, NODE_UID_KEY, POD_NAME_KEY, POD_UID_KEY, ServiceAccountName,
@@ -99,32 +96,17 @@ impl ServiceAccountTokens {
         struct Issuer {
             iss: String,
         }
-        let mut parts = token.split('.');
-        let (Some(_), Some(payload), Some(_), None) =
-            (parts.next(), parts.next(), parts.next(), parts.next())
-        else {
-            return false;
-        };
-        URL_SAFE_NO_PAD
-            .decode(payload)
-            .ok()
-            .and_then(|json| serde_json::from_slice::<Issuer>(&json).ok())
-            .is_some_and(|issuer| self.issuers.contains(&issuer.iss))
+        unverified(token).is_some_and(|(_, Issuer { iss })| self.issuers.contains(&iss))
     }
 
     fn verify_signature(&self, token: &str) -> Result<Claims, String> {
-        let header = decode_header(token).map_err(|error| error.to_string())?;
-        let mut last_error = "invalid signature, no keys found".to_owned();
-        for key in self.candidates(header.kid.as_deref()) {
-            match decode::<Claims>(token, &key.decoding, &signature_only(key)) {
-                Ok(decoded) => return Ok(decoded.claims),
-                Err(error) if *error.kind() == ErrorKind::InvalidSignature => {
-                    WRONG_SIGNATURE.clone_into(&mut last_error);
-                }
-                Err(error) => last_error = error.to_string(),
-            }
+        let (header, claims) = unverified(token).ok_or("the token's claims are malformed")?;
+        let keys = self.candidates(header.kid.as_deref());
+        if keys.is_empty() {
+            return Err("invalid signature, no keys found".to_owned());
         }
-        Err(last_error)
+        let is_signed = keys.iter().any(|key| key.material.signed(token, &header));
+        if is_signed { Ok(claims) } else { Err(WRONG_SIGNATURE.to_owned()) }
     }
 
     /// The key that the token names, or all keys if it names none that is known.
@@ -189,15 +171,6 @@ impl ServiceAccountTokens {
         }
         Ok(())
     }
-}
-
-/// Times and audiences are checked here, by the caller's clock.
-fn signature_only(key: &PublicKey) -> Validation {
-    let mut validation = Validation::new(key.algorithm().jwt());
-    validation.validate_exp = false;
-    validation.validate_aud = false;
-    validation.required_spec_claims.clear();
-    validation
 }
 
 fn check_times(claims: &Claims, now: i64) -> Result<(), &'static str> {

@@ -1,0 +1,83 @@
+//! Distributed claims (OpenID Connect Core 1.0, 5.6.2): a token names a URL in place of the groups.
+//!
+//! The caller fetches from that URL and hands the result over. Authentication only looks it up.
+
+use std::collections::BTreeMap;
+
+use parking_lot::Mutex;
+use serde::Deserialize;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+
+use super::claims::Claims;
+
+/// How long a fetched claim is used: as long as an authenticated token is cached.
+const TTL_SECONDS: i64 = 10;
+const ENTRIES_MAX: usize = 4096;
+
+/// Where the value of a claim is to be fetched.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ClaimSource {
+    /// The claim's name.
+    pub claim: String,
+    /// The URL that responds with a JWT that has the claim.
+    pub endpoint: String,
+    /// The bearer token for that URL; may be empty.
+    pub access_token: String,
+}
+
+impl ClaimSource {
+    /// The source of a claim that the token does not have itself.
+    pub(super) fn of(claims: &Claims, claim: &str) -> Result<Option<Self>, String> {
+        #[derive(Default, Deserialize)]
+        #[serde(default)]
+        struct Endpoint {
+            endpoint: String,
+            access_token: String,
+        }
+        let Some(names) = claims.get("_claim_names").filter(|_| !claims.has(claim)) else {
+            return Ok(None);
+        };
+        let names = Option::<BTreeMap<String, String>>::deserialize(names)
+            .map_err(|why| format!("oidc: error parsing distributed claim names: {why}"))?;
+        let sources = claims.get("_claim_sources").ok_or("oidc: no claim sources")?;
+        let sources = Option::<BTreeMap<String, Endpoint>>::deserialize(sources)
+            .map_err(|why| format!("oidc: could not parse claim sources: {why}"))?;
+        let Some(name) = names.unwrap_or_default().remove(claim) else { return Ok(None) };
+        let source = sources.unwrap_or_default().remove(&name);
+        let Endpoint { endpoint, access_token } = source.ok_or("oidc: source does not exist")?;
+        // Without an endpoint it is an aggregated claim, which Kubernetes ignores.
+        Ok((!endpoint.is_empty()).then(|| Self { claim: claim.to_owned(), endpoint, access_token }))
+    }
+}
+
+/// The results of recent fetches, by the hash of the token.
+#[derive(Debug, Default)]
+pub(super) struct Fetched(Mutex<BTreeMap<[u8; 32], Entry>>);
+
+#[derive(Debug)]
+struct Entry {
+    value: Result<Value, String>,
+    expires_unix_seconds: i64,
+}
+
+impl Fetched {
+    pub(super) fn get(&self, token: &str, now: i64) -> Option<Result<Value, String>> {
+        let entries = self.0.lock();
+        let entry = entries.get(&<[u8; 32]>::from(Sha256::digest(token)))?;
+        (now < entry.expires_unix_seconds).then(|| entry.value.clone())
+    }
+
+    pub(super) fn put(&self, token: &str, value: Result<Value, String>, now: i64) {
+        let mut entries = self.0.lock();
+        if entries.len() >= ENTRIES_MAX {
+            entries.retain(|_, entry| now < entry.expires_unix_seconds);
+        }
+        if entries.len() >= ENTRIES_MAX {
+            entries.pop_first();
+        }
+        let entry = Entry { value, expires_unix_seconds: now + TTL_SECONDS };
+        entries.insert(Sha256::digest(token).into(), entry);
+    }
+}

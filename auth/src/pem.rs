@@ -1,0 +1,152 @@
+//! PEM blocks, found as Go's `encoding/pem` finds them.
+
+const BEGIN: &str = "-----BEGIN ";
+const END: &str = "-----END ";
+const DASHES: &str = "-----";
+
+/// One block.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Block {
+    /// What it says it is, such as `CERTIFICATE`.
+    pub label: String,
+    /// Its content.
+    pub der: Vec<u8>,
+    /// Whether it has headers, as an encrypted key in the traditional format does.
+    pub has_headers: bool,
+}
+
+/// A block that has no end or is no base64.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("the PEM block that begins in line {line} is cut off or is no base64")]
+#[non_exhaustive]
+pub struct BrokenBlock {
+    /// From 1.
+    pub line: usize,
+}
+
+impl Block {
+    /// Whether it is a certificate.
+    #[must_use]
+    pub fn is_certificate(&self) -> bool {
+        self.label == "CERTIFICATE" && !self.has_headers
+    }
+
+    /// Whether it is a private key of any format.
+    #[must_use]
+    pub fn is_private_key(&self) -> bool {
+        self.label.ends_with("PRIVATE KEY")
+    }
+}
+
+/// One block as text.
+#[must_use]
+pub fn encode(label: &str, der: &[u8]) -> String {
+    let config = pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF);
+    pem::encode_config(&pem::Pem::new(label, der), config)
+}
+
+/// The blocks of a text. Each begins at the start of a line; other lines are skipped.
+#[must_use]
+pub fn blocks(text: &str) -> Vec<Result<Block, BrokenBlock>> {
+    let mut blocks = Vec::new();
+    let mut open: Option<(usize, Vec<&str>)> = None;
+    for (index, line) in text.lines().map(str::trim_end).enumerate() {
+        if line.starts_with(BEGIN) {
+            let unended = open.replace((index + 1, vec![line]));
+            blocks.extend(unended.map(|(line, _)| Err(BrokenBlock { line })));
+        } else if let Some((first, lines)) = &mut open {
+            lines.push(line);
+            if line.starts_with(END) {
+                blocks.push(block(lines).ok_or(BrokenBlock { line: *first }));
+                open = None;
+            }
+        }
+    }
+    blocks.extend(open.map(|(line, _)| Err(BrokenBlock { line })));
+    blocks
+}
+
+fn block(lines: &[&str]) -> Option<Block> {
+    let is_header = |line: &&str| line.contains(':');
+    // The library takes everything before a blank line for headers.
+    let kept = lines.iter().copied().filter(|line| !line.is_empty() && !is_header(line));
+    let parsed = pem::parse(kept.collect::<Vec<_>>().join("\n")).ok()?;
+    let is_whole = lines.last()?.strip_prefix(END)?.strip_suffix(DASHES)? == parsed.tag();
+    is_whole.then(|| Block {
+        label: parsed.tag().to_owned(),
+        has_headers: lines.iter().any(is_header),
+        der: parsed.into_contents(),
+    })
+}
+
+/// A file's bytes as a text in which [`blocks`] finds everything, whatever editors and `cat` did:
+/// another encoding, byte order marks, indentation, or one block straight after another.
+#[must_use]
+pub fn text_of_file(bytes: &[u8]) -> String {
+    let is_stray = |character: char| {
+        character.is_whitespace() || character.is_control() || character == '\u{feff}'
+    };
+    let mut text = String::new();
+    for line in api::text::with_line_feeds(api::text::decode_lossy(bytes)).lines() {
+        let mut line = line.trim_matches(is_stray);
+        if let Some(label) = line.strip_prefix(END).and_then(|rest| rest.find(DASHES)) {
+            let (end, rest) = line.split_at(END.len() + label + DASHES.len());
+            text.extend([end, "\n"]);
+            line = rest.trim_matches(is_stray);
+            if line.is_empty() {
+                continue;
+            }
+        }
+        text.extend([line, "\n"]);
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(text: &str) -> Vec<Result<Vec<u8>, usize>> {
+        let short =
+            |block: Result<Block, BrokenBlock>| block.map(|it| it.der).map_err(|it| it.line);
+        blocks(text).into_iter().map(short).collect()
+    }
+
+    #[test]
+    fn files_read_the_same_however_they_were_saved() {
+        let (one, two) = (encode("CERTIFICATE", &[1; 100]), encode("CERTIFICATE", &[2]));
+        let both = format!("{one}{two}");
+        for bytes in [
+            format!("\u{feff}{one}\u{feff}{two}").into_bytes(),
+            both.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect(),
+            both.replace('\n', "\r").into_bytes(),
+            both.replace('\n', " \n\n\t").into_bytes(),
+            format!("{}{}\u{1a}\0", one.trim_end(), two.trim_end()).into_bytes(),
+            [b"friendlyName: Z\xfcrich\n", both.as_bytes(), b"\xff"].concat(),
+        ] {
+            let text = text_of_file(&bytes);
+            assert_eq!(found(&text), [Ok(vec![1; 100]), Ok(vec![2])], "{text}");
+        }
+    }
+
+    #[test]
+    fn a_block_that_is_commented_out_stays_out() {
+        let lines = encode("CERTIFICATE", &[1]);
+        let text: String = lines.lines().map(|line| format!("# {line}\n")).collect();
+        assert_eq!(found(&text_of_file(text.as_bytes())), []);
+    }
+
+    #[test]
+    fn a_broken_block_does_not_hide_the_next() {
+        let good = encode("X", &[1]);
+        let text = format!("-----BEGIN X-----\nAQ\n{good}{}", good.replace("AQ", "!!"));
+        assert_eq!(found(&text), [Err(1), Ok(vec![1]), Err(6)]);
+    }
+
+    #[test]
+    fn a_block_with_headers_is_no_certificate() {
+        let text = encode("CERTIFICATE", &[1]).replacen('\n', "\nProc-Type: 4,ENCRYPTED\n\n", 1);
+        assert!(!blocks(&text)[0].as_ref().unwrap().is_certificate());
+    }
+}
