@@ -88,8 +88,8 @@ impl rcgen::SigningKey for CertificateSigner {
 
 /// A new ECDSA key on P-256.
 pub(crate) fn generate_key() -> Result<KeyPair, rcgen::Error> {
-    let pkcs8 = EcdsaKeyPair::generate_pkcs8(&ECDSA_P256_SHA256_ASN1_SIGNING, &SystemRandom::new());
-    KeyPair::try_from(pkcs8.map_err(|_| rcgen::Error::RingUnspecified)?.as_ref())
+    let pem = auth::authenticate::service_account::SigningKey::generate_pem();
+    KeyPair::from_pem(&pem.map_err(|_| rcgen::Error::RingUnspecified)?)
 }
 
 #[cfg(test)]

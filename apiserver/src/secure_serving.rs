@@ -48,6 +48,7 @@ pub(crate) async fn keep_reloading(config: Config, mut pki: Pki, reloader: Reloa
             Ok(None) => last_failure.clear(),
             Ok(Some((new, tls))) => {
                 tracing::info!("reloaded the certificates");
+                new.warn_of_broken_blocks();
                 reloader.replace(tls);
                 pki = new;
                 last_failure.clear();

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
-use auth::authenticate::{Credentials, Outcome};
+use auth::authenticate::{Credentials, Outcome, bearer_token};
 use auth::authorize::{Attributes, Authorizer as _, Forbidden};
 use auth::impersonate::{impersonate, requested_user, strip_headers};
 use auth::request_info::{RequestInfo, RequestInfoError};
@@ -245,8 +245,8 @@ async fn authenticate(
         Credentials { headers: &parts.headers, path: &bounded.info.path, certificate };
     let mut found = authenticator.authenticate(&credentials, now);
     if matches!(found.outcome, Outcome::Unauthorized(_))
-        && let Some(issuer) = authenticator.issuer_to_ask(&parts.headers)
-        && server.access.issuers.catch_up(&issuer).await
+        && let Some(token) = bearer_token(&parts.headers)
+        && Box::pin(server.access.issuers.fetch_for(&token, now)).await
     {
         found = authenticator.authenticate(&credentials, now);
     }

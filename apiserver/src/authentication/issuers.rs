@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use arc_swap::ArcSwap;
-use auth::authenticate::jwt::{ExternalTokens, JwtTokens};
+use auth::authenticate::jwt::{ExternalTokens, JwtTokens, claimed_issuer};
 
 use super::config::IssuerConfig;
-use super::limits;
 use super::refresh::Refresher;
-use super::source::Source;
+use super::source::{Fetcher, Source};
+use super::{claims, limits};
 
 /// The issuers that are trusted now, and the fetching of their keys.
 pub struct Issuers {
@@ -21,6 +21,7 @@ pub struct Issuers {
 
 struct Running {
     config: IssuerConfig,
+    fetcher: Fetcher,
     refresher: Refresher,
 }
 
@@ -64,8 +65,25 @@ impl Issuers {
         Ok(())
     }
 
-    /// Has an issuer's keys fetched unless that was just done, and waits for them, at most for
-    /// [`limits::CATCH_UP_MAX`]. Whether there is reason to judge the token again.
+    /// Fetches what a token lacks: its issuer's newest keys, and its distributed claim. Whether
+    /// there is reason to authenticate it again.
+    pub(crate) async fn fetch_for(&self, token: &str, now: i64) -> bool {
+        let running = self.running.load_full();
+        let url = claimed_issuer(token);
+        let issuer = running.iter().find(|known| Some(&known.config.issuer.url) == url.as_ref());
+        let Some(Running { config, fetcher, refresher }) = issuer else { return false };
+        if self.tokens.issuer_to_ask(token).is_some() {
+            refresher.catch_up().await;
+        }
+        if let Some(source) = self.tokens.claim_to_fetch(token, now) {
+            let value = claims::fetch(&source, &config.issuer, refresher, fetcher, now).await;
+            self.tokens.supply_claim(token, value, now);
+        }
+        // Also if nothing was left to fetch: another request may just have done it.
+        true
+    }
+
+    /// Has an issuer's keys fetched, and waits for them. Whether that ended in time.
     pub async fn catch_up(&self, issuer: &str) -> bool {
         let running = self.running.load_full();
         match running.iter().find(|running| running.config.issuer.url == issuer) {
@@ -76,9 +94,10 @@ impl Issuers {
 
     fn run(&self, configs: Vec<IssuerConfig>) -> Vec<Running> {
         let run = |config: IssuerConfig| {
-            let source = Source::new(&config, &self.files);
+            let fetcher = Fetcher::new(&config);
+            let source = Source::new(&config, &fetcher, &self.files);
             let refresher = Refresher::start(config.issuer.url.clone(), source);
-            Running { config, refresher }
+            Running { config, fetcher, refresher }
         };
         configs.into_iter().map(run).collect()
     }

@@ -1,12 +1,11 @@
 //! Who else may vouch for users: issuers of tokens, from flags or from a file, and their keys.
 //!
-//! [`config`] reads and checks what the operator wrote, `https` and `source` fetch an issuer's keys,
-//! `refresh` keeps them fresh in the background, and [`Issuers`] is what is in use now. Requests
-//! read keys and never fetch them; one whose token names an unknown key waits a moment for the
-//! background to ask the issuer ([`Issuers::catch_up`]).
+//! [`config`] reads and checks what the operator wrote, `source` fetches an issuer's keys, `refresh`
+//! keeps them fresh in the background, and [`Issuers`] is what is in use now. Authentication itself
+//! never waits: when it fails, the request has what its token lacks fetched, and tries again.
 
+mod claims;
 pub mod config;
-mod https;
 mod issuers;
 mod refresh;
 mod reload;
@@ -30,9 +29,9 @@ pub mod limits {
     pub const REFRESH_INTERVAL: Duration = Duration::from_secs(300);
     /// How long after a failure they are fetched again.
     pub const RETRY_INTERVAL: Duration = Duration::from_secs(10);
-    /// How long after any answer an unknown key makes them be fetched again.
-    pub const ASK_INTERVAL: Duration = Duration::from_secs(5);
-    /// How long a request waits for keys.
+    /// The pause between two fetches, however many tokens fail to verify.
+    pub const ASK_INTERVAL: Duration = Duration::from_millis(200);
+    /// How long a request waits for the keys of an issuer that has never responded.
     pub const CATCH_UP_MAX: Duration = Duration::from_secs(2);
     /// How often the file is looked at.
     pub const RELOAD_INTERVAL: Duration = Duration::from_secs(1);

@@ -1,33 +1,31 @@
 //! Keeps an issuer's keys fresh in the background.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use auth::authenticate::jwt::IssuerKeys;
-use tokio::sync::{Notify, watch};
-use tokio::time::Instant;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::limits;
 use super::source::Source;
 
-/// How the fetching of one issuer's keys stands.
-#[derive(Debug, Clone, Copy)]
+/// How the fetching of one issuer's keys stands. Fetches are counted from 1.
+#[derive(Debug, Clone, Copy, Default)]
 struct Progress {
-    /// A fetch is under way, or about to be.
-    busy: bool,
+    /// The last fetch that a request waits for.
+    wanted: u64,
+    begun: u64,
+    ended: u64,
     /// Keys were fetched at least once.
-    fetched: bool,
-    /// When the last fetch ended.
-    ended: Option<Instant>,
+    has_keys: bool,
 }
 
 /// Fetches one issuer's keys again and again, until it is dropped.
 pub(super) struct Refresher {
     /// The keys.
     pub(super) keys: Arc<IssuerKeys>,
-    progress: Arc<watch::Sender<Progress>>,
-    asked: Arc<Notify>,
+    progress: watch::Sender<Progress>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -35,90 +33,57 @@ impl Refresher {
     /// Starts to fetch.
     pub(super) fn start(issuer: String, source: Source) -> Self {
         let keys = Arc::new(IssuerKeys::default());
-        let progress = Progress { busy: true, fetched: false, ended: None };
-        let progress = Arc::new(watch::Sender::new(progress));
-        let asked = Arc::new(Notify::new());
-        let work = Work {
-            issuer,
-            source,
-            keys: Arc::clone(&keys),
-            progress: Arc::clone(&progress),
-            asked: Arc::clone(&asked),
-        };
-        let task = AbortOnDropHandle::new(tokio::spawn(work.run()));
-        Self { keys, progress, asked, _task: task }
+        let progress = watch::Sender::new(Progress::default());
+        let task = tokio::spawn(keep_fetching(issuer, source, Arc::clone(&keys), progress.clone()));
+        Self { keys, progress, _task: AbortOnDropHandle::new(task) }
     }
 
-    /// Has keys fetched unless that was just done, and waits a moment for them. Whether there is
-    /// reason to look again.
+    /// Waits for a fetch that begins from now on, since one under way may miss a new key. All who
+    /// wait share it. Whether it ended in time.
     pub(super) async fn catch_up(&self) -> bool {
-        if !self.ask() {
-            return false;
-        }
+        let mut asked = Progress::default();
+        self.progress.send_modify(|progress| {
+            progress.wanted = progress.begun + 1;
+            asked = *progress;
+        });
         let mut progress = self.progress.subscribe();
-        let idle = progress.wait_for(|progress| !progress.busy);
-        tokio::time::timeout(limits::CATCH_UP_MAX, idle).await.is_ok_and(|idle| idle.is_ok())
+        let done =
+            progress.wait_for(|now| now.ended >= asked.wanted || now.has_keys != asked.has_keys);
+        let limit = if asked.has_keys { limits::FETCH_MAX } else { limits::CATCH_UP_MAX };
+        timeout(limit, done).await.is_ok()
     }
 
     /// Waits until keys were fetched at least once.
     pub(super) async fn ready(&self) {
-        let mut progress = self.progress.subscribe();
         // The sender lives as long as this refresher.
-        let _fetched = progress.wait_for(|progress| progress.fetched).await;
-    }
-
-    /// Whether a fetch is under way, now that one was asked for.
-    fn ask(&self) -> bool {
-        let mut starts = false;
-        self.progress.send_if_modified(|progress| {
-            let recent = |ended: Instant| ended.elapsed() < limits::ASK_INTERVAL;
-            starts = !progress.busy && !progress.ended.is_some_and(recent);
-            progress.busy |= starts;
-            starts
-        });
-        if starts {
-            self.asked.notify_one();
-        }
-        self.progress.borrow().busy
+        drop(self.progress.subscribe().wait_for(|progress| progress.has_keys).await);
     }
 }
 
-struct Work {
+async fn keep_fetching(
     issuer: String,
-    source: Source,
+    mut source: Source,
     keys: Arc<IssuerKeys>,
-    progress: Arc<watch::Sender<Progress>>,
-    asked: Arc<Notify>,
-}
-
-impl Work {
-    async fn run(self) {
-        loop {
-            let pause = self.fetch().await;
-            tokio::select! {
-                () = tokio::time::sleep(pause) => {}
-                () = self.asked.notified() => {}
-            }
-            self.progress.send_modify(|progress| progress.busy = true);
-        }
-    }
-
-    /// Fetches once; how long that is good for.
-    async fn fetch(&self) -> Duration {
-        let fetched = self.source.fetch().await;
-        let ok = fetched.is_ok();
+    progress: watch::Sender<Progress>,
+) {
+    let mut asked = progress.subscribe();
+    loop {
+        progress.send_modify(|progress| progress.begun += 1);
+        let fetched = source.fetch().await;
+        let is_fetched = fetched.is_ok();
         match fetched {
-            Ok(keys) => {
-                tracing::debug!(issuer = self.issuer, keys = keys.len(), "fetched keys");
-                self.keys.replace(keys);
+            Ok(fetched) => {
+                tracing::debug!(issuer, keys = fetched.len(), "fetched keys");
+                keys.replace(fetched);
             }
-            Err(why) => tracing::warn!(issuer = self.issuer, %why, "cannot fetch keys"),
+            Err(why) => tracing::warn!(issuer, %why, "cannot fetch keys"),
         }
-        self.progress.send_modify(|progress| {
-            progress.busy = false;
-            progress.fetched |= ok;
-            progress.ended = Some(Instant::now());
+        progress.send_modify(|progress| {
+            progress.ended = progress.begun;
+            progress.has_keys |= is_fetched;
         });
-        if ok { limits::REFRESH_INTERVAL } else { limits::RETRY_INTERVAL }
+        sleep(limits::ASK_INTERVAL).await;
+        let pause = if is_fetched { limits::REFRESH_INTERVAL } else { limits::RETRY_INTERVAL };
+        drop(timeout(pause, asked.wait_for(|progress| progress.wanted > progress.ended)).await);
     }
 }

@@ -3,19 +3,28 @@
 use std::path::PathBuf;
 
 use auth::authenticate::jwt::{KeySet, KeySetError};
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION, USER_AGENT};
+use http::{Request, StatusCode};
 use serde::Deserialize;
 use validation::text::go_quote;
 
 use super::config::IssuerConfig;
-use super::https::{HttpsClient, HttpsError};
+use super::limits;
+use crate::https::{self, Cause, Roots};
+use crate::pki::{self, CaBundle};
 
-/// Keys that cannot be had now.
+/// A document that cannot be had now.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SourceError {
-    #[error("{url}: {source}")]
-    Fetch { url: String, source: HttpsError },
-    #[error("{0}")]
-    Client(HttpsError),
+    #[error(transparent)]
+    Tls(#[from] rustls::Error),
+    #[error("{}: {source}", go_quote(url))]
+    Request { url: String, source: http::Error },
+    #[error(transparent)]
+    Call(#[from] https::Error),
+    #[error("{url}: {status}")]
+    Status { url: String, status: StatusCode },
     #[error("{path}: {source}")]
     File { path: String, source: std::io::Error },
     #[error("oidc: failed to decode provider discovery object: {0}")]
@@ -30,64 +39,112 @@ pub(super) enum SourceError {
     Keys(#[from] KeySetError),
 }
 
+/// Where an issuer publishes its discovery document unless it is configured otherwise.
+pub(super) fn discovery_url(issuer: &str) -> String {
+    format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/'))
+}
+
+/// Fetches documents with the CAs that are configured for an issuer.
+#[derive(Clone)]
+pub(super) struct Fetcher(Result<https::Client, rustls::Error>);
+
+impl Fetcher {
+    pub(super) fn new(config: &IssuerConfig) -> Self {
+        let roots = config.certificate_authority.as_deref().map_or(Roots::System, |pem| {
+            Roots::Only(CaBundle::of_parsable(pki::certificates(pem)))
+        });
+        Self(https::Client::new(roots, limits::DOCUMENT_BYTES_MAX))
+    }
+
+    /// One document, with a bearer token unless that is empty.
+    pub(super) async fn get(&self, url: &str, token: &str) -> Result<Bytes, SourceError> {
+        let client = self.0.as_ref().map_err(Clone::clone)?;
+        let mut request = Request::get(url)
+            .header(ACCEPT, "*/*")
+            .header(USER_AGENT, concat!("apiserver/", env!("CARGO_PKG_VERSION")));
+        if !token.is_empty() {
+            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
+        }
+        let request = request.body(Bytes::new());
+        let request =
+            request.map_err(|source| SourceError::Request { url: url.to_owned(), source })?;
+        let response = tokio::time::timeout(limits::FETCH_MAX, client.send(&request)).await;
+        let response =
+            response.map_err(|_| https::Error::new(request.method(), url, Cause::Deadline))??;
+        match response.status() {
+            status if status.is_success() => Ok(response.into_body()),
+            status => Err(SourceError::Status { url: url.to_owned(), status }),
+        }
+    }
+
+    /// The URL of an issuer's key set.
+    pub(super) async fn discover(&self, issuer: &str, url: &str) -> Result<String, SourceError> {
+        #[derive(Deserialize)]
+        struct Document {
+            issuer: String,
+            jwks_uri: String,
+        }
+        let document = self.get(url, "").await?;
+        let Document { issuer: found, jwks_uri } =
+            serde_json::from_slice(&document).map_err(SourceError::Discovery)?;
+        if found != issuer {
+            return Err(SourceError::OtherIssuer { expected: issuer.to_owned(), found });
+        }
+        Ok(jwks_uri)
+    }
+
+    pub(super) async fn keys(&self, jwks_uri: &str) -> Result<KeySet, SourceError> {
+        Ok(KeySet::from_json(&self.get(jwks_uri, "").await?)?)
+    }
+}
+
 /// Where keys come from.
-#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Source {
     /// A file with a key set.
     File(PathBuf),
     /// The issuer, whose discovery document says where its key set is.
-    Issuer { url: String, discovery_url: String, authority: Option<String> },
+    Issuer { fetcher: Box<Fetcher>, url: String, discovery_url: String, jwks_uri: Option<String> },
 }
 
 impl Source {
     /// The source of an issuer: the file named for it, else itself.
-    pub(super) fn new(config: &IssuerConfig, files: &[(String, PathBuf)]) -> Self {
+    pub(super) fn new(
+        config: &IssuerConfig,
+        fetcher: &Fetcher,
+        files: &[(String, PathBuf)],
+    ) -> Self {
         let url = &config.issuer.url;
         match files.iter().find(|(issuer, _)| issuer == url) {
             Some((_, path)) => Self::File(path.clone()),
             None => Self::Issuer {
+                fetcher: Box::new(fetcher.clone()),
                 url: url.clone(),
                 discovery_url: config.discovery_url.clone(),
-                authority: config.certificate_authority.clone(),
+                jwks_uri: None,
             },
         }
     }
 
-    pub(super) async fn fetch(&self) -> Result<KeySet, SourceError> {
-        let text = match self {
-            Self::File(path) => tokio::fs::read(path)
-                .await
-                .map_err(|source| SourceError::File { path: path.display().to_string(), source })?,
-            Self::Issuer { url, discovery_url, authority } => {
-                discovered(url, discovery_url, authority.as_deref()).await?
+    /// Discovery is repeated only after a failure.
+    pub(super) async fn fetch(&mut self) -> Result<KeySet, SourceError> {
+        match self {
+            Self::File(path) => {
+                let owned = path.clone();
+                let read = tokio::task::spawn_blocking(move || api::text::read(&owned)).await;
+                let text = read.unwrap_or_else(|error| Err(error.into()));
+                let path = path.display().to_string();
+                let text = text.map_err(|source| SourceError::File { path, source })?;
+                Ok(KeySet::from_json(text.as_bytes())?)
             }
-        };
-        Ok(KeySet::from_json(&text)?)
+            Self::Issuer { fetcher, url, discovery_url, jwks_uri } => {
+                let known = match jwks_uri.take() {
+                    Some(known) => known,
+                    None => fetcher.discover(url, discovery_url).await?,
+                };
+                let keys = fetcher.keys(&known).await?;
+                *jwks_uri = Some(known);
+                Ok(keys)
+            }
+        }
     }
-}
-
-async fn discovered(
-    issuer: &str,
-    discovery_url: &str,
-    authority: Option<&str>,
-) -> Result<Vec<u8>, SourceError> {
-    #[derive(Deserialize)]
-    struct Document {
-        issuer: String,
-        jwks_uri: String,
-    }
-    let client = HttpsClient::new(authority).await.map_err(SourceError::Client)?;
-    let get = async |url: &str| {
-        let fetched = client.get(url).await;
-        fetched.map_err(|source| SourceError::Fetch { url: url.to_owned(), source })
-    };
-    let document = get(discovery_url).await?;
-    let document: Document = serde_json::from_slice(&document).map_err(SourceError::Discovery)?;
-    if document.issuer != issuer {
-        return Err(SourceError::OtherIssuer {
-            expected: issuer.to_owned(),
-            found: document.issuer,
-        });
-    }
-    Ok(get(&document.jwks_uri).await?.to_vec())
 }

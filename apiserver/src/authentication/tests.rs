@@ -1,187 +1,220 @@
-//! Issuers over real sockets, and the background in virtual time.
+//! Issuers over real sockets.
 
-use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
-use arc_swap::ArcSwap;
+use auth::authenticate::TokenAuthenticator as _;
 use auth::authenticate::jwt::{JwtIssuer, SigningAlgorithm, Source as ClaimSource};
-use axum::body::Body;
-use http::{Request, Response};
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use parking_lot::Mutex;
+use ring::rand::SystemRandom;
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
 use super::config::IssuerConfig;
-use super::source::Source;
+use super::source::{Fetcher, Source, discovery_url};
 use super::*;
-use crate::connection::{
-    Arriving, Authorities, Connection, ConnectionInfo, Listener, Shutdown, Tls,
-};
-use crate::pki::{Authority, PemFile, Subject};
+use crate::https::testing::{Mock, Seen, response};
 
-/// An issuer on a free port.
-#[derive(Clone)]
-struct Provider {
-    url: String,
-    authority: String,
-    /// What its discovery document calls it.
-    name: Arc<ArcSwap<String>>,
-    fetched: Arc<AtomicUsize>,
+const NOW: i64 = 1_800_000_000;
+
+/// An issuer's only key. It keeps its id when it is replaced.
+struct Key(EcdsaKeyPair);
+
+impl Key {
+    fn new() -> Self {
+        let (curve, random) = (&ECDSA_P256_SHA256_FIXED_SIGNING, SystemRandom::new());
+        let pkcs8 = EcdsaKeyPair::generate_pkcs8(curve, &random).unwrap();
+        Self(EcdsaKeyPair::from_pkcs8(curve, pkcs8.as_ref(), &random).unwrap())
+    }
+
+    fn set(&self) -> Value {
+        let (x, y) = self.0.public_key().as_ref()[1..].split_at(32);
+        let [x, y] = [x, y].map(|number| URL_SAFE_NO_PAD.encode(number));
+        json!({ "keys": [{ "kty": "EC", "crv": "P-256", "kid": "k", "x": x, "y": y }] })
+    }
+
+    fn sign(&self, issuer: &str, mut claims: Value) -> String {
+        for (name, value) in [
+            ("iss", json!(issuer)),
+            ("aud", json!("a")),
+            ("exp", json!(NOW)),
+            ("sub", json!("carol")),
+        ] {
+            claims[name] = value;
+        }
+        let parts = [json!({ "alg": "ES256", "kid": "k" }), claims];
+        let message = parts.map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
+        let signature = self.0.sign(&SystemRandom::new(), message.as_bytes()).unwrap();
+        format!("{message}.{}", URL_SAFE_NO_PAD.encode(signature))
+    }
 }
 
-#[derive(Clone)]
-struct Documents(Provider);
+/// An issuer on a free port. Below `/other` it is a second one, with the same key.
+struct Provider {
+    mock: Mock,
+    key: Arc<Mutex<Key>>,
+}
 
-impl Connection for Documents {
-    async fn serve(&self, request: Request<Arriving>, _: Arc<ConnectionInfo>) -> Response<Body> {
-        let provider = &self.0;
-        let document = match request.uri().path() {
-            "/.well-known/openid-configuration" => json!({
-                "issuer": **provider.name.load(),
-                "jwks_uri": format!("{}/keys", provider.url),
-            }),
-            "/keys" => {
-                provider.fetched.fetch_add(1, Ordering::SeqCst);
-                json!({ "keys": [] })
-            }
-            "/large" => Value::String("x".repeat(limits::DOCUMENT_BYTES_MAX)),
-            _ => {
-                let mut response = Response::new(Body::empty());
-                *response.status_mut() = http::StatusCode::FOUND;
-                return response;
-            }
-        };
-        Response::new(Body::from(document.to_string()))
-    }
+fn respond(seen: &Seen, key: &Key) -> String {
+    let url = format!("https://{}", seen.header("Host").unwrap());
+    let (other, groups) = (format!("{url}/other"), json!({ "groups": ["far"] }));
+    let discovery = |issuer: &str| json!({ "issuer": issuer, "jwks_uri": format!("{url}/moved") });
+    let body = match seen.target() {
+        "/.well-known/openid-configuration" => discovery(&url).to_string(),
+        "/other/.well-known/openid-configuration" => discovery(&other).to_string(),
+        "/moved" => return response("302 Found\r\nLocation: /keys", ""),
+        "/keys" => key.set().to_string(),
+        "/large" => "x".repeat(limits::DOCUMENT_BYTES_MAX + 1),
+        _ if seen.header("Authorization") != Some("Bearer secret") => {
+            return response("401 No", "");
+        }
+        "/groups" => key.sign(&url, groups),
+        "/other/groups" => key.sign(&other, groups),
+        "/forged" => Key::new().sign(&url, groups),
+        _ => key.sign(&url, json!({})),
+    };
+    response("200 OK", &body)
 }
 
 impl Provider {
-    fn start() -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let authority = Authority::load_or_make(directory.path()).unwrap();
-        let subject =
-            Subject::Server { names: vec!["localhost".to_owned()], addresses: Vec::new() };
-        let now = jiff::Timestamp::now().as_second();
-        let pair = authority.load_or_issue(directory.path(), "server", &subject, now).unwrap();
-        let file = |text: String| PemFile { path: "server".into(), text };
-        let (certificate, key) = (file(pair.certificate), file(pair.key));
-        let tls = Tls::try_new(&certificate, &key, Authorities::default()).unwrap();
-        let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
-        let listener = Listener::bind(anywhere, tls).unwrap();
-        let url = format!("https://localhost:{}", listener.local_address().unwrap().port());
-        let provider = Self {
-            name: Arc::new(ArcSwap::from_pointee(url.clone())),
-            url,
-            authority: authority.certificate,
-            fetched: Arc::default(),
-        };
-        tokio::spawn(listener.run(Documents(provider.clone()), Shutdown::default()));
-        provider
+    async fn start() -> Self {
+        let key = Arc::new(Mutex::new(Key::new()));
+        let current = Arc::clone(&key);
+        Self { mock: Mock::start(move |seen| respond(seen, &current.lock())).await, key }
     }
 
     fn config(&self) -> IssuerConfig {
-        IssuerConfig {
-            discovery_url: format!("{}/.well-known/openid-configuration", self.url),
-            certificate_authority: Some(self.authority.clone()),
-            issuer: JwtIssuer { url: self.url.clone(), ..Self::example() },
-        }
+        config(&self.mock.url(""), &self.mock.certificate)
     }
 
-    fn example() -> JwtIssuer {
-        JwtIssuer {
-            url: String::new(),
-            audiences: vec!["a".to_owned()],
-            algorithms: SigningAlgorithm::ALL.to_vec(),
-            required_claims: Vec::new(),
-            claim_rules: Vec::new(),
-            username: ClaimSource::claim("sub", ""),
-            groups: None,
-            uid: None,
-            extra: Vec::new(),
-            user_rules: Vec::new(),
-        }
+    fn token(&self, claims: Value) -> String {
+        self.key.lock().sign(&self.mock.url(""), claims)
     }
 
-    fn fetched(&self) -> usize {
-        self.fetched.load(Ordering::SeqCst)
+    fn requests(&self, target: &str) -> usize {
+        self.mock.seen.lock().iter().filter(|seen| seen.target() == target).count()
     }
+}
+
+fn config(url: &str, authority: &str) -> IssuerConfig {
+    let issuer = JwtIssuer {
+        url: url.to_owned(),
+        audiences: vec!["a".to_owned()],
+        algorithms: SigningAlgorithm::ALL.to_vec(),
+        required_claims: Vec::new(),
+        claim_rules: Vec::new(),
+        username: ClaimSource::claim("sub", ""),
+        groups: Some(ClaimSource::claim("groups", "")),
+        uid: None,
+        extra: Vec::new(),
+        user_rules: Vec::new(),
+    };
+    IssuerConfig {
+        discovery_url: discovery_url(url),
+        certificate_authority: Some(authority.to_owned()),
+        issuer,
+    }
+}
+
+fn source(config: &IssuerConfig, files: &[(String, PathBuf)]) -> Source {
+    Source::new(config, &Fetcher::new(config), files)
 }
 
 async fn failure(config: &IssuerConfig) -> String {
-    Source::new(config, &[]).fetch().await.unwrap_err().to_string()
+    source(config, &[]).fetch().await.unwrap_err().to_string()
 }
 
-#[tokio::test]
-async fn keys_are_found_by_discovery() {
-    let provider = Provider::start();
-    assert!(Source::new(&provider.config(), &[]).fetch().await.unwrap().is_empty());
-    assert_eq!(provider.fetched(), 1);
+/// The groups of a token's user, as a request would find them.
+async fn groups(issuers: &Issuers, token: &str) -> Result<Vec<String>, String> {
+    issuers.fetch_for(token, NOW).await;
+    issuers.tokens().authenticate_token(token, &[], NOW).map(|found| found.unwrap().user.groups)
 }
 
 #[tokio::test]
 async fn issuers_that_cannot_be_trusted_give_no_keys() {
-    let (provider, other) = (Provider::start(), Provider::start());
-    let config = provider.config();
-    let strange =
-        IssuerConfig { certificate_authority: Some(other.authority.clone()), ..config.clone() };
-    assert!(failure(&strange).await.contains("invalid peer certificate"));
-    let at = |path: &str| IssuerConfig {
-        discovery_url: format!("{}{path}", provider.url),
-        ..config.clone()
-    };
-    assert!(failure(&at("/elsewhere")).await.ends_with("302 Found"));
-    assert!(failure(&at("/large")).await.contains("length limit exceeded"));
+    let (provider, other) = (Provider::start().await, Provider::start().await);
+    let strange = config(&provider.mock.url(""), &other.mock.certificate);
+    assert!(failure(&strange).await.ends_with("x509: certificate signed by unknown authority"));
+    let at =
+        |path: &str| IssuerConfig { discovery_url: provider.mock.url(path), ..provider.config() };
+    assert!(failure(&at("/elsewhere")).await.ends_with("401 Unauthorized"));
+    assert!(failure(&at("/large")).await.ends_with("larger than the limit of 1048576 bytes"));
     assert!(failure(&at("/keys")).await.starts_with("oidc: failed to decode provider discovery"));
-    provider.name.store(Arc::new("https://somebody-else".to_owned()));
     assert_eq!(
-        failure(&config).await,
+        failure(&at("/other/.well-known/openid-configuration")).await,
         format!(
-            "oidc: issuer did not match the issuer returned by provider, expected \"{}\" got \
-             \"https://somebody-else\"",
-            provider.url
+            "oidc: issuer did not match the issuer returned by provider, expected {:?} got {:?}",
+            provider.mock.url(""),
+            provider.mock.url("/other")
         )
     );
 }
 
 #[tokio::test]
 async fn a_file_stands_in_for_the_issuer() {
-    let provider = Provider::start();
+    let provider = Provider::start().await;
     let directory = tempfile::tempdir().unwrap();
     let path: PathBuf = directory.path().join("keys.json");
-    let source = Source::new(&provider.config(), &[(provider.url.clone(), path.clone())]);
+    let mut source = source(&provider.config(), &[(provider.mock.url(""), path.clone())]);
     assert!(source.fetch().await.unwrap_err().to_string().contains("keys.json: "));
-    std::fs::write(&path, r#"{"keys":[]}"#).unwrap();
-    assert!(source.fetch().await.unwrap().is_empty());
-    assert_eq!(provider.fetched(), 0);
+    std::fs::write(&path, format!("\u{feff}{}", Key::new().set())).unwrap();
+    assert_eq!(source.fetch().await.unwrap().len(), 1);
+    assert!(provider.mock.seen.lock().is_empty());
 }
 
 #[tokio::test]
-async fn requests_wait_for_keys_but_do_not_have_them_fetched_at_will() {
-    let provider = Provider::start();
+async fn a_new_key_counts_at_once_also_under_the_id_of_the_old_one() {
+    let provider = Provider::start().await;
     let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
-    assert!(issuers.catch_up(&provider.url).await, "the first keys are waited for");
-    let fetched = provider.fetched();
-    for _ in 0..10 {
-        assert!(!issuers.catch_up(&provider.url).await, "they were fetched just now");
-    }
-    assert_eq!(provider.fetched(), fetched);
+    let old = provider.token(json!({}));
+    assert!(groups(&issuers, &old).await.is_ok());
+    *provider.key.lock() = Key::new();
+    assert!(groups(&issuers, &provider.token(json!({}))).await.is_ok());
+    assert!(groups(&issuers, &old).await.is_err());
+    assert_eq!(provider.requests("/.well-known/openid-configuration"), 1);
+}
+
+#[tokio::test]
+async fn forged_tokens_share_one_fetch_of_the_keys_and_call_no_endpoint() {
+    let provider = Provider::start().await;
+    let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
+    assert!(issuers.catch_up(&provider.mock.url("")).await);
+    let forged = Key::new().sign(&provider.mock.url(""), distributed(&provider, "/groups"));
+    let results = futures_util::future::join_all((0..20).map(|_| groups(&issuers, &forged))).await;
+    assert!(results.iter().all(Result::is_err));
+    assert_eq!((provider.requests("/keys"), provider.requests("/groups")), (2, 0));
     assert!(!issuers.catch_up("https://unknown").await);
+}
+
+fn distributed(provider: &Provider, path: &str) -> Value {
+    let source = json!({ "endpoint": provider.mock.url(path), "access_token": "secret" });
+    json!({ "_claim_names": { "groups": "s" }, "_claim_sources": { "s": source } })
+}
+
+#[tokio::test]
+async fn distributed_groups_come_from_a_verified_jwt_or_the_token_fails() {
+    let provider = Provider::start().await;
+    let issuers = Issuers::start(vec![provider.config()], Vec::new(), Vec::new());
+    let from = async |path| groups(&issuers, &provider.token(distributed(&provider, path))).await;
+    for path in ["/groups", "/other/groups"] {
+        assert_eq!(from(path).await.unwrap(), ["far"]);
+    }
+    assert!(from("/forged").await.unwrap_err().ends_with("failed to verify id token signature"));
+    assert!(from("/none").await.unwrap_err().ends_with("did not contain claim: groups"));
+    let mut both = distributed(&provider, "/unasked");
+    both["groups"] = json!(["near"]);
+    assert_eq!(groups(&issuers, &provider.token(both)).await.unwrap(), ["near"]);
+    assert_eq!(provider.requests("/unasked"), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_request_does_not_wait_long_for_an_issuer_that_is_silent() {
     // Nobody accepts: the handshake never ends.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = silent.local_addr().unwrap().port();
-    let authority = tempfile::tempdir().unwrap();
-    let authority = Authority::load_or_make(authority.path()).unwrap().certificate;
-    let url = format!("https://localhost:{port}");
-    let config = IssuerConfig {
-        issuer: JwtIssuer { url: url.clone(), ..Provider::example() },
-        discovery_url: url.clone(),
-        certificate_authority: Some(authority),
-    };
-    let issuers = Issuers::start(vec![config], Vec::new(), Vec::new());
+    let url = format!("https://{}", silent.local_addr().unwrap());
+    let issuers = Issuers::start(vec![config(&url, "")], Vec::new(), Vec::new());
     let begin = tokio::time::Instant::now();
     assert!(!issuers.catch_up(&url).await);
     assert!(begin.elapsed() <= limits::CATCH_UP_MAX * 2);

@@ -9,15 +9,15 @@ use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
 use rustls::server::ServerConfig;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::{DigitallySignedStruct, DistinguishedName, SignatureScheme};
-use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{DigitallySignedStruct, DistinguishedName, InconsistentKeys, SignatureScheme};
+use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use super::{ClientCertificate, Protocol};
-use crate::pki::{CaBundle, PemFile, Usage};
+use crate::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
 
 /// TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
@@ -93,18 +93,13 @@ impl Tls {
         key: &PemFile,
         authorities: Authorities<'_>,
     ) -> Result<Self, TlsError> {
-        let chain = certificates(certificate)?;
-        let key = PrivateKeyDer::from_pem_slice(key.text.as_bytes())
-            .map_err(|error| content(key, &format!("holds no private key: {error}")))?;
-        let provider = Arc::new(protocol.restrict(provider));
-        let clients = Arc::new(Clients::try_new(authorities, &provider)?);
-        let unusable = |source| TlsError::Unusable { path: certificate.path.clone(), source };
-        let mut config = ServerConfig::builder_with_provider(provider)
+        let certified = certified_key(&provider, certificate, key)?;
+        let clients = Arc::new(Clients::try_new(authorities)?);
+        let mut config = ServerConfig::builder_with_provider(Arc::new(protocol.restrict(provider)))
             .with_protocol_versions(protocol.versions())
-            .map_err(unusable)?
+            .map_err(|source| unusable(certificate, source))?
             .with_client_cert_verifier(Arc::clone(&clients) as Arc<dyn ClientCertVerifier>)
-            .with_single_cert(chain, key)
-            .map_err(unusable)?;
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         config.ignore_client_order = true;
         Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), clients })
@@ -122,8 +117,17 @@ impl Tls {
     ) -> Option<ClientCertificate> {
         let (leaf, intermediates) = stream.get_ref().1.peer_certificates()?.split_first()?;
         let now = UnixTime::now();
-        let ends = [&self.clients.trusted, &self.clients.proxies]
-            .map(|bundle| bundle.verify(leaf, intermediates, Usage::ClientAuth, now).ok());
+        let verdicts =
+            [&self.clients.trusted, &self.clients.proxies].map(|bundle| match bundle.is_empty() {
+                true => Err(ChainError::UnknownAuthority),
+                false => bundle.verify(leaf, intermediates, Usage::ClientAuth, now),
+            });
+        if let [Err(as_client), Err(as_proxy)] = &verdicts {
+            // The client only sees 401.
+            let why = if *as_client == ChainError::UnknownAuthority { as_proxy } else { as_client };
+            tracing::warn!(%why, "a client certificate is not accepted");
+        }
+        let ends = verdicts.map(Result::ok);
         let [verified, front_proxy] = ends.map(|end| end.is_some());
         Some(ClientCertificate {
             holder: Holder::of(leaf),
@@ -134,19 +138,35 @@ impl Tls {
     }
 }
 
-fn content(file: &PemFile, why: &str) -> TlsError {
-    TlsError::Content { path: file.path.clone(), why: why.to_owned() }
+fn content(file: &PemFile, error: pki::Error) -> TlsError {
+    let why = match error {
+        pki::Error::Content { why, .. } => why,
+        other => other.to_string(),
+    };
+    TlsError::Content { path: file.path.clone(), why }
 }
 
-/// The certificates of a file; one at the least.
-fn certificates(file: &PemFile) -> Result<Vec<CertificateDer<'static>>, TlsError> {
-    let certificates: Vec<_> = CertificateDer::pem_slice_iter(file.text.as_bytes())
-        .collect::<Result<_, _>>()
-        .map_err(|error| content(file, &format!("holds a broken certificate: {error}")))?;
-    if certificates.is_empty() {
-        return Err(content(file, "holds no certificate"));
+fn unusable(certificate: &PemFile, source: rustls::Error) -> TlsError {
+    TlsError::Unusable { path: certificate.path.clone(), source }
+}
+
+/// rustls would compare certificate and key with webpki, which reads no version 1 certificate.
+fn certified_key(
+    provider: &CryptoProvider,
+    certificate: &PemFile,
+    key: &PemFile,
+) -> Result<CertifiedKey, TlsError> {
+    let chain = certificate.certificates().map_err(|error| content(certificate, error))?;
+    let der = key.private_key().map_err(|error| content(key, error))?;
+    let key = provider.key_provider.load_private_key(der).map_err(|_| TlsError::Content {
+        path: key.path.clone(),
+        why: "holds no RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key".to_owned(),
+    })?;
+    let leaf = chain.first().and_then(|der| Certificate::parse(der).ok());
+    if leaf.as_ref().map(Certificate::public_key) != key.public_key().as_deref() {
+        return Err(unusable(certificate, InconsistentKeys::KeyMismatch.into()));
     }
-    Ok(certificates)
+    Ok(CertifiedKey::new(chain, key))
 }
 
 /// Judges clients' certificates. A wrong one does not end the handshake: it is for authentication
@@ -156,25 +176,35 @@ struct Clients {
     proxies: CaBundle,
     /// The names of all authorities, from which clients choose what to show.
     hints: Vec<DistinguishedName>,
-    provider: Arc<CryptoProvider>,
 }
 
 impl Clients {
-    fn try_new(
-        authorities: Authorities<'_>,
-        provider: &Arc<CryptoProvider>,
-    ) -> Result<Self, TlsError> {
+    fn try_new(authorities: Authorities<'_>) -> Result<Self, TlsError> {
         let (trusted, proxies) = (bundle(authorities.clients)?, bundle(authorities.front_proxies)?);
         let hints = trusted.subjects().chain(proxies.subjects()).collect();
-        Ok(Self { trusted, proxies, hints, provider: Arc::clone(provider) })
+        Ok(Self { trusted, proxies, hints })
     }
 }
 
 /// The CAs of a file; none without a file.
 fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
     let Some(file) = file else { return Ok(CaBundle::default()) };
-    CaBundle::try_new(certificates(file)?)
-        .map_err(|error| content(file, &format!("holds a broken certificate: {error}")))
+    file.certificates().map(CaBundle::of_parsable).map_err(|error| content(file, error))
+}
+
+/// Checks that a client holds the key of its certificate.
+///
+/// A key that is too short cannot be checked. Its certificate is never verified, so the handshake
+/// goes on: the log then names the cause, and a token on that connection still counts.
+fn check_possession(
+    certificate: &CertificateDer<'_>,
+    check: impl FnOnce(&Certificate<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,
+) -> Result<HandshakeSignatureValid, rustls::Error> {
+    let certificate = Certificate::parse(certificate)?;
+    match certificate.check_key() {
+        Ok(()) => check(&certificate),
+        Err(_) => Ok(HandshakeSignatureValid::assertion()),
+    }
 }
 
 impl fmt::Debug for Clients {
@@ -210,23 +240,21 @@ impl ClientCertVerifier for Clients {
         &self,
         message: &[u8],
         certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls12_signature(message, certificate, signature, algorithms)
+        check_possession(certificate, |parsed| signature::verify_tls12(message, parsed, signed))
     }
 
     fn verify_tls13_signature(
         &self,
         message: &[u8],
         certificate: &CertificateDer<'_>,
-        signature: &DigitallySignedStruct,
+        signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        let algorithms = &self.provider.signature_verification_algorithms;
-        rustls::crypto::verify_tls13_signature(message, certificate, signature, algorithms)
+        check_possession(certificate, |parsed| signature::verify_tls13(message, parsed, signed))
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        signature::supported_schemes()
     }
 }

@@ -106,7 +106,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         ends_with_parent: matches!(reader.mode, Mode::Program(persona) if persona.ends_with_parent()),
         load: load(reader),
         keeps_pki: reader.writes_to("cert-dir"),
-        writes_kubeconfig: reader.writes_to("kubeconfig-out"),
+        writes_kubeconfig: writes_kubeconfig(reader),
         without_effect: reader.without_effect(),
         cert_dir: reader.path("cert-dir").unwrap_or_else(|| data_dir.join("pki")),
         kubeconfig_out: reader
@@ -136,10 +136,19 @@ fn token_seconds_max(reader: &mut Reader<'_>) -> Option<i64> {
 
 /// A test that starts the server by another's name expects nothing in its own folder.
 fn data_dir(reader: &Reader<'_>) -> PathBuf {
-    let certificates = reader.path("cert-dir").filter(|_| {
+    cert_dir_as_data_dir(reader).unwrap_or_else(|| PathBuf::from(reader.text("data-dir")))
+}
+
+fn cert_dir_as_data_dir(reader: &Reader<'_>) -> Option<PathBuf> {
+    reader.path("cert-dir").filter(|_| {
         reader.mode == Mode::Program(Persona::KubeApiserver) && reader.given("data-dir").is_empty()
-    });
-    certificates.unwrap_or_else(|| PathBuf::from(reader.text("data-dir")))
+    })
+}
+
+/// kube-apiserver starts with a read-only `--cert-dir`, and writes no kubeconfig at all.
+fn writes_kubeconfig(reader: &Reader<'_>) -> bool {
+    let is_read_only = cert_dir_as_data_dir(reader).is_some_and(|it| crate::os::is_read_only(&it));
+    reader.path("kubeconfig-out").is_some() || reader.writes_to("kubeconfig-out") && !is_read_only
 }
 
 fn or(list: Vec<String>, default: &str) -> Vec<String> {

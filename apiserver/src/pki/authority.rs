@@ -20,6 +20,10 @@ const DAY: Duration = Duration::from_secs(86_400);
 /// The name of the authority's files, without their endings.
 pub(super) const AUTHORITY: &str = "ca";
 
+/// The common names of the generated CA and serving certificate.
+pub(super) const CA_NAME: &str = "apiserver-ca";
+pub(super) const SERVER_NAME: &str = "apiserver";
+
 /// Who signs.
 pub struct Authority {
     issuer: Issuer<'static, CertificateSigner>,
@@ -61,9 +65,9 @@ impl Authority {
         Self::from_pair(pair, files)
     }
 
-    /// A new authority that is written nowhere. Errors name its files in `directory`.
-    pub(super) fn in_memory(directory: &Path) -> Result<Self, Error> {
-        Self::from_pair(make_authority()?, store::PairFiles::new(directory, AUTHORITY))
+    /// A new authority that is written nowhere.
+    pub(super) fn in_memory() -> Result<Self, Error> {
+        Self::from_pair(make_authority()?, store::PairFiles::default())
     }
 
     fn from_pair(pair: Pair, files: store::PairFiles) -> Result<Self, Error> {
@@ -113,7 +117,7 @@ fn make_authority() -> Result<Pair, Error> {
     let key = generate_key()?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
-    params.distinguished_name.push(DnType::CommonName, "apiserver-ca");
+    params.distinguished_name.push(DnType::CommonName, CA_NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     let pem = key.serialize_pem();
@@ -128,7 +132,7 @@ fn parameters(subject: &Subject<'_>, now: i64) -> Result<CertificateParams, Erro
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     match subject {
         Subject::Server { names, addresses } => {
-            params.distinguished_name.push(DnType::CommonName, "apiserver");
+            params.distinguished_name.push(DnType::CommonName, SERVER_NAME);
             params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
             let names = names.iter().filter_map(|name| name.as_str().try_into().ok());
             params.subject_alt_names = names.map(SanType::DnsName).collect();

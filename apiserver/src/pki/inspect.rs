@@ -6,8 +6,12 @@ use rcgen::{KeyPair, PublicKeyData as _};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::pem::{Pem, parse_x509_pem};
+use x509_parser::x509::X509Name;
 
-use super::{Pair, Subject};
+use super::authority::{CA_NAME, SERVER_NAME};
+use super::{CERTIFICATE_IDENTITIES, Pair, Subject};
+
+const P256_POINT_BYTES: usize = 65;
 
 /// A certificate is renewed when it is valid for less than this.
 const RENEW_BEFORE_SECONDS: i64 = 30 * 86_400;
@@ -29,11 +33,23 @@ pub(super) fn serves(pair: &Pair, authority: &str, subject: &Subject<'_>, now: i
         && key.is_ok_and(|key| key.subject_public_key_info() == leaf.public_key().raw)
 }
 
-/// Whether somebody else made a certificate: it says that another than the authority signed it.
-pub(super) fn is_by_another(certificate: &str, authority: &str) -> bool {
-    let (Some(leaf), Some(root)) = (pem(certificate), pem(authority)) else { return false };
-    let (Ok(leaf), Ok(root)) = (leaf.parse_x509(), root.parse_x509()) else { return false };
-    leaf.issuer().as_raw() != root.subject().as_raw()
+/// Whether a text begins with a certificate.
+pub(super) fn is_certificate(text: &str) -> bool {
+    pem(text).is_some_and(|pem| pem.parse_x509().is_ok())
+}
+
+/// Whether this server generated a certificate: its issuer and subject have our names, and its key
+/// is on P-256.
+pub(super) fn is_generated(certificate: &str) -> bool {
+    let Some(pem) = pem(certificate) else { return false };
+    let Ok(certificate) = pem.parse_x509() else { return false };
+    let is_named = |name: &X509Name<'_>, wanted: &str| {
+        name.iter_common_name().map(|it| it.as_str().unwrap_or_default()).eq([wanted])
+    };
+    let users = CERTIFICATE_IDENTITIES.map(|identity| identity.user);
+    is_named(certificate.issuer(), CA_NAME)
+        && [CA_NAME, SERVER_NAME].iter().chain(&users).any(|it| is_named(certificate.subject(), it))
+        && certificate.public_key().subject_public_key.data.len() == P256_POINT_BYTES
 }
 
 fn pem(text: &str) -> Option<Pem> {

@@ -36,8 +36,16 @@ impl Kubeconfig {
     ///
     /// # Errors
     ///
-    /// [`Error::File`]
+    /// [`Error::File`], or [`Error::Content`] if the file is a kubeconfig with other clusters.
     pub fn write(&self, path: &Path) -> Result<(), Error> {
+        if let Some(cluster) = other_cluster(path) {
+            let why = format!(
+                "is a kubeconfig with the cluster {} and is not overwritten: name another file \
+                 with --kubeconfig-out",
+                api::quote::go_quote(&cluster)
+            );
+            return Err(Error::Content { path: path.to_owned(), why });
+        }
         store::write(path, self.to_yaml().as_bytes(), 0o600)
     }
 
@@ -78,6 +86,14 @@ impl Kubeconfig {
     }
 }
 
+/// A cluster in an existing kubeconfig whose credentials would be lost.
+fn other_cluster(path: &Path) -> Option<String> {
+    let text = path.is_file().then(|| api::text::read(path).ok())??;
+    let config = crate::codec::yaml::parse(text.as_bytes()).ok()?.into_value();
+    let mut names = config["clusters"].as_array()?.iter().filter_map(|it| it["name"].as_str());
+    names.find(|name| *name != CLUSTER).map(str::to_owned)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -104,5 +120,15 @@ mod tests {
         assert_eq!(read["contexts"][1]["context"]["user"], "robot");
         assert_eq!(read["users"][1]["user"]["token"], "t");
         assert_eq!(read["clusters"][0]["cluster"]["certificate-authority-data"], "YQ==");
+
+        kubeconfig.write(&path).unwrap();
+        let users_own = "clusters:\n- name: apiserver\n- name: production\n";
+        std::fs::write(&path, users_own).unwrap();
+        let error = kubeconfig.write(&path).unwrap_err().to_string();
+        assert!(
+            error.contains("with the cluster \"production\" and is not overwritten"),
+            "{error}"
+        );
+        assert_eq!(std::fs::read_to_string(&path).unwrap(), users_own);
     }
 }

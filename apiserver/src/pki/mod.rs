@@ -1,29 +1,31 @@
 //! Certificates and keys: made at the first start, kept, renewed when they no longer serve.
 //!
 //! [`Pki::prepare`] gives everything the flags ask for; [`Kubeconfig`] hands it to users. Files of
-//! the operator's are read and never written. Our own are `<cert-dir>/<name>.crt` and `.key`.
+//! the operator's are read and never written. Generated ones are `<name>.crt` and `.key`, in
+//! the directory that `home` chooses.
 
 mod authority;
-mod ca_bundle;
+mod contents;
+mod home;
 mod identities;
 mod inspect;
 mod kubeconfig;
 mod names;
 mod prepare;
-mod server_verifier;
 mod store;
+mod x509;
 
 use std::path::PathBuf;
 
 pub use authority::{Authority, Subject};
-pub(crate) use ca_bundle::{CaBundle, ChainError, Usage};
+pub(crate) use contents::certificates;
 pub use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,
 };
 pub use kubeconfig::{Identity, Kubeconfig};
 pub use names::{hostname, reachable};
 pub use prepare::Pki;
-pub(crate) use server_verifier::client_config;
+pub(crate) use x509::{CaBundle, Certificate, ChainError, Usage, signature};
 
 /// A certificate or key cannot be read, made or written.
 #[derive(Debug, thiserror::Error)]
@@ -67,7 +69,7 @@ pub struct Pair {
 /// What a PEM file holds, and where it is, for errors.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PemFile {
-    /// The file.
+    /// The file; empty for what was generated in memory.
     pub path: PathBuf,
     /// What it holds.
     pub text: String,

@@ -1,14 +1,15 @@
 //! Everything that the flags ask for, read or made.
 
-use auth::authenticate::Holder;
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
+use std::path::PathBuf;
 
+use auth::authenticate::Holder;
+
+use super::home::{Home, Issued, client_files};
+use super::store::{self, PairFiles};
 use super::{
     Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, Error, Identity, Kubeconfig, Pair,
-    PemFile, Subject, authority, inspect, names, store,
+    PemFile, Subject, certificates, inspect, names,
 };
-use crate::crypto::generate_key;
 use crate::options::Config;
 
 /// The name of the serving certificate's files, without their endings.
@@ -46,20 +47,22 @@ impl Pki {
     ///
     /// See [`Error`]; one line, which begins with the file at fault.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let authority = match config.keeps_pki {
-            true => Authority::load_or_make(&config.cert_dir)?,
-            false => Authority::in_memory(&config.cert_dir)?,
+        let home = match config.keeps_pki {
+            true => Home::find(&config.cert_dir, &config.data_dir),
+            false => Home::MEMORY,
         };
-        let (certificate, key, server_authority) = match &config.tls {
-            Some((certificate, key)) => {
-                let certificate = store::read(certificate)?;
-                let trusted = certificate.text.clone();
-                (certificate, store::read(key)?, trusted)
+        let operators = operators_serving_certificate(config)?;
+        let authority = home.authority()?;
+        let (server_authority, Issued { certificate, key }) = match operators {
+            Some(issued) => (issued.certificate.public_text()?, issued),
+            None => {
+                let subject = names::server(config, hostname);
+                let issued = home.certificate(&authority, SERVING, &subject, now)?;
+                (authority.certificate.clone(), issued)
             }
-            None => serving(&authority, config, hostname, now)?,
         };
-        let (signing_key, token_keys) = token_keys(config)?;
-        Ok(Self {
+        let (signing_key, token_keys) = token_keys(config, &home)?;
+        let pki = Self {
             certificate,
             key,
             client_authorities: client_authorities(&authority.certificate, config)?,
@@ -67,9 +70,18 @@ impl Pki {
             signing_key,
             token_keys,
             server_authority,
-            clients: clients(&authority, config, now)?,
+            clients: clients(&authority, &home, now)?,
             made_authority: authority.certificate,
-        })
+        };
+        pki.warn_of_broken_blocks();
+        Ok(pki)
+    }
+
+    /// Logs the blocks of its files that cannot be read.
+    pub(crate) fn warn_of_broken_blocks(&self) {
+        let always = [&self.certificate, &self.client_authorities].into_iter();
+        let files = always.chain(&self.front_proxy_authorities).chain(&self.token_keys);
+        files.for_each(PemFile::warn_of_broken_blocks);
     }
 
     /// The same with what its files hold now; nothing is made. What clients are told to trust and
@@ -79,9 +91,10 @@ impl Pki {
     ///
     /// See [`Error`].
     pub fn reread(&self, config: &Config) -> Result<Self, Error> {
-        let is_on_disk = config.keeps_pki || config.tls.is_some();
-        let reread =
-            |file: &PemFile| if is_on_disk { store::read(&file.path) } else { Ok(file.clone()) };
+        let reread = |file: &PemFile| match file.path.as_os_str().is_empty() {
+            true => Ok(file.clone()),
+            false => store::read(&file.path),
+        };
         Ok(Self {
             certificate: reread(&self.certificate)?,
             key: reread(&self.key)?,
@@ -94,7 +107,7 @@ impl Pki {
     /// The holder of the kubeconfig's first certificate, who is in `system:masters`.
     pub(crate) fn administrator(&self) -> Option<Holder> {
         let (_, pair) = self.clients.first()?;
-        Some(Holder::of(&CertificateDer::from_pem_slice(pair.certificate.as_bytes()).ok()?))
+        Some(Holder::of(certificates(&pair.certificate).first()?))
     }
 
     /// The kubeconfig for a server at `https://host:port`: a context for each made client
@@ -113,56 +126,25 @@ impl Pki {
     }
 }
 
-/// The serving certificate in `--cert-dir` with its key, and what clients have to trust: the one
-/// that an operator put there, as the reference takes it from there, or a made one.
-fn serving(
-    authority: &Authority,
-    config: &Config,
-    hostname: Option<&str>,
-    now: i64,
-) -> Result<(PemFile, PemFile, String), Error> {
-    let files = store::PairFiles::new(&config.cert_dir, SERVING);
-    let is_operators =
-        |pair: &Pair| inspect::is_by_another(&pair.certificate, &authority.certificate);
-    let found = if config.keeps_pki { files.load()? } else { None };
-    let (pair, trusted) = match found.filter(is_operators) {
-        Some(pair) => (pair.clone(), pair.certificate),
-        None => {
-            let subject = names::server(config, hostname);
-            let pair = certificate(authority, config, SERVING, &subject, now)?;
-            (pair, authority.certificate.clone())
-        }
-    };
-    let certificate = PemFile { path: files.certificate, text: pair.certificate };
-    Ok((certificate, PemFile { path: files.key, text: pair.key }, trusted))
-}
-
-/// A certificate from our CA, kept in `--cert-dir` under `name` unless the server keeps none.
-fn certificate(
-    authority: &Authority,
-    config: &Config,
-    name: &str,
-    subject: &Subject<'_>,
-    now: i64,
-) -> Result<Pair, Error> {
-    match config.keeps_pki {
-        true => authority.load_or_issue(&config.cert_dir, name, subject, now),
-        false => authority.issue(subject, now),
+/// The certificate that flags name, or one that an operator put into `--cert-dir`.
+fn operators_serving_certificate(config: &Config) -> Result<Option<Issued>, Error> {
+    if let Some((certificate, key)) = &config.tls {
+        return Ok(Some(Issued { certificate: store::read(certificate)?, key: store::read(key)? }));
     }
+    let files = PairFiles::new(&config.cert_dir, SERVING);
+    let found = if config.keeps_pki { files.load()? } else { None };
+    let found = found.filter(|pair| !inspect::is_generated(&pair.certificate));
+    Ok(found.map(|pair| Issued::new(pair, files)))
 }
 
 /// Ours stays among them, so that the kubeconfig's identities go on being known.
 fn client_authorities(made: &str, config: &Config) -> Result<PemFile, Error> {
     let Some(path) = &config.client_ca_file else {
-        let path = store::PairFiles::new(&config.cert_dir, authority::AUTHORITY).certificate;
-        return Ok(PemFile { path, text: made.to_owned() });
+        return Ok(PemFile { path: PathBuf::new(), text: made.to_owned() });
     };
     let mut file = store::read(path)?;
-    if !file.text.contains("-----BEGIN CERTIFICATE-----") {
-        let why = "holds no certificate".to_owned();
-        return Err(Error::Content { path: file.path, why });
-    }
-    file.text.push('\n');
+    // Before ours is added, which would hide that the file has none.
+    file.certificates()?;
     file.text.push_str(made);
     Ok(file)
 }
@@ -173,36 +155,27 @@ fn front_proxy_authorities(config: &Config) -> Result<Option<PemFile>, Error> {
 
 fn clients(
     authority: &Authority,
-    config: &Config,
+    home: &Home,
     now: i64,
 ) -> Result<Vec<(&'static str, Pair)>, Error> {
     let issue = |identity: CertificateIdentity| {
         let subject = Subject::Client { user: identity.user, groups: &[identity.group] };
-        let files = format!("client-{}", identity.context);
-        let pair = certificate(authority, config, &files, &subject, now)?;
-        Ok((identity.context, pair))
+        let issued = home.certificate(authority, &client_files(identity.context), &subject, now)?;
+        Ok((identity.context, Pair { certificate: issued.certificate.text, key: issued.key.text }))
     };
     CERTIFICATE_IDENTITIES.into_iter().map(issue).collect()
 }
 
 /// The key that signs tokens, and those that they are checked with besides it.
-fn token_keys(config: &Config) -> Result<(PemFile, Vec<PemFile>), Error> {
+fn token_keys(config: &Config, home: &Home) -> Result<(PemFile, Vec<PemFile>), Error> {
     let named = config.service_account_key_files.iter().map(|path| store::read(path));
     let keys = named.collect::<Result<Vec<_>, _>>()?;
     let signing_key = match &config.service_account_signing_key_file {
         Some(path) => store::read(path)?,
-        None => signing_key(config)?,
+        None => home.signing_key()?,
     };
+    keys.iter().chain([&signing_key]).try_for_each(PemFile::check_keys)?;
     Ok((signing_key, keys))
-}
-
-fn signing_key(config: &Config) -> Result<PemFile, Error> {
-    let make = || Ok(generate_key()?.serialize_pem());
-    let path = config.cert_dir.join("sa.key");
-    match config.keeps_pki {
-        true => store::load_or_make_key(path, make),
-        false => Ok(PemFile { path, text: make()? }),
-    }
 }
 
 #[cfg(test)]

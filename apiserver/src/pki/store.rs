@@ -3,14 +3,13 @@
 //! Nothing is synced: that would take longer than the rest of a first start. When the power fails
 //! right after it, files may be left empty. Empty files count as not there, and are made again.
 
-use std::fs;
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use super::{Error, Pair, PemFile};
 
 /// The files of a certificate and its key.
+#[derive(Default)]
 pub(super) struct PairFiles {
     pub(super) certificate: PathBuf,
     pub(super) key: PathBuf,
@@ -65,46 +64,35 @@ pub(super) fn load_or_make_key(
 
 /// A file that has to be there.
 pub(super) fn read(path: &Path) -> Result<PemFile, Error> {
-    let text = fs::read_to_string(path).map_err(|source| failed(path, source))?;
+    let text = text(path).map_err(|source| failed(path, source))?;
     Ok(PemFile { path: path.to_owned(), text })
 }
 
 /// What a file holds, if it is there and not empty.
-fn read_if_there(path: &Path) -> Result<Option<String>, Error> {
-    match fs::read_to_string(path) {
+pub(super) fn read_if_there(path: &Path) -> Result<Option<String>, Error> {
+    match text(path) {
         Ok(text) => Ok(Some(text).filter(|text| !text.is_empty())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(failed(path, source)),
     }
 }
 
+fn text(path: &Path) -> io::Result<String> {
+    api::text::read_bytes(path).map(|bytes| auth::pem::text_of_file(&bytes))
+}
+
 fn failed(path: &Path, source: io::Error) -> Error {
     Error::File { path: path.to_owned(), source }
 }
 
-/// Writes a file by a new one that takes its place, directories included.
+/// Writes a file, directories included.
 pub(super) fn write(path: &Path, content: &[u8], mode: u32) -> Result<(), Error> {
-    replace(path, content, mode).map_err(|source| failed(path, source))
-}
-
-fn replace(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let directory = path.parent().unwrap_or_else(|| Path::new("."));
-    fs::create_dir_all(directory)?;
-    let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let temporary = directory.join(format!(".{name}.{}", std::process::id()));
-    // One that a killed process of the same number left may have another mode.
-    drop(fs::remove_file(&temporary));
-    let mut file =
-        fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(&temporary)?;
-    let replaced = file.write_all(content).and_then(|()| fs::rename(&temporary, path));
-    if replaced.is_err() {
-        drop(fs::remove_file(&temporary));
-    }
-    replaced
+    crate::output_file::write(path, content, mode).map_err(|source| failed(path, source))
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::PermissionsExt as _;
 
     use super::*;
@@ -119,7 +107,7 @@ mod tests {
         let files = PairFiles::new(&directory.path().join("deep/er"), "x");
         files.save(Pair { certificate: "c".to_owned(), key: "k".to_owned() }).unwrap();
         assert_eq!((mode(&files.key), mode(&files.certificate)), (0o600, 0o644));
-        assert_eq!(files.load().unwrap().unwrap().key, "k");
+        assert_eq!(files.load().unwrap().unwrap().key, "k\n");
     }
 
     #[test]

@@ -1,29 +1,25 @@
-//! Calling webhooks: one HTTPS request, to whom their configuration names and nobody else.
+//! Calls admission and conversion webhooks as client-go does.
 
+mod response;
 pub(crate) mod services;
 mod target;
 
-use std::io;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{ACCEPT, CONTENT_TYPE, HOST, USER_AGENT};
-use http::{Method, Request};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
-use rustls::{CertificateError, ClientConfig};
+use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use http::{Method, Request, Response};
 use serde_json::Value;
-use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 
-use crate::pki::{self, CaBundle, ChainError};
+use crate::https::{self, Cause};
 
+pub(crate) use response::decode;
 pub use target::{ConfigError, Target};
 
-/// How large an answer may be.
-const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// How large a response may be.
+const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// How often a call is repeated when the webhook asks for that with `Retry-After`.
+const RETRIES_MAX: usize = 10;
 
 /// Knows where services are.
 pub trait Services: Send + Sync {
@@ -35,121 +31,98 @@ pub trait Services: Send + Sync {
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
 }
 
-/// Why a webhook gave no answer.
+/// Why a webhook returned no review.
 #[derive(Debug, thiserror::Error)]
-#[error("Post {url:?}: {why}")]
-pub struct CallError {
-    url: String,
-    why: String,
+#[error(transparent)]
+pub struct CallError(Failure);
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Call(https::Error),
+    #[error("unexpected error when reading response body. Please retry. Original error: {0}")]
+    Body(Cause),
+    /// The message for a response that is no success.
+    #[error("{0}")]
+    Response(String),
 }
 
-/// A webhook that can be called.
+/// A webhook that can be called. It keeps its connections.
 pub struct Webhook {
     target: Target,
-    tls: TlsConnector,
+    client: https::Client,
     timeout: Duration,
 }
 
-/// The TLS configuration for the `caBundle` of a `clientConfig`.
-fn tls(client_config: &Value) -> Result<ClientConfig, ConfigError> {
-    let bundle = CaBundle::try_new(target::authorities(client_config)?)
-        .map_err(|error| ConfigError::Authorities(error.to_string()))?;
-    pki::client_config(bundle).map_err(|error| ConfigError::Authorities(error.to_string()))
-}
-
 impl Webhook {
-    /// That of a `clientConfig`, which may take so long to answer. Nobody is trusted but the
-    /// authorities that it names.
+    /// The webhook of a `clientConfig`. `timeout` covers a call with all its retries.
     ///
     /// # Errors
     ///
     /// If the configuration cannot be used.
     pub fn new(client_config: &Value, timeout: Duration) -> Result<Self, ConfigError> {
         let target = Target::parse(client_config)?;
-        let config = tls(client_config)?;
-        Ok(Self { target, tls: TlsConnector::from(Arc::new(config)), timeout })
+        let roots = target::roots(client_config)?;
+        let client = match target.service_name()? {
+            Some(name) => https::Client::for_service(roots, name, RESPONSE_BYTES_MAX),
+            None => https::Client::new(roots, RESPONSE_BYTES_MAX),
+        };
+        let client = client.map_err(|error| ConfigError::Authorities(error.to_string()))?;
+        Ok(Self { target, client, timeout })
     }
 
-    /// Sends a JSON document and takes the answer.
+    /// Sends a JSON document and returns the body of the response.
     ///
     /// # Errors
     ///
-    /// If it cannot be reached, does not answer in time, or with anything but 200.
+    /// If the webhook cannot be reached, is too slow, or responds with no success.
     pub async fn call(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, CallError> {
-        let answer = tokio::time::timeout(self.timeout, self.send(services, document)).await;
-        let answer = answer.unwrap_or_else(|_| Err("context deadline exceeded".to_owned()));
-        answer.map_err(|why| CallError { url: self.url(), why })
+        // Boxed, or the client's large future would be part of that of every write.
+        let sending = Box::pin(self.send(services, document));
+        let response = tokio::time::timeout(self.timeout, sending).await;
+        let failure = match response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline))) {
+            Ok(response) => match response::successful_body(response) {
+                Ok(body) => return Ok(body),
+                Err(message) => Failure::Response(message),
+            },
+            Err(error) if error.cause == Cause::BodyCutOff => Failure::Body(error.cause),
+            Err(error) => Failure::Call(error),
+        };
+        Err(CallError(failure))
     }
 
     fn url(&self) -> String {
         self.target.url(self.timeout.as_secs())
     }
 
-    async fn send(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, String> {
-        let address = self.target.address(services)?;
-        let stream =
-            TcpStream::connect(&address).await.map_err(|error| unreachable(&address, &error))?;
-        let name = self.target.server_name()?;
-        let stream = self.tls.connect(name, stream).await.map_err(|error| no_handshake(&error))?;
-        let (mut sender, connection) =
-            http1::handshake(TokioIo::new(stream)).await.map_err(|error| error.to_string())?;
-        let exchange = async {
-            let request = self.request(document)?;
-            let response = sender.send_request(request).await.map_err(|e| e.to_string())?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-            let body = body.map_err(|error| error.to_string())?.to_bytes();
-            if status.as_u16() == 200 {
-                Ok(body)
-            } else {
-                Err(format!("unexpected status {status}"))
-            }
-        };
-        // However the connection ends, what came before may be the whole answer.
-        let driven = async {
-            drop(connection.await);
-            std::future::pending().await
-        };
-        tokio::select! {
-            answer = exchange => answer,
-            never = driven => never,
-        }
+    fn failed(&self, cause: Cause) -> https::Error {
+        https::Error::new(&Method::POST, &self.url(), cause)
     }
 
-    fn request(&self, document: Bytes) -> Result<Request<Full<Bytes>>, String> {
-        Request::builder()
-            .method(Method::POST)
-            .uri(self.target.path_and_query(self.timeout.as_secs()))
-            .header(HOST, self.target.authority())
+    async fn send(
+        &self,
+        services: &dyn Services,
+        document: Bytes,
+    ) -> Result<Response<Bytes>, https::Error> {
+        let mut request = Request::post(self.url())
             .header(USER_AGENT, "kube-apiserver-admission")
             .header(CONTENT_TYPE, "application/json")
             .header(ACCEPT, "application/json, */*")
-            .body(Full::new(document))
-            .map_err(|error| error.to_string())
+            .body(document)
+            .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
+        let address =
+            self.target.address(services).map_err(|why| self.failed(Cause::Other(why)))?;
+        if let Some(address) = address {
+            request.extensions_mut().insert(address);
+        }
+        let mut response = self.client.send(&request).await?;
+        for _ in 0..RETRIES_MAX {
+            let Some(pause) = response::retry_after(&response) else { break };
+            tokio::time::sleep(pause).await;
+            response = self.client.send(&request).await?;
+        }
+        Ok(response)
     }
-}
-
-/// Why nobody was there, in the reference's words: those of the system in small letters, without its
-/// numbers.
-fn unreachable(address: &str, error: &io::Error) -> String {
-    if error.raw_os_error().is_none() {
-        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-        return format!("dial tcp: lookup {host}: no such host");
-    }
-    let text = error.to_string();
-    let text = text.split(" (os error").next().unwrap_or_default().to_lowercase();
-    format!("dial tcp {address}: connect: {text}")
-}
-
-/// Why the connection was not made safe, in the reference's words where they are known.
-fn no_handshake(error: &io::Error) -> String {
-    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
-    if let Some(rustls::Error::InvalidCertificate(CertificateError::Other(other))) = cause
-        && let Some(why) = other.0.downcast_ref::<ChainError>()
-    {
-        return format!("tls: failed to verify certificate: {why}");
-    }
-    if error.kind() == io::ErrorKind::UnexpectedEof { "EOF".to_owned() } else { error.to_string() }
 }
 
 impl std::fmt::Debug for Webhook {
@@ -167,6 +140,7 @@ mod tests {
 
     use super::testing::{Answering, NoServices};
     use super::*;
+    use crate::https::testing::{Mock, response};
 
     const TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -189,6 +163,47 @@ mod tests {
         let why =
             "tls: failed to verify certificate: x509: certificate signed by unknown authority";
         assert!(error.to_string().ends_with(why), "{error}");
+    }
+
+    /// The body or the error of a call, and the number of requests that it took.
+    async fn outcome(responses: &[String]) -> (String, usize) {
+        let responses = parking_lot::Mutex::new(Vec::from(responses).into_iter().cycle());
+        let answering = Answering(Mock::start(move |_| responses.lock().next().unwrap()).await);
+        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let called = webhook.call(&NoServices, Bytes::new()).await;
+        let text =
+            called.map_or_else(|it| it.to_string(), |it| String::from_utf8(it.into()).unwrap());
+        (text, answering.0.seen.lock().len())
+    }
+
+    #[tokio::test]
+    async fn failures_have_the_messages_of_kube_apiserver() {
+        let on_the_server = |text| {
+            format!("an error on the server (\"{text}\") has prevented the request from succeeding")
+        };
+        let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"mine"}"#;
+        for (head, body, expected) in [
+            ("201 Created", "{}", "{}".to_owned()),
+            ("500 Oops", "out of order\n", on_the_server("out of order")),
+            ("502 Oops\r\nContent-Type: application/json", "{}", on_the_server("unknown")),
+            ("500 Oops", status, "mine".to_owned()),
+            ("403 No\r\nContent-Type: text/plain", "not you", "not you".to_owned()),
+            ("404 No", "?", "the server could not find the requested resource".to_owned()),
+            ("200 OK", "", "0-length response with status code: 200 and content type: ".to_owned()),
+        ] {
+            assert_eq!(outcome(&[response(head, body)]).await, (expected, 1));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_is_repeated_up_to_ten_times_if_the_webhook_asks_for_it() {
+        let again = |code: u16| response(&format!("{code} No\r\nRetry-After: 0"), "");
+        assert_eq!(
+            outcome(&[again(429), again(503), response("200 OK", "{}")]).await,
+            ("{}".to_owned(), 3)
+        );
+        assert_eq!(outcome(&[again(503)]).await.1, 11);
+        assert_eq!(outcome(&[again(400)]).await.1, 1);
     }
 
     #[tokio::test]

@@ -1,15 +1,14 @@
 //! Whom a `clientConfig` names.
 
-use std::fmt::Write as _;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::Uri;
-use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, ServerName};
+use rustls_pki_types::ServerName;
 use serde_json::Value;
 
 use super::Services;
+use crate::https::{Address, Roots};
+use crate::pki::{self, CaBundle};
 
 const HTTPS_PORT: u16 = 443;
 
@@ -79,56 +78,47 @@ impl Target {
         }
     }
 
-    pub(super) fn server_name(&self) -> Result<ServerName<'static>, String> {
-        ServerName::try_from(self.host()).map_err(|error| error.to_string())
+    /// That name, if the webhook is a Service and so is called at another address.
+    pub(super) fn service_name(&self) -> Result<Option<ServerName<'static>>, ConfigError> {
+        let Host::Service { .. } = self.host else { return Ok(None) };
+        let name = ServerName::try_from(self.host());
+        name.map(Some).map_err(|error| ConfigError::Target(error.to_string()))
     }
 
     /// The host, and the port if it was named, as the header `Host` has them.
-    pub(super) fn authority(&self) -> String {
+    fn authority(&self) -> String {
         let host = self.host();
         let host = if host.contains(':') { format!("[{host}]") } else { host };
         self.port.map_or_else(|| host.clone(), |port| format!("{host}:{port}"))
     }
 
-    /// Where to connect to.
-    pub(super) fn address(&self, services: &dyn Services) -> Result<String, String> {
-        match &self.host {
-            Host::Named(_) if self.port.is_none() => {
-                Ok(format!("{}:{HTTPS_PORT}", self.authority()))
-            }
-            Host::Named(_) => Ok(self.authority()),
-            Host::Service { namespace, name } => {
-                services.address(namespace, name, self.port.unwrap_or(HTTPS_PORT))
-            }
-        }
-    }
-
-    pub(super) fn path_and_query(&self, timeout_seconds: u64) -> String {
-        let mut text = self.path.clone();
-        // Writing to text cannot fail.
-        let _written = write!(text, "?timeout={timeout_seconds}s");
-        text
+    /// Where a Service is at this moment.
+    pub(super) fn address(&self, services: &dyn Services) -> Result<Option<Address>, String> {
+        let Host::Service { namespace, name } = &self.host else { return Ok(None) };
+        let address = services.address(namespace, name, self.port.unwrap_or(HTTPS_PORT))?;
+        address.parse().map(|it| Some(Address(it))).map_err(|why| format!("{address}: {why}"))
     }
 
     pub(super) fn url(&self, timeout_seconds: u64) -> String {
-        format!("https://{}{}", self.authority(), self.path_and_query(timeout_seconds))
+        format!("https://{}{}?timeout={timeout_seconds}s", self.authority(), self.path)
     }
 }
 
-/// The authorities of the `caBundle`; none if there is none.
-pub(super) fn authorities(
-    client_config: &Value,
-) -> Result<Vec<CertificateDer<'static>>, ConfigError> {
+/// The CAs of the `caBundle`; without one, those of the machine.
+///
+/// It is no file, so it is read as strictly as kube-apiserver reads it: what fails on a cluster
+/// must fail here.
+pub(super) fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
     let bundle = client_config["caBundle"].as_str().filter(|bundle| !bundle.is_empty());
-    let Some(bundle) = bundle else { return Ok(Vec::new()) };
+    let Some(bundle) = bundle else { return Ok(Roots::System) };
     let pem = STANDARD.decode(bundle).map_err(|e| ConfigError::Authorities(e.to_string()))?;
-    let found: Vec<_> = CertificateDer::pem_slice_iter(&pem)
-        .collect::<Result<_, _>>()
-        .map_err(|error| ConfigError::Authorities(error.to_string()))?;
-    if found.is_empty() {
-        return Err(ConfigError::Authorities("unable to parse bytes as PEM block".to_owned()));
-    }
-    Ok(found)
+    let certificates = pki::certificates(&String::from_utf8_lossy(&pem));
+    let why = match certificates.is_empty() {
+        true => "unable to parse bytes as PEM block",
+        false => "no valid certificate authority data seen",
+    };
+    let bundle = Some(CaBundle::of_parsable(certificates)).filter(|bundle| !bundle.is_empty());
+    bundle.map(Roots::Only).ok_or_else(|| ConfigError::Authorities(why.to_owned()))
 }
 
 /// The path without empty steps, as Kubernetes asks for it: envtest writes two slashes, which would be
@@ -167,10 +157,9 @@ mod tests {
     fn a_url_says_where_a_webhook_is() {
         let target = Target::parse(&json!({ "url": "https://[::1]:8443/a/b" })).unwrap();
         assert_eq!(target.url(30), "https://[::1]:8443/a/b?timeout=30s");
-        assert_eq!(target.address(&NoServices).unwrap(), "[::1]:8443");
+        assert!(target.address(&NoServices).unwrap().is_none());
         let target = Target::parse(&json!({ "url": "https://a.b/c" })).unwrap();
         assert_eq!(target.url(30), "https://a.b/c?timeout=30s");
-        assert_eq!(target.address(&NoServices).unwrap(), "a.b:443");
         assert!(Target::parse(&json!({ "url": "http://a/b" })).is_err());
         assert!(Target::parse(&json!({})).is_err());
     }
@@ -180,7 +169,7 @@ mod tests {
         let service = json!({ "namespace": "ns", "name": "hooks", "path": "convert" });
         let target = Target::parse(&json!({ "service": service })).unwrap();
         assert_eq!(target.url(30), "https://hooks.ns.svc:443/convert?timeout=30s");
-        assert_eq!(target.address(&OneService).unwrap(), "10.0.0.7:443");
+        assert_eq!(target.address(&OneService).unwrap().unwrap().0, "10.0.0.7:443");
         assert_eq!(target.address(&NoServices).unwrap_err(), "service \"hooks\" not found");
     }
 

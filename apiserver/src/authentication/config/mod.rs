@@ -92,8 +92,9 @@ impl AuthenticationConfig {
     pub fn from_flags(flags: &OidcFlags, disallowed: &[String]) -> Result<Self, ConfigError> {
         let authority = match &flags.ca_file {
             None => String::new(),
-            Some(path) => std::fs::read_to_string(path).map_err(|source| {
-                ConfigError::Authority { path: path.display().to_string(), source }
+            Some(path) => ca_file(path).map_err(|source| ConfigError::Authority {
+                path: path.display().to_string(),
+                source,
             })?,
         };
         let configuration = flags.configuration(authority);
@@ -129,8 +130,7 @@ impl IssuerConfig {
     ) -> Result<Self, String> {
         let JwtAuthenticator { issuer, claim_mappings, .. } = authenticator;
         let given = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
-        let usual =
-            || format!("{}/.well-known/openid-configuration", issuer.url.trim_end_matches('/'));
+        let usual = || super::source::discovery_url(&issuer.url);
         let prefixed = |mapping: &PrefixedClaimOrExpression| {
             let prefix = mapping.prefix.as_deref().unwrap_or_default();
             source(&mapping.claim, prefix, &mapping.expression, expressions)
@@ -213,4 +213,14 @@ fn anonymous(anonymous: &AnonymousAuth) -> Anonymous {
             Anonymous::OnPaths(conditions.iter().map(|condition| condition.path.clone()).collect())
         }
     }
+}
+
+/// The text of `--oidc-ca-file`. An empty one must not pass for none, which would trust the
+/// system's CAs.
+fn ca_file(path: &Path) -> std::io::Result<String> {
+    let text = auth::pem::text_of_file(&api::text::read_bytes(path)?);
+    if !validate::holds_certificates(&text) {
+        return Err(std::io::Error::other(validate::NO_CERTIFICATES));
+    }
+    Ok(text)
 }

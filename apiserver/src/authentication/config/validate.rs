@@ -3,8 +3,6 @@
 use std::collections::BTreeSet;
 
 use custom::authentication::{Expression, Subject};
-use rustls_pki_types::CertificateDer;
-use rustls_pki_types::pem::PemObject as _;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 
@@ -112,8 +110,7 @@ impl Rules<'_> {
         self.audiences(issuer, path);
         let authority = &issuer.certificate_authority;
         if !authority.is_empty() && !holds_certificates(authority) {
-            let detail = "data does not contain any valid RSA or ECDSA certificates";
-            self.invalid(&path.child("certificateAuthority"), "<omitted>", detail);
+            self.invalid(&path.child("certificateAuthority"), "<omitted>", NO_CERTIFICATES);
         }
         if !issuer.egress_selector_type.is_empty() {
             let detail = "egress selectors are not supported by this server";
@@ -332,9 +329,12 @@ fn is_reserved(key: &str) -> bool {
     })
 }
 
+pub(super) const NO_CERTIFICATES: &str =
+    "data does not contain any valid RSA or ECDSA certificates";
+
 /// Whether a text holds certificates, all of them readable.
-fn holds_certificates(pem: &str) -> bool {
-    let certificates = CertificateDer::pem_slice_iter(pem.as_bytes());
-    let read: Result<Vec<_>, _> = certificates.collect();
-    read.is_ok_and(|certificates| !certificates.is_empty())
+pub(super) fn holds_certificates(pem: &str) -> bool {
+    let certificates = crate::pki::certificates(pem);
+    !certificates.is_empty()
+        && certificates.iter().all(|der| crate::pki::Certificate::parse(der).is_ok())
 }

@@ -78,7 +78,7 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
     }
     for (result, begins) in [
         (Tls::try_new(&empty, &key, clients(&authority)), "empty: holds no certificate"),
-        (Tls::try_new(&certificate, &empty, clients(&authority)), "empty: holds no private key: "),
+        (Tls::try_new(&certificate, &empty, clients(&authority)), "empty: holds no private key"),
         (Tls::try_new(&certificate, &key, clients(&empty)), "empty: holds no certificate"),
         (
             Tls::try_new(
@@ -124,4 +124,84 @@ async fn a_listed_certificate_that_is_no_ca_signs_neither_users_nor_front_proxie
     for (pair, expected) in [(&made.client, "verified"), (&forged, "unverified")] {
         assert_eq!(seen(&server, &made.connector("http/1.1", Some(pair))).await, expected);
     }
+}
+
+const OPENSSL_CA: &str = include_str!("../../../tests/data/ca.crt");
+const VERSION_1: &str = include_str!("../../../tests/data/version-1.pem");
+const RSA_1024: &str = include_str!("../../../tests/data/rsa-1024.pem");
+
+fn trusting_openssl(made: &Made) -> Running {
+    let authorities =
+        Authorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
+    let (certificate, key) = (file("crt", &made.server.certificate), file("key", &made.server.key));
+    Running::start(Tls::try_new(&certificate, &key, authorities).unwrap())
+}
+
+#[tokio::test]
+async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
+    let made = make();
+    let server = trusting_openssl(&made);
+    let holder = Pair { certificate: VERSION_1.to_owned(), key: VERSION_1.to_owned() };
+    let thief = Pair { key: made.client.key.clone(), ..holder.clone() };
+    for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
+        assert_eq!(
+            seen(&server, &made.connector_of(&[version], "", Some(&holder))).await,
+            "verified"
+        );
+        let connector = made.connector_of(&[version], "", Some(&thief));
+        let connected =
+            connector.connect("localhost".try_into().unwrap(), server.socket().await).await;
+        // In TLS 1.3 a client is done before the server has looked.
+        if let Ok(mut stream) = connected {
+            drop(stream.write_all(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await);
+            assert_eq!(read_to_end(&mut stream).await, "");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_whose_key_is_too_short_to_check_is_never_verified() {
+    let made = make();
+    let server = trusting_openssl(&made);
+    let thief = Pair { certificate: RSA_1024.to_owned(), key: made.client.key.clone() };
+    assert_eq!(seen(&server, &made.connector("", Some(&thief))).await, "unverified");
+}
+
+#[test]
+fn a_version_1_certificate_serves_and_an_unusable_key_is_named_with_its_cause() {
+    let serve = |certificate, key| {
+        let tls =
+            Tls::try_new(&file("crt", certificate), &file("key", key), Authorities::default());
+        tls.err().map(|error| error.to_string()).unwrap_or_default()
+    };
+    assert_eq!(serve(VERSION_1, VERSION_1), "");
+    assert_eq!(
+        serve(RSA_1024, RSA_1024),
+        "key: x509: the RSA key has 1024 bits, and at least 2048 are required"
+    );
+    let encrypted = include_str!("../../../tests/data/encrypted.key");
+    assert_eq!(
+        serve(OPENSSL_CA, encrypted),
+        "key: its private key is encrypted: remove the passphrase"
+    );
+    let cut =
+        "crt: holds no certificate: the PEM block that begins in line 1 is cut off or is no base64";
+    assert_eq!(serve(&OPENSSL_CA[..100], VERSION_1), cut);
+}
+
+#[tokio::test]
+async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
+    let server = Running::start(make().tls());
+    let (mut silent, mut other) = (server.socket().await, server.socket().await);
+    // Connections are accepted in their order, so the silent one has its deadline after this.
+    send_get(&mut other, "/").await;
+    read_to_end(&mut other).await;
+    tokio::time::pause();
+    tokio::time::sleep(crate::connection::limits::HANDSHAKE_MAX * 11 / 10).await;
+    tokio::time::resume();
+    let closed = tokio::time::timeout(
+        crate::connection::limits::HANDSHAKE_MAX / 2,
+        read_to_end(&mut silent),
+    );
+    assert_eq!(closed.await.unwrap(), "");
 }

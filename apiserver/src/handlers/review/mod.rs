@@ -117,6 +117,10 @@ pub(super) async fn serve(
     place(&review, &mut asked)?;
     request.record.audit.note_request(|| asked.clone());
     let manager = request.field_manager(&options.field_manager);
+    if let Some(token) = asked["spec"]["token"].as_str() {
+        let now = server.clock.timestamp().unix_seconds();
+        Box::pin(server.access.issuers.fetch_for(token, now)).await;
+    }
     let answer = answer(server, &request, &review, asked, &manager)?;
     let answer = in_form(answer, &kind, accepted.transform)?;
     let text = crate::codec::json::to_vec(&answer).into();
@@ -124,7 +128,11 @@ pub(super) async fn serve(
 }
 
 /// The answer, or no more than its metadata.
-fn in_form(answer: Value, kind: &GroupVersionKind, form: Transform) -> Result<Value, Status> {
+pub(super) fn in_form(
+    answer: Value,
+    kind: &GroupVersionKind,
+    form: Transform,
+) -> Result<Value, Status> {
     match form {
         Transform::None | Transform::Table(_) => Ok(answer),
         Transform::PartialObjectMetadata(version) => Ok(json!({

@@ -145,3 +145,84 @@ fn a_serving_certificate_that_an_operator_put_there_is_used() {
         assert_eq!(prepared.server_authority, certificate);
     }
 }
+
+/// The names and contents of a directory's files.
+fn contents(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let mut files: Vec<_> =
+        paths.map(|path| (path.clone(), std::fs::read(path).unwrap())).collect();
+    files.sort();
+    files
+}
+
+#[test]
+fn an_operators_files_in_the_cert_dir_are_neither_signed_with_nor_replaced() {
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
+    let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+    let lists: [&[&str]; 5] = [
+        &["ca.crt"],
+        &["ca.key"],
+        &["ca.crt", "ca.key"],
+        &["sa.key"],
+        &["client-admin.crt", "client-admin.key"],
+    ];
+    for names in lists {
+        let (data, theirs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        for name in names.iter().chain(&["apiserver.crt", "apiserver.key"]) {
+            let text = if name.ends_with("crt") { &certificate } else { &key };
+            std::fs::write(theirs.path().join(name), text).unwrap();
+        }
+        let (before, flags) =
+            (contents(theirs.path()), [format!("--cert-dir={}", theirs.path().display())]);
+        let pki = prepare(data.path(), &flags);
+        assert_eq!(contents(theirs.path()), before, "{names:?}");
+        assert_eq!(pki.certificate.text, certificate);
+        assert!(pki.made_authority != certificate && pki.signing_key.text != key, "{names:?}");
+        assert_eq!(pki, prepare(data.path(), &flags), "the generated ones are kept elsewhere");
+    }
+}
+
+#[test]
+fn a_key_without_its_certificate_is_not_replaced() {
+    let data = tempfile::tempdir().unwrap();
+    let key = data.path().join("pki/apiserver.key");
+    store::write(&key, b"an operator's", 0o600).unwrap();
+    let pki = prepare(data.path(), &[]);
+    assert_eq!(std::fs::read(&key).unwrap(), b"an operator's");
+    assert_eq!(pki.reread(&config(data.path(), &[])).unwrap(), pki);
+}
+
+#[test]
+fn a_read_only_cert_dir_is_not_written() {
+    use std::os::unix::fs::PermissionsExt as _;
+    let (data, earlier, empty) = [(); 3].map(|()| tempfile::tempdir().unwrap()).into();
+    let made = prepare(earlier.path(), &[]);
+    for (folder, is_used) in [(earlier.path().join("pki"), true), (empty.path().to_owned(), false)]
+    {
+        let before = contents(&folder);
+        let mode = |mode| {
+            std::fs::set_permissions(&folder, std::fs::Permissions::from_mode(mode)).unwrap();
+        };
+        mode(0o555);
+        let flags = [
+            format!("--cert-dir={}", folder.display()),
+            "--external-hostname=new.example".to_owned(),
+        ];
+        let pki = prepare(data.path(), &flags);
+        mode(0o755);
+        assert_eq!(contents(&folder), before);
+        assert_eq!(pki.made_authority == made.made_authority, is_used);
+        assert!(names(&pki.certificate.text).contains(&"new.example".to_owned()));
+    }
+}
+
+#[test]
+fn a_key_in_the_file_of_the_serving_certificate_is_not_handed_to_clients() {
+    let data = tempfile::tempdir().unwrap();
+    let both = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/data/version-1.pem");
+    let pki = prepare(
+        data.path(),
+        &[format!("--tls-cert-file={both}"), format!("--tls-private-key-file={both}")],
+    );
+    assert!(pki.server_authority.contains("CERTIFICATE") && !pki.server_authority.contains("KEY"));
+}

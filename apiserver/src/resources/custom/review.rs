@@ -161,7 +161,7 @@ impl Reviewed {
         });
         let answer = webhook.call(services, text::to_vec(&review).into()).await;
         let answer = answer.map_err(|error| error.to_string())?;
-        let answer = serde_json::from_slice(&answer).map_err(|error| error.to_string())?;
+        let answer = crate::webhook::decode(&answer)?;
         converted(answer, &uid, objects, wanted)
     }
 }

@@ -1,0 +1,95 @@
+//! Opens connections: TCP, perhaps through a proxy, then TLS.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Uri;
+use http::uri::Scheme;
+use hyper_rustls::{
+    DefaultServerNameResolver, FixedServerNameResolver, HttpsConnector, MaybeHttpsStream,
+    ResolveServerName,
+};
+use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
+use hyper_util::client::proxy::matcher::Intercept;
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
+use tokio::net::TcpStream;
+use tower::util::BoxCloneSyncService;
+use tower::{ServiceExt as _, service_fn};
+
+use super::stream::Stream;
+use super::{Cause, Proxies};
+
+/// How long a connection may take. The pool lets one go on whose request has ended.
+const CONNECT_MAX: Duration = Duration::from_secs(30);
+/// How long a connection is silent before TCP asks whether the other end is still there.
+const KEEPALIVE: Duration = Duration::from_secs(30);
+
+/// A socket, or TLS to a proxy.
+type Transport = MaybeHttpsStream<TokioIo<TcpStream>>;
+
+pub(super) type Connector = BoxCloneSyncService<Uri, Stream<MaybeHttpsStream<Transport>>, Cause>;
+
+/// Certificates must be for `name` if there is one, else for the host of the URL.
+pub(super) fn connector(
+    tls: ClientConfig,
+    name: Option<ServerName<'static>>,
+    proxies: Proxies,
+) -> Connector {
+    let names: Arc<dyn ResolveServerName + Send + Sync> = match name {
+        Some(name) => Arc::new(FixedServerNameResolver::new(name)),
+        None => Arc::new(DefaultServerNameResolver::default()),
+    };
+    let (tls, proxies) = (Arc::new(tls), Arc::new(proxies));
+    let proxy_tls = Arc::clone(&tls);
+    let transport =
+        service_fn(move |url: Uri| transport(proxies.for_url(&url), url, Arc::clone(&proxy_tls)));
+    let https = HttpsConnector::new(transport, tls, false, names);
+    BoxCloneSyncService::new(service_fn(move |url| {
+        let connecting = tokio::time::timeout(CONNECT_MAX, https.clone().oneshot(url));
+        async {
+            let connected = connecting.await.map_err(|_| Cause::Deadline)?;
+            connected.map(Stream).map_err(|error| Cause::of(&*error))
+        }
+    }))
+}
+
+/// The port of a URL, or that of its scheme.
+pub(super) fn port(url: &Uri) -> u16 {
+    url.port_u16().unwrap_or(if url.scheme() == Some(&Scheme::HTTP) { 80 } else { 443 })
+}
+
+async fn transport(
+    proxy: Option<Intercept>,
+    url: Uri,
+    tls: Arc<ClientConfig>,
+) -> Result<Transport, Cause> {
+    let Some(proxy) = proxy else { return dial(url).await.map(MaybeHttpsStream::Http) };
+    let failed = |error: &(dyn std::error::Error + 'static)| Cause::Proxy(Cause::of(error).into());
+    let target = format!("https://{}:{}", url.host().unwrap_or_default(), port(&url));
+    let target: Uri = target.parse().map_err(|error| failed(&error))?;
+    if matches!(proxy.uri().scheme_str(), Some("socks5" | "socks5h")) {
+        let mut socks = SocksV5::new(proxy.uri().clone(), service_fn(dial));
+        if let Some((user, password)) = proxy.raw_auth() {
+            socks = socks.with_auth(user.to_owned(), password.to_owned());
+        }
+        return socks.oneshot(target).await.map(MaybeHttpsStream::Http).map_err(|it| failed(&it));
+    }
+    let mut tunnel =
+        Tunnel::new(proxy.uri().clone(), HttpsConnector::from((service_fn(dial), tls)));
+    if let Some(credentials) = proxy.basic_auth() {
+        tunnel = tunnel.with_auth(credentials.clone());
+    }
+    tunnel.oneshot(target).await.map_err(|error| failed(&error))
+}
+
+async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Cause> {
+    let mut tcp = HttpConnector::new();
+    tcp.enforce_http(false);
+    tcp.set_nodelay(true);
+    tcp.set_keepalive(Some(KEEPALIVE));
+    let connected = tcp.oneshot(url.clone()).await;
+    connected.map_err(|error| Cause::of_dial(&error, url.host().unwrap_or_default(), port(&url)))
+}
