@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::quote::go_quote;
 
 /// Why a request failed, as `status.reason`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "the names are the reasons that the reference writes")]
 pub enum Reason {
     Unauthorized,
@@ -44,6 +44,9 @@ pub struct Status {
     /// What went wrong, for programs; absent where the reference gives none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
+    /// In place of `reason`.
+    #[serde(rename = "reason", skip_serializing_if = "Option::is_none")]
+    other_reason: Option<Box<OtherReason>>,
     /// What it is about; `Some` of nothing is written as `{}`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub details: Option<Box<Details>>,
@@ -51,6 +54,10 @@ pub struct Status {
     #[serde(skip_serializing_if = "is_zero")]
     pub code: u16,
 }
+
+/// A reason that a webhook made up. It is boxed to keep every `Result` with a Status small.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+struct OtherReason(String);
 
 /// The metadata of a Status.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
@@ -155,9 +162,19 @@ impl Status {
             status: "Failure",
             message: message.into(),
             reason,
+            other_reason: None,
             details: None,
             code,
         }
+    }
+
+    /// A failure with a reason that somebody else wrote; it may be empty or unknown.
+    #[must_use]
+    pub fn relayed(code: u16, reason: &str, message: impl Into<String>) -> Self {
+        let known = Reason::deserialize(serde_json::Value::from(reason)).ok();
+        let is_other = known.is_none() && !reason.is_empty();
+        let other_reason = is_other.then(|| Box::new(OtherReason(reason.to_owned())));
+        Self { other_reason, ..Self::failure(code, known, message) }
     }
 
     /// A success about an object; it has no code.

@@ -147,9 +147,15 @@ impl Hook {
         let failed = |why: String| format!("failed to call webhook: {why}");
         let answer = webhook.call(request.catalog, document.into()).await;
         let answer = answer.map_err(|error| failed(error.to_string()))?;
-        let answer = serde_json::from_slice(&answer).map_err(|error| failed(error.to_string()))?;
-        review::read(answer, version, &uid, mutating)
-            .map_err(|why| format!("received invalid webhook response: {why}"))
+        let review = crate::webhook::decode(&answer).map_err(failed)?;
+        review::fields::check(&review).map_err(failed)?;
+        let patch_type =
+            review["response"]["patchType"].as_str().filter(|_| version == Version::V1);
+        let patch_type = patch_type.map(str::to_owned);
+        let answer = review::read(review, version, &uid, mutating)
+            .map_err(|why| format!("received invalid webhook response: {why}"))?;
+        review::check_patch(&answer, patch_type.as_deref())?;
+        Ok(answer)
     }
 
     /// Says that it wants to change what cannot be changed.

@@ -85,13 +85,13 @@ async fn patched(
     patch: &[u8],
 ) -> Result<Option<Value>, Status> {
     let failed = |why: String| Status::internal_error(&why);
-    let patch = api::decode::parse_json(patch).map_err(|error| failed(error.to_string()))?;
-    if matches!(&patch.clone().into_value(), Value::Array(operations) if operations.is_empty()) {
+    let operations = super::review::fields::operations(patch).map_err(failed)?;
+    if operations.is_empty() {
         return Ok(None);
     }
     let Some(object) = object else { return Err(hook.nothing_to_change()) };
     let before = request.converted(object, request.resource, resource).await.map_err(failed)?;
-    let after = patch::json_patch(before.clone(), patch);
+    let after = patch::json_patch(before.clone(), api::decode::Tree::List(operations));
     let after = after.map_err(|error| failed(error.to_string()))?.value;
     let (after, _) = change::read(request, resource, after).map_err(failed)?;
     change::taken(request, resource, object, &before, after).await.map_err(failed)

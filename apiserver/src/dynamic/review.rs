@@ -1,8 +1,8 @@
 //! What a webhook is sent, and what its answer means.
 
-use api::status::{Reason, Status};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+pub(super) mod fields;
+
+use api::status::Status;
 use serde_json::{Map, Value, json};
 
 /// A version of `AdmissionReview`. Both look alike; the newer one is stricter about answers.
@@ -71,7 +71,7 @@ pub fn read(
     if !response.is_object() {
         return Err("webhook response was absent".to_owned());
     }
-    let patch = read_patch(&response)?;
+    let patch = fields::patch(&response)?;
     let patch_type = response["patchType"].as_str();
     if version == Version::V1 {
         let given = response["uid"].as_str().unwrap_or_default();
@@ -80,9 +80,10 @@ pub fn read(
         }
         let expected = version.api_version();
         if api_version != expected || kind != "AdmissionReview" {
+            let no_group = if api_version.contains('/') { "" } else { "/" };
             return Err(format!(
                 "expected webhook response of {expected}, Kind=AdmissionReview, got \
-                 {api_version}, Kind={kind}"
+                 {no_group}{api_version}, Kind={kind}"
             ));
         }
         match (mutating, &patch, patch_type) {
@@ -98,8 +99,8 @@ pub fn read(
             (true, None, Some(_)) => {
                 return Err("webhook returned response.patchType but not response.patch".to_owned());
             }
-            (true, Some(_), Some(given)) if given != "JSONPatch" => {
-                return Err(format!("webhook returned invalid response.patchType of {given:?}"));
+            (true, Some(_), Some("")) => {
+                return Err("webhook returned invalid response.patchType of \"\"".to_owned());
             }
             _ => {}
         }
@@ -117,11 +118,17 @@ pub fn read(
     })
 }
 
-fn read_patch(response: &Value) -> Result<Option<Vec<u8>>, String> {
-    let Some(text) = response["patch"].as_str().filter(|text| !text.is_empty()) else {
-        return Ok(None);
-    };
-    STANDARD.decode(text).map(Some).map_err(|error| error.to_string())
+/// Whether the patch of an allowing response can be read. If not, the call counts as failed.
+pub(super) fn check_patch(answer: &Answer, patch_type: Option<&str>) -> Result<(), String> {
+    let Some(patch) = answer.patch.as_ref().filter(|_| answer.allowed) else { return Ok(()) };
+    let operations = fields::operations(patch)
+        .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?;
+    match patch_type {
+        Some(other) if other != "JSONPatch" && !operations.is_empty() => {
+            Err(format!("unsupported patch type {other:?}"))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// The Status of a refusal: the webhook's own, made to be one.
@@ -129,42 +136,23 @@ fn read_patch(response: &Value) -> Result<Option<Vec<u8>>, String> {
 pub fn refusal(webhook: &str, result: &Value) -> Status {
     let text = |member: &str| result[member].as_str().unwrap_or_default();
     let code = result["code"].as_u64().and_then(|code| u16::try_from(code).ok());
-    let code = code.filter(|code| (400..600).contains(code)).unwrap_or(400);
+    let code = code.filter(|code| (400..1000).contains(code)).unwrap_or(400);
     let denied = format!("admission webhook {webhook:?} denied the request");
     let message = match (text("message"), text("reason")) {
         ("", "") => format!("{denied} without explanation"),
         ("", why) | (why, _) => format!("{denied}: {why}"),
     };
-    let reason = REASONS.into_iter().find(|(_, name)| *name == text("reason"));
-    let mut status = Status::failure(code, reason.map(|(reason, _)| reason), message);
+    let mut status = Status::relayed(code, text("reason"), message);
     status.details = serde_json::from_value(result["details"].clone()).unwrap_or_default();
     status
 }
 
-/// The reasons that a refusal may give.
-const REASONS: [(Reason, &str); 18] = [
-    (Reason::Unauthorized, "Unauthorized"),
-    (Reason::Forbidden, "Forbidden"),
-    (Reason::NotFound, "NotFound"),
-    (Reason::AlreadyExists, "AlreadyExists"),
-    (Reason::Conflict, "Conflict"),
-    (Reason::Gone, "Gone"),
-    (Reason::Invalid, "Invalid"),
-    (Reason::ServerTimeout, "ServerTimeout"),
-    (Reason::Timeout, "Timeout"),
-    (Reason::TooManyRequests, "TooManyRequests"),
-    (Reason::BadRequest, "BadRequest"),
-    (Reason::MethodNotAllowed, "MethodNotAllowed"),
-    (Reason::NotAcceptable, "NotAcceptable"),
-    (Reason::RequestEntityTooLarge, "RequestEntityTooLarge"),
-    (Reason::UnsupportedMediaType, "UnsupportedMediaType"),
-    (Reason::InternalError, "InternalError"),
-    (Reason::Expired, "Expired"),
-    (Reason::ServiceUnavailable, "ServiceUnavailable"),
-];
-
 #[cfg(test)]
 mod tests {
+    use api::status::Reason;
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+
     use super::*;
 
     fn review(response: &Value) -> Value {
@@ -219,9 +207,9 @@ mod tests {
                 "webhook returned response.patchType but not response.patch",
             ),
             (
-                json!({ "uid": "u", "patch": patch, "patchType": "Merge" }),
+                json!({ "uid": "u", "patch": patch, "patchType": "" }),
                 true,
-                "webhook returned invalid response.patchType of \"Merge\"",
+                "webhook returned invalid response.patchType of \"\"",
             ),
         ] {
             assert_eq!(why(&response, mutating), expected);
@@ -260,6 +248,52 @@ mod tests {
         }
         let forbidden = refusal("w", &json!({ "code": 403, "reason": "Forbidden" }));
         assert_eq!(forbidden.reason, Some(Reason::Forbidden));
+    }
+
+    #[test]
+    fn a_patch_may_be_an_array_of_bytes_or_base64_in_lines() {
+        for patch in [json!(b"[{}]"), json!("W3t9\nXQ==\n")] {
+            let response =
+                json!({ "uid": "u", "allowed": true, "patchType": "JSONPatch", "patch": patch });
+            assert_eq!(
+                read(review(&response), Version::V1, "u", true).unwrap().patch.unwrap(),
+                b"[{}]"
+            );
+        }
+    }
+
+    #[test]
+    fn what_go_cannot_decode_is_a_failed_call() {
+        let field = "into Go struct field AdmissionResponse.response";
+        for (response, expected) in [
+            (json!({ "allowed": "true" }), format!("string {field}.allowed of type bool")),
+            (json!({ "warnings": [1] }), format!("number {field}.warnings of type string")),
+            (json!({ "patch": [{ "op": "add" }] }), format!("object {field}.patch of type uint8")),
+        ] {
+            let error = fields::check(&review(&response)).unwrap_err();
+            assert_eq!(error, format!("json: cannot unmarshal {expected}"));
+        }
+        let checked = |patch: &[u8], patch_type| {
+            let response = json!({ "response": { "allowed": true, "patch": patch } });
+            check_patch(&read(response, Version::V1Beta1, "u", true).unwrap(), patch_type)
+        };
+        for patch in ["{}", "junk", "[1]"] {
+            let error = checked(patch.as_bytes(), None).unwrap_err();
+            assert!(
+                error.starts_with("received undecodable patch in webhook response: "),
+                "{error}"
+            );
+        }
+        assert_eq!(
+            checked(b"[{}]", Some("Merge")).unwrap_err(),
+            "unsupported patch type \"Merge\""
+        );
+        assert_eq!(checked(b"null", Some("JSONPatch")), Ok(()));
+    }
+
+    #[test]
+    fn a_reason_of_the_webhooks_own_reaches_the_client() {
+        assert_eq!(json!(refusal("w", &json!({ "reason": "Because" })))["reason"], "Because");
     }
 
     #[test]

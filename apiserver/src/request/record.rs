@@ -97,8 +97,12 @@ impl Record {
         std::mem::take(&mut self.seats.lock())
     }
 
-    /// Adds a warning to the answer while there is room; the same text is added once.
+    /// Adds a warning to the answer while there is room; the same text is added once. One that
+    /// is empty or has control characters is dropped, as by kube-apiserver.
     pub fn warn(&self, text: String) {
+        if text.is_empty() || text.contains(char::is_control) {
+            return;
+        }
         let mut warnings = self.warnings.lock();
         let cut_bytes: usize = warnings.iter().map(|said| said.len().min(CUT_WARNING_BYTES)).sum();
         if cut_bytes < WARNINGS_BYTES_MAX && !warnings.contains(&text) {
@@ -150,8 +154,7 @@ impl Record {
 }
 
 fn warning_header(text: &str) -> String {
-    let plain = text.chars().filter(|c| !c.is_control()).collect::<String>();
-    format!("299 - \"{}\"", plain.replace('\\', "\\\\").replace('"', "\\\""))
+    format!("299 - \"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
 }
 
 #[cfg(test)]
@@ -201,6 +204,8 @@ mod tests {
         let record = record("/", "x");
         record.warn("unknown field \"a\"".to_owned());
         record.warn("unknown field \"a\"".to_owned());
+        record.warn(String::new());
+        record.warn("two\nlines".to_owned());
         assert_eq!(record.warnings(), [r#"299 - "unknown field \"a\"""#]);
     }
 
