@@ -98,14 +98,31 @@ impl MetaVersion {
 ///
 /// The message of the 406 that names what is offered.
 pub fn negotiate(accept: &str, offer: &Offer) -> Result<Accepted, String> {
+    negotiate_where(accept, offer, |_| true)
+}
+
+/// The same for a custom resource: only its metadata has a form in protobuf.
+pub(crate) fn negotiate_untyped(accept: &str, offer: &Offer) -> Result<Accepted, String> {
+    negotiate_where(accept, offer, |accepted| {
+        accepted.media_type != MediaType::Protobuf || accepted.transform != Transform::None
+    })
+}
+
+fn negotiate_where(
+    accept: &str,
+    offer: &Offer,
+    is_possible: fn(&Accepted) -> bool,
+) -> Result<Accepted, String> {
     let is_plain = accept == MediaType::Json.name() && offer.media_types.contains(&MediaType::Json);
     if is_plain || accept.trim().is_empty() {
         return Ok(Accepted::JSON);
     }
-    clauses(accept).iter().find_map(|clause| clause.choose(offer)).ok_or_else(|| {
-        let names: Vec<&str> = offer.media_types.iter().map(|media| media.name()).collect();
-        format!("only the following media types are accepted: {}", names.join(", "))
-    })
+    clauses(accept).iter().filter_map(|clause| clause.choose(offer)).find(is_possible).ok_or_else(
+        || {
+            let names: Vec<&str> = offer.media_types.iter().map(|media| media.name()).collect();
+            format!("only the following media types are accepted: {}", names.join(", "))
+        },
+    )
 }
 
 /// The first of the offered media types that suits the best clause: for documents that have forms of

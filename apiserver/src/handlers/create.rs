@@ -16,7 +16,7 @@ use crate::reply::Reply;
 use crate::request::read_body;
 
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteOptions::read(&call.request.query, Write::Create)?;
     let (mut object, raw) = call.read_object(&options).await?;
     if let Some(warning) = drop_repeated_owners(&mut object, "") {

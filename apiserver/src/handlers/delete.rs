@@ -46,7 +46,7 @@ pub(crate) enum Deleted {
 }
 
 pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?;
     if options.propagation.is_none()
         && let Some(warning) = call.resource.strategy.deletion_warning()
@@ -77,7 +77,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     // The reference reads page by page, and pages are of one version.

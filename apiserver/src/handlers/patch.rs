@@ -58,7 +58,7 @@ impl PatchType {
 }
 
 pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     let write = if patch_type == PatchType::Apply { Write::Apply } else { Write::Patch };
     let options = WriteOptions::read(&call.request.query, write)?;
@@ -199,7 +199,7 @@ fn without_version(
 ) -> Result<(Value, Vec<String>), String> {
     let members = value.as_object().into_iter().flat_map(serde_json::Map::keys);
     let unknown = members.filter(|name| !matches!(name.as_str(), "kind" | "apiVersion"));
-    let problems = unknown.map(|name| format!("unknown field \"{name}\"")).collect();
+    let problems = unknown.map(|name| format!("unknown field {}", go_quote(name))).collect();
     let (object, _) = context.decode(Value::Object(serde_json::Map::new()))?;
     Ok((object, problems))
 }

@@ -6,7 +6,7 @@ use api::status::{Reason, Status};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::codec::accept::{Accepted, MetaVersion, Transform};
+use crate::codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
 use crate::codec::{MediaType, json as text, protobuf};
 use crate::objects::{Object, ObjectEntry};
 use crate::reply::Reply;
@@ -98,22 +98,8 @@ impl<'a> Presenter<'a> {
         Ok(Self { resource, accepted, include_object, now, is_audited })
     }
 
-    /// Documents of which nothing is known but a schema have no form in protobuf, other than as
-    /// their metadata.
-    pub(super) fn check_form(&self, list: bool) -> Result<(), Status> {
-        if self.resource.is_typed() || !self.is_whole_protobuf() {
-            return Ok(());
-        }
-        Err(not_acceptable(format!(
-            "object {} does not implement the protobuf marshalling interface and cannot be \
-             encoded to a protobuf message",
-            self.resource.program_type(list)
-        )))
-    }
-
     /// One object as an answer.
     pub(super) fn object(&self, code: u16, object: &Object) -> Result<Reply, Status> {
-        self.check_form(false)?;
         if let Some(body) = self.object_protobuf(object) {
             return Ok(self.protobuf(code, body, || object.full_json(self.resource)));
         }
@@ -152,7 +138,6 @@ impl<'a> Presenter<'a> {
 
     /// A list as an answer.
     pub(super) fn list(&self, entries: &[ObjectEntry], meta: &ListMeta) -> Result<Reply, Status> {
-        self.check_form(true)?;
         if let Some(body) = self.list_protobuf(entries, meta) {
             return Ok(self.protobuf(200, body, || self.plain_list(entries, meta)));
         }
@@ -331,6 +316,16 @@ impl<'a> Presenter<'a> {
                 text::to_vec(&self.partial(&value, version))
             }
         }
+    }
+}
+
+impl super::Call<'_> {
+    /// The representation of the response, chosen before anything is changed.
+    pub(super) fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
+        if self.resource.is_typed() {
+            return self.request.negotiate(offer);
+        }
+        negotiate_untyped(&self.request.record.accept, offer).map_err(not_acceptable)
     }
 }
 

@@ -28,7 +28,7 @@ const EXPIRED: &str = "The provided continue parameter is too old to display a c
     time the first chunk was returned and now may show up in the list.";
 
 pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let query = &call.request.query;
     if query.flag("export") == Some(true) {
         return Err(Status::bad_request(
@@ -54,7 +54,7 @@ pub(super) fn wrong_version(text: &str, why: &str) -> String {
 }
 
 pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, false)?;
     call.check_fields(&options)?;
     let presenter = call.presenter(accepted)?;

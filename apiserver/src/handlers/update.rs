@@ -15,7 +15,7 @@ use crate::reply::Reply;
 const TRIES: u32 = 10;
 
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteOptions::read(&call.request.query, Write::Update)?;
     let (mut object, raw) = call.read_object(&options).await?;
     if let Some(warning) = drop_repeated_owners(&mut object, "") {

@@ -71,3 +71,25 @@ fn the_end_of_a_definition_takes_nothing_of_its_successor() {
     server.call(&Call::of("GET", format!("{OBJECTS}?watch=1&timeoutSeconds=2")));
     assert!(server.get(&format!("{OBJECTS}/new")).is_some());
 }
+
+#[test]
+fn a_client_that_prefers_protobuf_gets_custom_resources_in_json() {
+    const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
+    let server = Running::with(&[]);
+    define(&server);
+    let (one, body) = (format!("{OBJECTS}/a"), || Body::Json(object(&json!({ "name": "a" }))));
+    let create = || Call::of("POST", OBJECTS).with_body(body());
+    assert_eq!(server.call(&create().with_header("Accept", PROTOBUF)).0, 406);
+    assert_eq!(server.get(&one), None, "it is rejected before it is stored");
+    for (call, code, kind) in [
+        (create(), 201, "Event"),
+        (Call::of("GET", &one), 200, "Event"),
+        (Call::of("GET", OBJECTS), 200, "EventList"),
+        (Call::of("DELETE", &one), 200, "Status"),
+        (Call::of("DELETE", OBJECTS), 200, "EventList"),
+    ] {
+        let (found, body) =
+            server.call(&call.with_header("Accept", &format!("{PROTOBUF},application/json")));
+        assert_eq!((found, body["kind"].as_str()), (code, Some(kind)));
+    }
+}

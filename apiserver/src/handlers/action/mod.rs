@@ -105,7 +105,16 @@ impl Call<'_> {
     }
 
     async fn asked(&mut self, kind: &GroupVersionKind, write: Write) -> Result<Asked, Status> {
-        let accepted = self.request.negotiate(&accept::DOCUMENT)?;
+        let accepted = self.negotiate(&accept::DOCUMENT)?;
+        self.asked_for(kind, write, accepted).await
+    }
+
+    async fn asked_for(
+        &mut self,
+        kind: &GroupVersionKind,
+        write: Write,
+        accepted: Accepted,
+    ) -> Result<Asked, Status> {
         let options = WriteOptions::read(&self.request.query, write)?;
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;

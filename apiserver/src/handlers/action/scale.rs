@@ -8,6 +8,7 @@ use storage::cache::Freshness;
 use super::super::options::{Write, WriteOptions};
 use super::super::part::Part;
 use super::super::patch::{PatchType, undecodable};
+use super::super::review::in_form;
 use super::super::write::{Proposal, WriteContext};
 use super::super::{Call, failure};
 use super::answer;
@@ -25,8 +26,12 @@ fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
 }
 
+fn respond(scale: Value, accepted: Accepted) -> Result<Reply, Status> {
+    Ok(answer(200, &in_form(scale, &kind(), accepted.transform)?, accepted))
+}
+
 pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::DOCUMENT)?;
+    let accepted = call.negotiate(&accept::ANSWER)?;
     let entry = call.entry(Freshness::Consistent).await?;
     let object = entry.object.value(&call.resource);
     if let Some(paths) = call.resource.strategy.scale()
@@ -37,11 +42,12 @@ pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
             "the spec replicas field {path:?} does not exist"
         )));
     }
-    Ok(answer(200, &scale_of(&call.resource, &object), accepted))
+    respond(scale_of(&call.resource, &object), accepted)
 }
 
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
-    let asked = call.asked(&kind(), Write::Update).await?;
+    let accepted = call.negotiate(&accept::ANSWER)?;
+    let asked = call.asked_for(&kind(), Write::Update, accepted).await?;
     let mut context = call.context(&asked.options, &call.name);
     context.check_name(&asked.object)?;
     let live = current(&call).await?;
@@ -50,12 +56,12 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     context.origin.is_admitted = true;
     let books = books(&call, &asked.options);
     let written = context.update(|live| Ok(scaled(&books, live, &scale))).await?;
-    Ok(answer(200, &scale_of(&call.resource, &written.value(&call.resource)), asked.accepted))
+    respond(scale_of(&call.resource, &written.value(&call.resource)), asked.accepted)
 }
 
 pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     let patch_type = PatchType::of(&call.request, &call.resource)?;
-    let accepted = call.request.negotiate(&accept::DOCUMENT)?;
+    let accepted = call.negotiate(&accept::ANSWER)?;
     let text = read_body(&mut call.request.body).await?;
     // JSON, which it is not certain to be yet, is all that is told.
     call.request.record.audit.note_request_text(|| text.clone());
@@ -79,7 +85,7 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
         Ok(scaled(&books, live, &with_replicas(scale, decided)))
     };
     let written = context.update(propose).await?;
-    Ok(answer(200, &scale_of(&call.resource, &written.value(&call.resource)), accepted))
+    respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
 }
 
 /// Whoever applies a Scale owns the count in the object itself.
@@ -105,7 +111,7 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
         Ok(Proposal { uid: metadata::uid(&scale), ..proposal })
     };
     let written = context.update(propose).await?;
-    Ok(answer(200, &scale_of(&call.resource, &written.value(&call.resource)), accepted))
+    respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
 }
 
 fn check_kind(scale: &Value) -> Result<(), Status> {

@@ -52,7 +52,7 @@ enum Start {
 }
 
 pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.request.negotiate(&accept::OBJECT)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, true)?;
     call.check_fields(&options)?;
     let presenter = call.presenter(accepted)?;
@@ -66,7 +66,6 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
             Start::After(Revision(revision))
         }
     };
-    presenter.check_form(false)?;
     accepted
         .check_stream()
         .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))?;
