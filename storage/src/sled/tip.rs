@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use crate::backend::{Error, Revision};
 
 /// The name of the file in the store's directory.
-const NAME: &str = "tip";
+pub(super) const NAME: &str = "tip";
 
 pub(super) struct Tip {
     file: File,

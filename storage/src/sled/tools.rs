@@ -15,6 +15,9 @@ pub use super::inspection::{Checked, check};
 const BATCH_RECORDS: usize = 1000;
 const BATCH_BYTES: usize = 8 << 20;
 
+/// What a store has in its directory, besides snapshots.
+const FILES: [&str; 4] = ["conf", "db", "blobs", super::tip::NAME];
+
 /// What a store holds, without its past.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Contents {
@@ -57,6 +60,7 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
         let why = "is not empty: a store is imported into an empty directory";
         return Err(Error::Corrupt(format!("{} {why}", directory.display())));
     }
+    let directory = &behind_links(directory)?;
     let new = beside(directory, "importing");
     build(&new, contents)?;
     let placed = fs::rename(&new, directory).and_then(|()| sync_parent(directory));
@@ -72,19 +76,48 @@ pub fn import(directory: &Path, contents: &Contents) -> Result<(), Error> {
 /// it was.
 pub fn compact(directory: &Path) -> Result<Compacted, Error> {
     must_be_there(directory)?;
+    let directory = &behind_links(directory)?;
     // Held until the end: nobody else opens the old one meanwhile.
     let (old, recovered) = Disk::open(directory)?;
     let before_bytes = disk_bytes(directory).map_err(|error| failed(directory, &error))?;
     let contents = Contents { revision: recovered.revision, entries: recovered.entries };
     let new = beside(directory, "compacting");
+    // One that a killed run left may be the old store.
+    remove_store(&new, directory).map_err(|error| failed(&new, &error))?;
     build(&new, &contents)?;
-    let exchanged = crate::os::exchange(&new, directory).and_then(|()| sync_parent(directory));
+    let exchanged = fs::metadata(directory)
+        .and_then(|old| fs::set_permissions(&new, old.permissions()))
+        .and_then(|()| crate::os::exchange(&new, directory))
+        .and_then(|()| sync_parent(directory));
     drop(old);
     // What is called new is the old one now, unless it failed.
-    let removed = fs::remove_dir_all(&new);
+    let removed = remove_store(&new, directory);
     exchanged.and(removed).map_err(|error| failed(directory, &error))?;
     let after_bytes = disk_bytes(directory).map_err(|error| failed(directory, &error))?;
     Ok(Compacted { before_bytes, after_bytes })
+}
+
+/// The directory that a link names. Renaming over the link would move the store to another disk.
+fn behind_links(directory: &Path) -> Result<PathBuf, Error> {
+    match directory.is_symlink() {
+        true => fs::canonicalize(directory).map_err(|error| failed(directory, &error)),
+        false => Ok(directory.to_owned()),
+    }
+}
+
+/// Removes a store that was replaced. Whatever else somebody kept in it moves to its successor.
+fn remove_store(directory: &Path, successor: &Path) -> io::Result<()> {
+    let entries = match fs::read_dir(directory) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries?.collect::<io::Result<Vec<_>>>()?,
+    };
+    for name in entries.iter().map(fs::DirEntry::file_name) {
+        let is_snapshot = name.as_encoded_bytes().starts_with(b"snap.");
+        if !is_snapshot && !FILES.iter().any(|own| name == *own) {
+            fs::rename(directory.join(&name), successor.join(&name))?;
+        }
+    }
+    fs::remove_dir_all(directory)
 }
 
 /// How many bytes a directory's files have.
