@@ -44,6 +44,7 @@ mod https;
 mod load;
 pub mod logging;
 mod long_work;
+mod manifests;
 pub mod metrics;
 pub mod nonresource;
 pub mod object_counts;
@@ -59,6 +60,7 @@ mod secure_serving;
 pub mod selector;
 pub mod serve;
 pub mod server;
+mod shell;
 mod test_server;
 pub mod webhook;
 

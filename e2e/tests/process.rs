@@ -230,7 +230,7 @@ fn manifests_are_validated_without_a_server() {
     let wrong = piped(&["validate", "-f", "-"], &two);
     assert_eq!(wrong.status.code(), Some(1), "{wrong:?}");
     let said = String::from_utf8(wrong.stdout).unwrap();
-    let error = "-:6: PriorityLevelConfiguration \"a\": spec.limited.limitResponse.queuing: \
+    let error = "-:9: PriorityLevelConfiguration \"a\": spec.limited.limitResponse.queuing: \
                  Required value\n";
     assert!(said.starts_with(error), "{said}");
     let unknown = piped(&["explain-validation", "Thing"], "");

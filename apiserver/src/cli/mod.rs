@@ -58,7 +58,10 @@ fn end(exit: &Exit) -> ExitCode {
 }
 
 fn fail(text: &str) -> ExitCode {
-    drop(write!(std::io::stderr(), "{text}"));
+    // Errors quote files and flags, which must not control the terminal.
+    for line in text.lines() {
+        drop(writeln!(std::io::stderr(), "{}", api::text::printable(line)));
+    }
     ExitCode::FAILURE
 }
 
@@ -72,12 +75,12 @@ fn serve(config: &Config, parent: Parent) -> ExitCode {
     builder.worker_threads(OWN_THREADS);
     until_stopped(builder, parent, async |shutdown| {
         let ready = server::start(config, shutdown).await?;
-        let text = format!(
-            "Ready at {}. Next: kubectl --kubeconfig {} get flowschemas\n",
-            ready.url,
-            config.kubeconfig_out.display()
-        );
-        drop(write!(std::io::stdout(), "{text}"));
+        let kubeconfig = crate::shell::quoted(&config.kubeconfig_out);
+        let next = match config.writes_kubeconfig {
+            true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
+            false => String::new(),
+        };
+        drop(writeln!(std::io::stdout(), "Ready at {}{next}", ready.url));
         ready.run().await;
         Ok(())
     })

@@ -3,7 +3,6 @@
 pub mod accept;
 pub mod body;
 pub mod continue_token;
-pub(crate) mod documents;
 pub mod json;
 pub mod protobuf;
 pub mod raw;

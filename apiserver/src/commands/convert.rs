@@ -2,23 +2,27 @@
 
 use std::io::Read;
 
-use api::decode::{Decoded, Tree, decode};
+use api::decode::{Decoded, decode};
+use api::text::printable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
-use serde_json::Value;
+use serde_json::{Value, json};
+use validation::text::go_quote;
 
-use super::{Findings, content, files, files_option, output};
+use super::inputs::{self, Inputs};
+use super::{Findings, output};
 use crate::codec::body::set_type_meta;
-use crate::codec::documents;
 use crate::codec::{json, yaml};
+use crate::manifests::documents::{Document, Text};
+use crate::manifests::objects::{self, Object};
 use crate::options::{Exit, RuntimeConfig};
-use crate::resources::{Resource, Resources};
+use crate::resources::Resources;
 
 pub(super) const NAME: &str = "convert";
 
 /// What is to be converted, and to what.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Arguments {
-    files: Vec<String>,
+    inputs: Inputs,
     /// Group and version, as in `apiVersion`.
     version: String,
     form: Form,
@@ -36,10 +40,11 @@ pub(super) fn parser() -> Command {
         .about("Write objects in another version of their kind, without a server")
         .long_about(
             "Read manifests and write the same objects in another version of their kind, with its \
-             defaults, without a server. Exits with 1 if one has no such version; nothing is \
+             defaults, without a server. Objects of other API groups are written unchanged. Exits \
+             with 1 if one of that group has no such version, or if there is none; nothing is \
              written then.",
         )
-        .arg(files_option())
+        .args(inputs::arguments())
         .arg(
             option("output-version")
                 .value_name("GROUP/VERSION")
@@ -54,8 +59,8 @@ impl Arguments {
         let Some(version) = given("output-version").last().cloned() else {
             return Err(Exit::failure(["which version? name it with --output-version".to_owned()]));
         };
-        let form = output(matches, [("yaml", Form::Yaml), ("json", Form::Json)])?;
-        Ok(Self { files: files(matches)?, version, form })
+        let form = output(matches, &[("yaml", Form::Yaml), ("json", Form::Json)])?;
+        Ok(Self { inputs: Inputs::from_matches(matches)?, version, form })
     }
 }
 
@@ -66,57 +71,105 @@ impl Arguments {
 /// [`Exit`] with a line for each document that cannot be converted.
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
     let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
-    let resources = Resources::built_in(&every);
-    let (mut converted, mut errors) = (Vec::new(), Vec::new());
-    for file in &arguments.files {
-        let bytes = match content(file, stdin) {
-            Ok(bytes) => bytes,
-            Err(error) => {
-                errors.push(format!("{file}: {error}"));
-                continue;
-            }
-        };
-        for document in documents::split(&bytes) {
-            let object =
-                document.content.and_then(|tree| convert(&resources, tree, &arguments.version));
-            match object {
-                Ok(object) => converted.push(object),
-                Err(why) => errors.push(format!("{file}:{}: {why}", document.line)),
-            }
+    let mut conversion = Conversion {
+        resources: Resources::built_in(&every),
+        version: &arguments.version,
+        errors: Vec::new(),
+        of_other_groups: Vec::new(),
+        has_converted: false,
+    };
+    let mut documents = Vec::new();
+    for input in arguments.inputs.read(stdin) {
+        match &input.bytes {
+            Ok(bytes) => documents.extend(
+                Text::new(bytes).documents().filter_map(|it| conversion.document(&input.name, it)),
+            ),
+            Err(error) => conversion.errors.push(format!("{}: {error}", input.name)),
         }
     }
-    if !errors.is_empty() {
-        return Err(Exit::failure(errors));
-    }
-    Ok(Findings { text: text(&converted, arguments.form), ok: true })
+    let errors = match conversion {
+        Conversion { errors, .. } if !errors.is_empty() => errors,
+        Conversion { has_converted: true, .. } => {
+            return Ok(Findings { text: text(&documents, arguments.form), ok: true });
+        }
+        Conversion { of_other_groups, .. } if !of_other_groups.is_empty() => of_other_groups,
+        Conversion { .. } => vec!["no objects to convert".to_owned()],
+    };
+    Err(Exit::failure(errors.iter().map(|error| printable(error).into_owned())))
 }
 
-/// An object in another version.
-fn convert(resources: &Resources, tree: Tree, version: &str) -> Result<Value, String> {
-    let text = |name: &str| tree.text_member(name).unwrap_or_default().to_owned();
-    let (api_version, kind) = (text("apiVersion"), text("kind"));
-    let named = |resource: &&Resource, version: &str| {
-        resource.kind.kind == kind && resource.kind.group_version() == version
-    };
-    let mut known = resources.iter().map(AsRef::as_ref);
-    let from: &Resource = known
-        .find(|resource| named(resource, &api_version))
-        .ok_or_else(|| format!("no matches for kind \"{kind}\" in version \"{api_version}\""))?;
-    let mut versions = resources.versions_of(from).map(AsRef::as_ref);
-    let to: &Resource = versions
-        .find(|resource| named(resource, version))
-        .ok_or_else(|| format!("{kind} of {api_version} has no version \"{version}\""))?;
-    let Decoded { value: mut object, problems } =
-        decode(from.type_def(), tree).map_err(|mismatch| mismatch.to_string())?;
-    if !problems.is_empty() {
-        return Err(problems.join(", "));
+struct Conversion<'a> {
+    resources: Resources,
+    version: &'a str,
+    errors: Vec<String>,
+    /// The errors for objects that were left unchanged, in case that all are.
+    of_other_groups: Vec<String>,
+    has_converted: bool,
+}
+
+impl Conversion<'_> {
+    /// The converted document. A list stays one, as a `List`.
+    fn document(&mut self, file: &str, document: Document<'_>) -> Option<Value> {
+        let tree = document
+            .content
+            .map_err(|it| self.errors.push(format!("{file}:{}: {}", it.line, it.message)));
+        let objects = objects::of(tree.ok()?);
+        let is_list = objects.first().is_none_or(|first| !first.items.is_empty());
+        let mut items = Vec::new();
+        for object in objects {
+            let item =
+                object.items.first().map(|index| format!(" item {index}:")).unwrap_or_default();
+            let place = format!("{file}:{}:{item}", document.line);
+            let group = self.version.split_once('/').map_or("", |(group, _)| group);
+            if object.fault.is_none() && object.group() != group {
+                self.of_other_groups.push(format!("{place} {}", self.no_version(&object)));
+                items.push(object.tree.into_value());
+                continue;
+            }
+            match self.object(object) {
+                Ok(converted) => items.push(converted),
+                Err(why) => self.errors.push(format!("{place} {why}")),
+            }
+            self.has_converted = true;
+        }
+        if is_list {
+            Some(json!({ "apiVersion": "v1", "kind": "List", "items": items }))
+        } else {
+            items.pop()
+        }
     }
-    set_type_meta(&mut object, &from.kind);
-    from.apply_defaults(&mut object);
-    let mut object = to.to_served(from.to_stored(object));
-    to.type_def().prune(&mut object);
-    set_type_meta(&mut object, &to.kind);
-    Ok(object)
+
+    fn no_version(&self, object: &Object) -> String {
+        format!(
+            "{} of {} has no version {}",
+            object.kind(),
+            object.api_version(),
+            go_quote(self.version)
+        )
+    }
+
+    fn object(&self, object: Object) -> Result<Value, String> {
+        if let Some(fault) = object.fault {
+            return Err(fault.to_string());
+        }
+        let (api_version, kind) = (object.api_version(), object.kind());
+        let from = self.resources.of_kind(api_version, kind).ok_or_else(|| {
+            format!("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version))
+        })?;
+        let to = self.resources.versions_of(from).find(|it| it.api_version() == self.version);
+        let to = to.ok_or_else(|| self.no_version(&object))?;
+        let Decoded { value: mut object, problems } =
+            decode(from.type_def(), object.tree).map_err(|mismatch| mismatch.to_string())?;
+        if !problems.is_empty() {
+            return Err(problems.join(", "));
+        }
+        set_type_meta(&mut object, &from.kind);
+        from.apply_defaults(&mut object);
+        let mut object = to.to_served(from.to_stored(object));
+        to.type_def().prune(&mut object);
+        set_type_meta(&mut object, &to.kind);
+        Ok(object)
+    }
 }
 
 fn text(objects: &[Value], form: Form) -> String {
@@ -138,7 +191,7 @@ mod tests {
 
     fn run_on(text: &str, version: &str) -> Result<String, Exit> {
         let arguments = Arguments {
-            files: vec!["-".to_owned()],
+            inputs: Inputs { paths: vec!["-".into()], recursive: false },
             version: version.to_owned(),
             form: Form::Yaml,
         };
@@ -157,6 +210,23 @@ mod tests {
         let both = format!("{OLD}---\n{OLD}");
         let text = run_on(&both, "flowcontrol.apiserver.k8s.io/v1beta3").unwrap();
         assert_eq!(text.matches("\n---\n").count(), 1, "{text}");
+    }
+
+    #[test]
+    fn a_list_stays_one_and_objects_of_other_groups_stay_as_they_are() {
+        let old = yaml::parse(OLD.as_bytes()).unwrap().into_value();
+        let other = json!({ "apiVersion": "example.com/v1", "kind": "Thing", "size": 1 });
+        let list = json!({ "apiVersion": "v1", "kind": "List", "items": [old, other] });
+        let text = run_on(&list.to_string(), "flowcontrol.apiserver.k8s.io/v1").unwrap();
+        let list = yaml::parse(text.as_bytes()).unwrap().into_value();
+        assert_eq!(list["items"][0]["spec"]["limited"]["nominalConcurrencyShares"], 7);
+        assert_eq!((&list["kind"], &list["items"][1]), (&json!("List"), &other));
+    }
+
+    #[test]
+    fn no_input_is_an_error() {
+        let error = Exit::Failure("Error: no objects to convert\n".to_owned());
+        assert_eq!(run_on("# nothing\n", "v1"), Err(error));
     }
 
     #[test]

@@ -10,9 +10,12 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 use super::Findings;
 use crate::envtest::Persona;
 use crate::options::Exit;
+use crate::shell;
 
 pub(super) const NAME: &str = "envtest-assets";
 const KUBECTL: &str = "kubectl";
+/// Words of the help, which every release has in its program file.
+const SIGNATURE: &str = "A small Kubernetes API server";
 
 /// Where the assets are wanted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,21 +54,33 @@ pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
     let folder = fs::canonicalize(folder).map_err(failed(folder))?;
     let own = std::env::current_exe().and_then(fs::canonicalize);
     let own = own.map_err(failed(Path::new("this program")))?;
-    for (name, _) in Persona::NAMES {
-        let asset = folder.join(name);
-        put(&own, &asset, *copy).map_err(failed(&asset))?;
+    let assets = Persona::NAMES.map(|(name, _)| folder.join(name));
+    for asset in &assets {
+        if is_another_program(asset, &own).map_err(failed(asset))? {
+            let why = "is another program and is not replaced: remove it, or name another folder";
+            return Err(Exit::failure([format!("{} {why}", asset.display())]));
+        }
+    }
+    for asset in assets.iter().filter(|asset| **asset != own) {
+        put(&own, asset, *copy).map_err(failed(asset))?;
     }
     let kubectl = folder.join(KUBECTL);
-    let note = match on_path(KUBECTL).filter(|found| *found != kubectl) {
-        Some(found) => {
-            put(&found, &kubectl, false).map_err(failed(&kubectl))?;
-            ""
-        }
-        None if kubectl.exists() => "",
+    let note = match on_path(KUBECTL) {
+        _ if kubectl.exists() => "",
+        Some(found) => put(&found, &kubectl, false).map(|()| "").map_err(failed(&kubectl))?,
         None => "# There is no kubectl on PATH: tests that need one will say so.\n",
     };
-    let text = format!("{note}export KUBEBUILDER_ASSETS={}\n", quoted(&folder));
+    let text = format!("{note}export KUBEBUILDER_ASSETS={}\n", shell::quoted(&folder));
     Ok(Findings { text, ok: true })
+}
+
+/// Whether an asset exists that is no build of this program, such as a real kube-apiserver.
+fn is_another_program(asset: &Path, own: &Path) -> io::Result<bool> {
+    if !asset.exists() || fs::canonicalize(asset)? == own {
+        return Ok(false);
+    }
+    let signature = regex::bytes::Regex::new(SIGNATURE).map_err(io::Error::other)?;
+    Ok(!signature.is_match(&fs::read(asset)?))
 }
 
 /// Puts a program under another name, in one step: whoever starts it meanwhile finds the old one or
@@ -80,21 +95,14 @@ fn put(program: &Path, asset: &Path, copy: bool) -> io::Result<()> {
     fs::rename(&draft, asset).inspect_err(|_| drop(fs::remove_file(&draft)))
 }
 
-/// The program of that name that a shell would start.
+/// The program of that name that a shell would start, by a path that a link can hold.
 fn on_path(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH")?;
     let candidates = std::env::split_paths(&path).map(|folder| folder.join(name));
     let mut programs = candidates.filter(|candidate| {
         fs::metadata(candidate).is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
     });
-    programs.next()
-}
-
-/// A path as a shell reads it.
-fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let plain = |c: char| c.is_ascii_alphanumeric() || "/._-+".contains(c);
-    if text.chars().all(plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    std::path::absolute(programs.next()?).ok()
 }
 
 #[cfg(test)]
@@ -117,6 +125,27 @@ mod tests {
         assert!(last.starts_with("export KUBEBUILDER_ASSETS='/"), "{last}");
         let left = fs::read_dir(&folder).unwrap().count();
         assert!(left <= 3, "{left}");
+    }
+
+    #[test]
+    fn other_programs_in_the_folder_stay_and_an_older_copy_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let arguments = Arguments { folder: folder.path().to_owned(), copy: false };
+        let [server, etcd, kubectl] =
+            ["kube-apiserver", "etcd", KUBECTL].map(|it| folder.path().join(it));
+        fs::write(&kubectl, "the real kubectl").unwrap();
+        fs::write(&etcd, "the real etcd").unwrap();
+        let Err(Exit::Failure(error)) = run(&arguments) else { panic!("etcd was replaced") };
+        assert!(error.contains("etcd is another program and is not replaced"), "{error}");
+        assert_eq!(
+            (fs::read_to_string(&etcd).unwrap().as_str(), server.exists()),
+            ("the real etcd", false)
+        );
+
+        fs::write(&etcd, format!("\0{SIGNATURE} of an older release")).unwrap();
+        run(&arguments).unwrap();
+        assert!(etcd.is_symlink());
+        assert_eq!(fs::read_to_string(&kubectl).unwrap(), "the real kubectl");
     }
 
     #[test]

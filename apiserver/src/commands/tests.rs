@@ -44,12 +44,12 @@ fn errors_are_said_with_file_line_and_object() {
     let findings = run(&["validate", "-f", "-"], MANIFESTS).unwrap();
     let lines: Vec<&str> = findings.text.lines().collect();
     assert_eq!(lines.len(), 5, "{lines:#?}");
-    let place = "-:7: FlowSchema \"Wrong-xxxxx\": ";
-    assert_eq!(lines[0], format!("{place}unknown field \"spec.colour\""));
-    assert!(lines[1].starts_with(&format!("{place}metadata.generateName: Invalid value:")));
-    assert!(lines[2].starts_with(&format!("{place}metadata.name: Invalid value: \"Wrong-xxxxx\"")));
+    let place = |line| format!("-:{line}: FlowSchema \"Wrong-xxxxx\": ");
+    assert_eq!(lines[0], place(13) + "unknown field \"spec.colour\"");
+    assert!(lines[1].starts_with(&(place(9) + "metadata.generateName: Invalid value:")));
+    assert!(lines[2].starts_with(&(place(9) + "metadata.name: Invalid value: \"Wrong-xxxxx\"")));
     let positive = "spec.matchingPrecedence: Invalid value: -1: must be a positive value";
-    assert_eq!(lines[3], format!("{place}{positive}"));
+    assert_eq!(lines[3], place(11) + positive);
     assert_eq!(lines[4], "2 objects, 4 errors");
     assert!(!findings.ok);
 }
@@ -73,12 +73,12 @@ fn programs_read_the_same_as_json() {
         })
     );
     let errors = report["objects"][1]["errors"].as_array().unwrap();
-    assert_eq!(errors[0], json!({"message": "unknown field \"spec.colour\""}));
+    assert_eq!(errors[0], json!({"message": "unknown field \"spec.colour\"", "line": 13}));
     assert_eq!(
         errors[3],
         json!({
             "reason": "FieldValueInvalid", "field": "spec.matchingPrecedence",
-            "message": "Invalid value: -1: must be a positive value",
+            "message": "Invalid value: -1: must be a positive value", "line": 11,
         })
     );
 }
@@ -117,8 +117,8 @@ fn keys_that_stand_twice_are_told_with_their_lines() {
                 metadata:\n  name: a\n  name: b\nzoo: 1\n";
     let findings = run(&["validate", "-f", "-"], text).unwrap();
     let lines: Vec<&str> = findings.text.lines().collect();
-    assert_eq!(lines[1], "-:3: FlowSchema \"b\": line 7: key \"name\" already set in map");
-    assert_eq!(lines[2], "-:3: FlowSchema \"b\": unknown field \"zoo\"");
+    assert_eq!(lines[1], "-:7: FlowSchema \"b\": key \"name\" already set in map");
+    assert_eq!(lines[2], "-:8: FlowSchema \"b\": unknown field \"zoo\"");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn what_cannot_be_judged_is_an_error() {
     assert_eq!(lines[0], "-:1: Thing: no matches for kind \"Thing\" in version \"example.com/v1\"");
     assert!(lines[1].starts_with("-:4: yaml: "), "{lines:#?}");
     assert_eq!(lines[2], "-:6: an object is needed, not a value of type array");
-    assert!(lines[3].starts_with("-:8: FlowSchema: json: cannot unmarshal number"), "{lines:#?}");
+    assert!(lines[3].starts_with("-:10: FlowSchema: json: cannot unmarshal number"), "{lines:#?}");
     let findings = run(&["validate", "-f", "does/not/exist.yaml"], "").unwrap();
     assert!(findings.text.starts_with("does/not/exist.yaml: "), "{}", findings.text);
     assert!(!findings.ok);
@@ -190,7 +190,7 @@ fn arguments_that_cannot_be_understood_are_named() {
         (&["validate", "-f"], "flag needs an argument: --filename"),
         (
             &["validate", "-f", "-", "-o", "xml"],
-            "invalid argument \"xml\" for \"-o, --output\" flag: must be text or json",
+            "invalid argument \"xml\" for \"-o, --output\" flag: must be text, json, junit or github",
         ),
         (
             &["validate", "-f", "-", "--feature-gates", "Bogus=true"],

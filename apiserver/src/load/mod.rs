@@ -39,7 +39,7 @@ pub struct ManifestError {
     pub cause: ManifestFault,
 }
 
-/// A file, and the line where a document starts in it.
+/// A file, and the line where a document starts or has a syntax error.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Location {

@@ -37,8 +37,7 @@ pub(super) fn server_flags() -> Command {
 }
 
 fn help() -> Arg {
-    let help = Arg::new("help").short('h').long("help").action(ArgAction::Help);
-    help.help_heading(OUTPUT).help("Print this and exit")
+    commands::help().help_heading(OUTPUT)
 }
 
 fn run() -> Command {

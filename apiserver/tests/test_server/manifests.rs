@@ -125,7 +125,7 @@ async fn a_directory_gives_its_manifests_however_they_were_saved() {
 fn a_bad_manifest_ends_the_start_with_its_line_and_cause() {
     let taken = format!("{}\n{}", crd("as", "Same"), crd("bs", "Same"));
     for (document, expected) in [
-        ("a: [1\nb: 2", "3: yaml: illegal placement of ':' indicator at line 4"),
+        ("a: [1\nb: 2", "4: yaml: did not find expected ',' or ']'"),
         ("- a", "3: an object is needed, not a value of type array"),
         ("kind: Pod", "3: apiVersion is missing"),
         (

@@ -74,10 +74,22 @@ fn line(of: &impl Serialize, to: &mut dyn Write) -> io::Result<()> {
     to.write_all(b"\n")
 }
 
-/// Reads what was written.
+/// Reads what was written, also after an editor or a Windows shell has saved it.
 pub(super) fn read(from: &mut dyn BufRead) -> Result<Contents, String> {
-    let first = next(from).map_err(|why| format!("line 1: {why}"))?.ok_or("it is empty")?;
-    let header: Header = serde_json::from_slice(&first).map_err(|why| format!("line 1: {why}"))?;
+    let start = from.fill_buf().map_err(|why| why.to_string())?;
+    if !start.iter().take(4).any(|byte| matches!(byte, 0 | 0xfe | 0xff)) {
+        return read_utf_8(from);
+    }
+    let mut bytes = Vec::new();
+    from.read_to_end(&mut bytes).map_err(|why| why.to_string())?;
+    read_utf_8(&mut api::text::decode(&bytes).map_err(|why| why.to_string())?.as_bytes())
+}
+
+fn read_utf_8(from: &mut dyn BufRead) -> Result<Contents, String> {
+    let mut number = 0;
+    let first = next(from, &mut number)?.ok_or("it is empty")?;
+    let header: Header =
+        serde_json::from_str(&first).map_err(|why| format!("line {number}: {why}"))?;
     if (header.format.as_str(), header.version) != (FORMAT, VERSION) {
         let (format, version) = (header.format, header.version);
         return Err(format!(
@@ -85,8 +97,8 @@ pub(super) fn read(from: &mut dyn BufRead) -> Result<Contents, String> {
         ));
     }
     let mut entries = Vec::new();
-    while let Some(line) = next(from).map_err(|why| format!("line {}: {why}", entries.len() + 2))? {
-        entries.push(entry(&line).map_err(|why| format!("line {}: {why}", entries.len() + 2))?);
+    while let Some(line) = next(from, &mut number)? {
+        entries.push(entry(&line).map_err(|why| format!("line {number}: {why}"))?);
     }
     if entries.len() != header.keys {
         let found = entries.len();
@@ -98,20 +110,31 @@ pub(super) fn read(from: &mut dyn BufRead) -> Result<Contents, String> {
     Ok(Contents { revision: Revision(header.revision), entries })
 }
 
-/// The next line; `None` at the end.
-fn next(from: &mut dyn BufRead) -> Result<Option<Vec<u8>>, String> {
-    let mut line = Vec::new();
-    let mut limited = io::Read::take(from, LINE_BYTES_MAX);
-    match limited.read_until(b'\n', &mut line) {
-        Ok(0) => Ok(None),
-        Ok(_) if line.pop() == Some(b'\n') => Ok(Some(line)),
-        Ok(_) => Err("it does not end".to_owned()),
-        Err(why) => Err(why.to_string()),
+/// The next line that is not blank; `None` at the end. `number` counts the lines.
+fn next(from: &mut dyn BufRead, number: &mut usize) -> Result<Option<String>, String> {
+    loop {
+        *number += 1;
+        let mut line = Vec::new();
+        let read = io::Read::take(&mut *from, LINE_BYTES_MAX).read_until(b'\n', &mut line);
+        match read.map_err(|why| format!("line {number}: {why}"))? as u64 {
+            0 => return Ok(None),
+            LINE_BYTES_MAX => {
+                return Err(format!(
+                    "line {number}: it is longer than {} MiB",
+                    LINE_BYTES_MAX >> 20
+                ));
+            }
+            _ => {}
+        }
+        let text = api::text::decode(&line).map_err(|_| format!("line {number}: invalid UTF-8"))?;
+        if !text.trim().is_empty() {
+            return Ok(Some(text.into_owned()));
+        }
     }
 }
 
-fn entry(line: &[u8]) -> Result<KeyValue, String> {
-    let line: Line = serde_json::from_slice(line).map_err(|why| why.to_string())?;
+fn entry(line: &str) -> Result<KeyValue, String> {
+    let line: Line = serde_json::from_str(line).map_err(|why| why.to_string())?;
     let value = match (line.value, line.base64) {
         (Some(text), None) => text.into_bytes(),
         (None, Some(text)) => STANDARD.decode(text).map_err(|why| why.to_string())?,

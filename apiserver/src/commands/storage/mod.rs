@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command};
 use storage::sled::tools::{self, Checked};
 
-use super::{Findings, STDIN, with_help};
+use super::{Findings, with_help};
+use crate::manifests::files::STDIN;
 use crate::options::Exit;
 use crate::server::OBJECTS;
 
@@ -137,7 +138,8 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
 
 /// What a check found, in words.
 fn report(checked: &Checked) -> Findings {
-    let broken: String = checked.broken.iter().map(|line| format!("{line}\n")).collect();
+    let broken: String =
+        checked.broken.iter().map(|line| format!("{}\n", api::text::printable(line))).collect();
     let (keys, records) = (checked.entries.len(), checked.records);
     let verdict = match checked.broken.len() {
         0 => "nothing is broken".to_owned(),
@@ -160,7 +162,9 @@ fn write(file: &str, content: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> 
     let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(file)?;
     let mut to = BufWriter::new(file);
     content(&mut to)?;
-    to.into_inner().map_err(io::IntoInnerError::into_error)?.sync_all()
+    let file = to.into_inner().map_err(io::IntoInnerError::into_error)?;
+    // Pipes and devices cannot be synced.
+    if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
 }
 
 #[cfg(test)]

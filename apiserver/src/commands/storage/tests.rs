@@ -63,7 +63,7 @@ async fn an_export_that_is_not_whole_is_refused_and_leaves_nothing() {
     let text = String::from_utf8(text).unwrap();
     let spoilt = [
         String::new(),
-        text[..text.len() - 1].to_owned(),
+        text[..text.len() - 2].to_owned(),
         text.lines().take(2).map(|line| format!("{line}\n")).collect(),
         text.replace("\"version\":1", "\"version\":2"),
         text.replace("\"base64\"", "\"other\""),
@@ -74,6 +74,36 @@ async fn an_export_that_is_not_whole_is_refused_and_leaves_nothing() {
         assert!(matches!(refused, Err(Exit::Failure(_))), "{spoilt}");
         assert_eq!(std::fs::read_dir(to.path()).unwrap().count(), 0, "{spoilt}");
     }
+}
+
+#[tokio::test]
+async fn an_export_is_whole_however_it_was_saved() {
+    let (expected, mut text) = (contents(&folder().await), Vec::new());
+    lines::write(&expected, &mut text).unwrap();
+    let text = String::from_utf8(text).unwrap();
+    let windows = format!("\u{feff}{}\r\n", text.replace('\n', "\r\n"));
+    let utf_16 = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [
+        text.trim_end().into(),
+        text.replace('\n', "\n\n").into_bytes(),
+        windows.into_bytes(),
+        utf_16,
+    ] {
+        assert_eq!(lines::read(&mut saved.as_slice()).as_ref(), Ok(&expected));
+    }
+}
+
+#[tokio::test]
+async fn a_compaction_leaves_links_and_files_that_are_not_the_stores() {
+    let (disk, data) = (folder().await, tempfile::tempdir().unwrap());
+    let (store, link) = (disk.path().join(OBJECTS), data.path().join(OBJECTS));
+    std::os::unix::fs::symlink(&store, &link).unwrap();
+    std::fs::write(store.join("backup.jsonl"), "mine").unwrap();
+    let before = contents(&disk);
+    done("compact", &data, b"").unwrap();
+    assert!(link.is_symlink());
+    assert_eq!(std::fs::read_to_string(store.join("backup.jsonl")).unwrap(), "mine");
+    assert_eq!(contents(&disk), before);
 }
 
 #[tokio::test]

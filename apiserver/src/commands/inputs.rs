@@ -1,0 +1,99 @@
+//! The manifests that `validate` and `convert` are given.
+
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use clap::{Arg, ArgAction, ArgMatches, ValueHint, value_parser};
+
+use crate::manifests::files;
+use crate::options::Exit;
+
+/// Files and directories.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) struct Inputs {
+    pub(super) paths: Vec<PathBuf>,
+    pub(super) recursive: bool,
+}
+
+/// A file, or a directory that brought none.
+pub(super) struct Input {
+    /// As it was named; `-` is standard input.
+    pub(super) name: String,
+    pub(super) bytes: Result<Vec<u8>, InputError>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum InputError {
+    #[error(transparent)]
+    Unreadable(#[from] io::Error),
+    #[error("the directory has no .yaml, .yml or .json file")]
+    EmptyTree,
+    #[error("the directory has no .yaml, .yml or .json file (-R reads subdirectories)")]
+    EmptyDirectory,
+}
+
+/// An option or argument that takes paths.
+pub(super) fn path_argument(name: &'static str) -> Arg {
+    Arg::new(name)
+        .value_name("PATH")
+        .value_parser(value_parser!(PathBuf))
+        .value_hint(ValueHint::AnyPath)
+        .action(ArgAction::Append)
+}
+
+pub(super) fn arguments() -> [Arg; 3] {
+    [
+        path_argument("paths").help("Files and directories; - is standard input"),
+        path_argument("filename")
+            .long("filename")
+            .short('f')
+            .num_args(1..)
+            .help("The same as PATH"),
+        Arg::new("recursive")
+            .long("recursive")
+            .short('R')
+            .action(ArgAction::SetTrue)
+            .help("Read subdirectories too"),
+    ]
+}
+
+/// The paths of an argument.
+pub(super) fn paths(matches: &ArgMatches, name: &str) -> Vec<PathBuf> {
+    matches.get_many(name).into_iter().flatten().cloned().collect()
+}
+
+impl Inputs {
+    /// What was named; at least one path.
+    pub(super) fn from_matches(matches: &ArgMatches) -> Result<Self, Exit> {
+        let paths = [paths(matches, "paths"), paths(matches, "filename")].concat();
+        if paths.is_empty() {
+            return Err(Exit::failure(["which files? name them with -f".to_owned()]));
+        }
+        Ok(Self { paths, recursive: matches.get_flag("recursive") })
+    }
+
+    /// Reads all files.
+    pub(super) fn read(&self, stdin: &mut dyn Read) -> Vec<Input> {
+        let input = |path: &Path, bytes| Input { name: path.display().to_string(), bytes };
+        let mut inputs = Vec::new();
+        for path in &self.paths {
+            match self.files(path) {
+                Ok(files) => inputs.extend(
+                    files
+                        .iter()
+                        .map(|file| input(file, files::read(file, stdin).map_err(Into::into))),
+                ),
+                Err(error) => inputs.push(input(path, Err(error))),
+            }
+        }
+        inputs
+    }
+
+    fn files(&self, path: &Path) -> Result<Vec<PathBuf>, InputError> {
+        match files::list(path, self.recursive)? {
+            files if !files.is_empty() => Ok(files),
+            _ if self.recursive => Err(InputError::EmptyTree),
+            _ => Err(InputError::EmptyDirectory),
+        }
+    }
+}

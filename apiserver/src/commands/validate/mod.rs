@@ -1,0 +1,106 @@
+//! `apiserver validate`: would the server accept these manifests?
+
+mod lines;
+mod object;
+mod report;
+mod schemas;
+#[cfg(test)]
+mod tests;
+mod validator;
+
+use std::io::Read;
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use validation::flowcontrol::Gates;
+
+use super::inputs::{self, Inputs};
+use super::{Findings, output};
+use crate::options::{Exit, FeatureGates};
+use schemas::Schemas;
+use validator::Validator;
+
+pub(super) const NAME: &str = "validate";
+
+/// What is to be validated, and how it is reported.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arguments {
+    inputs: Inputs,
+    crds: Inputs,
+    ignores_missing_schemas: bool,
+    output: Output,
+    gates: Gates,
+}
+
+/// For whom the findings are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Output {
+    Text,
+    Json,
+    JUnit,
+    GitHub,
+}
+
+const OUTPUTS: [(&str, Output); 4] = [
+    ("text", Output::Text),
+    ("json", Output::Json),
+    ("junit", Output::JUnit),
+    ("github", Output::GitHub),
+];
+
+pub(super) fn parser() -> Command {
+    let option = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
+    Command::new(NAME)
+        .about("Validate manifests as the server would, without a server")
+        .long_about(
+            "Report the errors that the server would return if these objects were created, without \
+             a server. A file may hold several documents, YAML or JSON, and Lists. Custom resources \
+             are validated by the CRDs among the files or in --crds. Exits with 1 if there is an \
+             error, or no object at all.",
+        )
+        .args(inputs::arguments())
+        .arg(inputs::path_argument("crds").long("crds").help("A file or directory with CRDs; may be repeated"))
+        .arg(
+            option("ignore-missing-schemas")
+                .action(ArgAction::SetTrue)
+                .help("Skip custom resources whose CRD is not given"),
+        )
+        .arg(option("output").short('o').value_name("text|json|junit|github").help("The format [text]"))
+        .arg(option("feature-gates").value_name("strings").help(
+            "Feature gates, as name=true|false; DeclarativeValidationBeta says which rules hold",
+        ))
+}
+
+impl Arguments {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
+        let given = |name| matches.get_many::<String>(name).into_iter().flatten();
+        let inputs = Inputs::from_matches(matches)?;
+        let output = output(matches, &OUTPUTS)?;
+        let gates = FeatureGates::parse(given("feature-gates").map(String::as_str));
+        let gates = gates.map_err(|error| Exit::failure([error]))?;
+        Ok(Self {
+            crds: Inputs { paths: inputs::paths(matches, "crds"), recursive: inputs.recursive },
+            inputs,
+            ignores_missing_schemas: matches.get_flag("ignore-missing-schemas"),
+            output,
+            gates: Gates { declarative_beta: gates.enabled("DeclarativeValidationBeta") },
+        })
+    }
+}
+
+/// Reads and validates all files. A file that cannot be read is an error like others.
+pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Findings {
+    let Arguments { inputs, crds, ignores_missing_schemas, output, gates } = arguments;
+    let validator = Validator {
+        schemas: Schemas::built_in(),
+        gates: *gates,
+        ignores_missing_schemas: *ignores_missing_schemas,
+    };
+    let report = validator.run(&crds.read(stdin), &inputs.read(stdin));
+    let text = match output {
+        Output::Text => report.text(),
+        Output::Json => report.json(),
+        Output::JUnit => report.junit(),
+        Output::GitHub => report.github(),
+    };
+    Findings { text, ok: report.is_ok() }
+}

@@ -1,0 +1,62 @@
+//! One object, validated as the server would validate a request that creates it.
+
+use api::decode::{Decoded, Tree};
+use serde_json::{Value, json};
+use validation::flowcontrol::{Context, Gates};
+use validation::lifecycle::Silent;
+
+use super::report::Problem;
+use crate::handlers::generated_start;
+use crate::objects::metadata;
+use crate::resources::Resource;
+
+/// What stands for the random end of a generated name.
+const SUFFIX: &str = "xxxxx";
+
+/// The object as it would be stored, unless it cannot be decoded, and what is wrong with it.
+pub(super) fn validate(
+    resource: &Resource,
+    tree: Tree,
+    gates: Gates,
+) -> (Option<Value>, Vec<Problem>) {
+    let Decoded { value: mut object, problems } = match resource.decode(tree) {
+        Ok(decoded) => decoded,
+        Err(why) => return (None, vec![Problem::whole(why)]),
+    };
+    resource.apply_defaults(&mut object);
+    prepare(resource, &mut object);
+    let errors = resource.strategy.validate_create(&object, Context { gates, observer: &Silent });
+    let invalid = errors.causes().into_iter().map(|cause| Problem {
+        reason: cause.reason,
+        field: cause.field,
+        ..Problem::whole(cause.message)
+    });
+    (Some(object), problems.into_iter().map(Problem::whole).chain(invalid).collect())
+}
+
+/// What the server does to a new object before it validates it.
+fn prepare(resource: &Resource, object: &mut Value) {
+    for member in metadata::SERVER_OWNED {
+        metadata::set(object, member, Value::Null);
+    }
+    metadata::set(object, "generation", json!(1));
+    if !resource.described.namespaced {
+        metadata::set(object, "namespace", Value::Null);
+    } else if metadata::text(object, "namespace").is_empty() {
+        metadata::set(object, "namespace", json!("default"));
+    }
+    let prefix = metadata::text(object, "generateName");
+    if metadata::text(object, "name").is_empty() && !prefix.is_empty() {
+        let name = generated_start(prefix) + SUFFIX;
+        metadata::set(object, "name", json!(name));
+    }
+    if resource.has_status
+        && !resource.strategy.keeps_status_on_create()
+        && let Value::Object(fields) = object
+    {
+        fields.shift_remove("status");
+        fields
+            .extend(resource.zero().get("status").map(|zero| ("status".to_owned(), zero.clone())));
+    }
+    resource.strategy.prepare_create(object);
+}

@@ -1,0 +1,213 @@
+//! What was found about every object, and its forms for people and for programs.
+
+use std::io;
+
+use api::text::printable;
+use quick_xml::Writer;
+use quick_xml::events::{BytesDecl, BytesText, Event};
+use serde::Serialize;
+use validation::text::go_quote;
+
+use crate::manifests::files::STDIN;
+
+/// An object, or a file or document that could not be read.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Entry {
+    /// The file as it was named; `-` is standard input.
+    pub(super) file: String,
+    /// The line where the document starts, from 1; absent if the file could not be read.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) line: Option<usize>,
+    /// Its index in a List, from 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) item: Option<usize>,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) api_version: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) kind: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) name: String,
+    /// It has no schema, and `--ignore-missing-schemas` was given.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(super) skipped: bool,
+    pub(super) errors: Vec<Problem>,
+}
+
+/// Something that is wrong.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Problem {
+    /// As in `details.causes` of a Status; empty for what keeps an object from being read.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) reason: String,
+    /// The field's path; empty if it is the whole object.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(super) field: String,
+    pub(super) message: String,
+    /// The line of the field, or of the nearest one around it that is written; from 1.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) line: Option<usize>,
+}
+
+impl Problem {
+    pub(super) fn whole(message: impl Into<String>) -> Self {
+        Self { message: message.into(), ..Self::default() }
+    }
+
+    fn described(&self) -> String {
+        match self.field.as_str() {
+            "" => self.message.clone(),
+            field => format!("{field}: {}", self.message),
+        }
+    }
+}
+
+impl Entry {
+    /// The entry of a file that is at fault as a whole.
+    pub(super) fn of_file(file: &str, message: impl Into<String>) -> Self {
+        Self { file: file.to_owned(), errors: vec![Problem::whole(message)], ..Self::default() }
+    }
+
+    /// `a.yaml:3`
+    fn position(&self, line: Option<usize>) -> String {
+        line.map_or_else(|| self.file.clone(), |line| format!("{}:{line}", self.file))
+    }
+
+    /// `item 2` and `FlowSchema "x"`, as far as they are known.
+    fn object(&self) -> Vec<String> {
+        let object = match (self.kind.as_str(), self.name.as_str()) {
+            ("", _) => None,
+            (kind, "") => Some(kind.to_owned()),
+            (kind, name) => Some(format!("{kind} {}", go_quote(name))),
+        };
+        self.item.map(|item| format!("item {item}")).into_iter().chain(object).collect()
+    }
+
+    /// One error on one line, as compilers write them.
+    fn text(&self, problem: &Problem) -> String {
+        let parts = [vec![self.position(problem.line)], self.object(), vec![problem.described()]];
+        printable(&parts.concat().join(": ")).into_owned()
+    }
+}
+
+/// All that was found.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub(super) struct Report {
+    pub(super) objects: Vec<Entry>,
+}
+
+impl Report {
+    pub(super) fn is_ok(&self) -> bool {
+        self.problems().next().is_none()
+    }
+
+    fn problems(&self) -> impl Iterator<Item = (&Entry, &Problem)> {
+        self.objects.iter().flat_map(|entry| entry.errors.iter().map(move |error| (entry, error)))
+    }
+
+    fn summary(&self) -> String {
+        let counted =
+            |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let objects = self.objects.iter().filter(|entry| entry.line.is_some()).count();
+        let skipped = match self.objects.iter().filter(|entry| entry.skipped).count() {
+            0 => String::new(),
+            count => format!(", {count} skipped"),
+        };
+        format!(
+            "{}, {}{skipped}\n",
+            counted(objects, "object"),
+            counted(self.problems().count(), "error")
+        )
+    }
+
+    /// A line for each error, and a last one with their number.
+    pub(super) fn text(&self) -> String {
+        self.problems()
+            .map(|(entry, problem)| entry.text(problem) + "\n")
+            .chain([self.summary()])
+            .collect()
+    }
+
+    pub(super) fn json(&self) -> String {
+        // Texts, numbers and lists are always JSON.
+        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
+    }
+
+    /// Workflow commands, which GitHub Actions shows as annotations on the lines.
+    pub(super) fn github(&self) -> String {
+        let data = |text: &str| printable(text).replace('%', "%25");
+        let property = |text: &str| data(text).replace(':', "%3A").replace(',', "%2C");
+        let annotation = |(entry, problem): (&Entry, &Problem)| {
+            let mut properties = Vec::new();
+            if entry.file != STDIN {
+                properties.push(format!("file={}", property(entry.file.trim_start_matches("./"))));
+                properties.extend(problem.line.map(|line| format!("line={line}")));
+            }
+            let title = Some(entry.object().join(": ")).filter(|title| !title.is_empty());
+            properties.extend(title.map(|title| format!("title={}", property(&title))));
+            format!("::error {}::{}\n", properties.join(","), data(&problem.described()))
+        };
+        self.problems().map(annotation).chain([self.summary()]).collect()
+    }
+
+    /// A test suite for each file, and a test case for each object.
+    pub(super) fn junit(&self) -> String {
+        let mut xml = Writer::new_with_indent(Vec::new(), ' ', 2);
+        let declaration = xml.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)));
+        let written = declaration.and_then(|()| {
+            group(&mut xml, "testsuites", "apiserver validate", &self.objects, |xml| {
+                self.objects.chunk_by(|one, next| one.file == next.file).try_for_each(|entries| {
+                    group(xml, "testsuite", &entries[0].file, entries, |xml| {
+                        entries.iter().try_for_each(|entry| test_case(xml, entry))
+                    })
+                })
+            })
+        });
+        // Writing into memory cannot fail.
+        drop(written);
+        String::from_utf8_lossy(&xml.into_inner()).into_owned() + "\n"
+    }
+}
+
+type Xml = Writer<Vec<u8>>;
+
+fn group(
+    xml: &mut Xml,
+    element: &str,
+    name: &str,
+    entries: &[Entry],
+    content: impl FnOnce(&mut Xml) -> io::Result<()>,
+) -> io::Result<()> {
+    let count =
+        |counts: fn(&Entry) -> bool| entries.iter().filter(|it| counts(it)).count().to_string();
+    xml.create_element(element)
+        .with_attribute(("name", &*printable(name)))
+        .with_attribute(("tests", &*count(|_| true)))
+        .with_attribute(("failures", &*count(|entry| !entry.errors.is_empty())))
+        .with_attribute(("errors", "0"))
+        .with_attribute(("skipped", &*count(|entry| entry.skipped)))
+        .write_inner_content(content)
+        .map(drop)
+}
+
+fn test_case(xml: &mut Xml, entry: &Entry) -> io::Result<()> {
+    let name = [vec![entry.position(entry.line)], entry.object()].concat().join(": ");
+    let case = xml
+        .create_element("testcase")
+        .with_attribute(("name", &*printable(&name)))
+        .with_attribute(("classname", &*printable(&entry.file)));
+    let written = match entry.errors.first() {
+        Some(first) => case.write_inner_content(|xml| {
+            let lines: Vec<_> = entry.errors.iter().map(|problem| entry.text(problem)).collect();
+            xml.create_element("failure")
+                .with_attribute(("message", &*printable(&first.described())))
+                .write_text_content(BytesText::new(&lines.join("\n")))
+                .map(drop)
+        }),
+        None if entry.skipped => {
+            case.write_inner_content(|xml| xml.create_element("skipped").write_empty().map(drop))
+        }
+        None => case.write_empty(),
+    };
+    written.map(drop)
+}

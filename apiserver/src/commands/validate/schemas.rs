@@ -1,0 +1,75 @@
+//! The resources that objects are validated by: built-in ones, and those of CRDs in the input.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kinds::definition::{self, TakenNames};
+use serde_json::Value;
+use validation::text::go_quote;
+
+use crate::manifests::objects::Object;
+use crate::options::RuntimeConfig;
+use crate::resources::custom::Compiled;
+use crate::resources::{Resource, Resources};
+
+/// Why an object has no resource.
+pub(super) enum NoSchema {
+    /// It may be a custom resource whose CRD was not given.
+    Missing(String),
+    /// No cluster would take it.
+    Wrong(String),
+}
+
+pub(super) struct Schemas {
+    built_in: Resources,
+    /// The served versions by group and kind; `None` if the CRD is invalid.
+    custom: BTreeMap<(String, String), Option<Vec<Arc<Resource>>>>,
+}
+
+pub(super) const CRD_KIND: &str = "CustomResourceDefinition";
+
+pub(super) fn is_crd(object: &Object) -> bool {
+    (object.group(), object.kind()) == ("apiextensions.k8s.io", CRD_KIND)
+}
+
+/// The group and the kind that a CRD defines.
+pub(super) fn defined_kind(crd: &Object) -> Option<(String, String)> {
+    let spec = crd.tree.member("spec")?;
+    let kind = spec.member("names")?.text_member("kind")?;
+    Some((spec.text_member("group")?.to_owned(), kind.to_owned()))
+}
+
+impl Schemas {
+    pub(super) fn built_in() -> Self {
+        Self { built_in: Resources::built_in(&RuntimeConfig::default()), custom: BTreeMap::new() }
+    }
+
+    /// Adds a CRD as it would be stored, or `None` for an invalid one. It replaces an earlier one.
+    pub(super) fn define(&mut self, group_kind: (String, String), stored: Option<&Value>) {
+        let named = stored.and_then(|crd| definition::with_names(crd, &TakenNames::default(), ""));
+        let compiled = named.as_ref().or(stored).and_then(|crd| Compiled::new(crd).ok());
+        self.custom.insert(group_kind, compiled.map(|crd| crd.serve(false).served));
+    }
+
+    pub(super) fn find(&self, object: &Object) -> Result<&Resource, NoSchema> {
+        let (api_version, group, kind) = (object.api_version(), object.group(), object.kind());
+        if let Some(resource) = self.built_in.of_kind(api_version, kind) {
+            return Ok(resource);
+        }
+        let no_match =
+            format!("no matches for kind {} in version {}", go_quote(kind), go_quote(api_version));
+        match self.custom.get(&(group.to_owned(), kind.to_owned())) {
+            Some(Some(served)) => {
+                let found = served.iter().find(|resource| resource.api_version() == api_version);
+                let unserved = || format!("{no_match}: its CRD does not serve that version");
+                found.map(AsRef::as_ref).ok_or_else(|| NoSchema::Wrong(unserved()))
+            }
+            Some(None) => Err(NoSchema::Wrong(format!("{no_match}: its CRD is invalid"))),
+            // The group of a CRD has a dot, so `extensions/v1beta1` is no missing schema.
+            None if self.built_in.has_group(group) || !group.contains('.') => {
+                Err(NoSchema::Wrong(no_match))
+            }
+            None => Err(NoSchema::Missing(no_match)),
+        }
+    }
+}
