@@ -30,7 +30,7 @@ impl<'a> Certificate<'a> {
                 return malformed("certificate contains duplicate extension");
             }
             // To skip a restriction that cannot be read would let more in.
-            if is_known(extension) && extension.parsed_extension().error().is_some() {
+            if is_restriction(extension) && extension.parsed_extension().error().is_some() {
                 return malformed("malformed extension");
             }
         }
@@ -143,6 +143,11 @@ impl<'a> Certificate<'a> {
 /// Whether it is one of the extensions under 2.5.29 that Go reads.
 fn is_known(extension: &X509Extension<'_>) -> bool {
     matches!(extension.oid.as_bytes(), [0x55, 0x1d, 14 | 15 | 17 | 19 | 30..=33 | 35..=37 | 54])
+}
+
+/// Whether it is one of those that decide about a chain here.
+fn is_restriction(extension: &X509Extension<'_>) -> bool {
+    matches!(extension.oid.as_bytes(), [0x55, 0x1d, 15 | 17 | 19 | 30 | 36 | 37])
 }
 
 /// Whether an extension may be critical.
