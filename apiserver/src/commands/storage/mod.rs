@@ -3,12 +3,11 @@
 mod lines;
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, BufWriter, Read, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
-use std::path::PathBuf;
+use std::io::{self, BufRead, BufReader, BufWriter, Read, Write as _};
+use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgMatches, Command};
-use storage::sled::tools::{self, Checked};
+use storage::sled::tools::{self, Checked, Contents};
 
 use super::{Findings, with_help};
 use crate::manifests::files::STDIN;
@@ -111,7 +110,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         }
         Task::Export => {
             let contents = tools::read(directory).map_err(|why| failed(&why))?;
-            let written = write(&arguments.file, |to| lines::write(&contents, to));
+            let written = export(&contents, &arguments.file, directory);
             written.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
             Ok(Findings { text: String::new(), ok: true })
         }
@@ -152,19 +151,22 @@ fn report(checked: &Checked) -> Findings {
     Findings { text, ok: checked.broken.is_empty() }
 }
 
-/// Writes a file, on disk when this returns, or standard output.
-fn write(file: &str, content: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<()> {
+/// Writes an export to a file, which is on disk when this returns, or to standard output.
+fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     if file == STDIN {
         let mut to = BufWriter::new(io::stdout().lock());
-        return content(&mut to).and_then(|()| to.flush());
+        return lines::write(contents, &mut to).and_then(|()| to.flush());
     }
-    // Secrets are among the objects.
-    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(file)?;
-    let mut to = BufWriter::new(file);
-    content(&mut to)?;
-    let file = to.into_inner().map_err(io::IntoInnerError::into_error)?;
+    let (path, store) = (Path::new(file), store.canonicalize()?);
+    if path.canonicalize().is_ok_and(|existing| existing.starts_with(store)) {
+        return Err(io::Error::other("is in the store's directory and is not overwritten"));
+    }
+    // Whole, so that a full disk leaves the last export as it was. Secrets are among the objects.
+    let mut text = Vec::new();
+    lines::write(contents, &mut text)?;
+    crate::output_file::write(path, &text, 0o600)?;
     // Pipes and devices cannot be synced.
-    if file.metadata()?.is_file() { file.sync_all() } else { Ok(()) }
+    if path.is_file() { File::open(path)?.sync_all() } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Stores that were made by a server's own backend.
 
-use storage::sled::tools::{Contents, read};
+use storage::sled::tools::read;
 use storage::{Backend as _, Change, Key, KeyValue, Revision};
 use tempfile::TempDir;
 
@@ -45,6 +45,8 @@ async fn what_is_exported_can_be_imported_with_its_revisions() {
     let file = from.path().join("export");
     done(&format!("export -f {}", file.display()), &from, b"").unwrap();
     let text = std::fs::read(&file).unwrap();
+    let over_the_store = format!("export -f {}", from.path().join(OBJECTS).join("db").display());
+    assert!(done(&over_the_store, &from, b"").is_err());
     let findings = done("import -f -", &to, &text).unwrap();
     assert_eq!(findings.text, "2 keys imported, revision 5\n");
     assert_eq!(contents(&to), contents(&from));
