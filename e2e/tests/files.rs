@@ -62,7 +62,7 @@ fn an_operators_files_may_be_saved_by_windows() {
         ("client-ca-file", include_str!("../../apiserver/tests/data/ca.crt").to_owned()),
         (
             "service-account-signing-key-file",
-            include_str!("../../auth/tests/data/keys/ec-p521.pem").to_owned(),
+            include_str!("../../crates/auth/tests/data/keys/ec-p521.pem").to_owned(),
         ),
         (
             "audit-policy-file",

@@ -10,7 +10,7 @@ use super::{Seeds, choice_and_texts, texts};
 use crate::kinds;
 
 pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
-    for case in document(&repository.join("auth/tests/data/request-info.json"))? {
+    for case in document(&repository.join("crates/auth/tests/data/request-info.json"))? {
         let text = |member: &str| case[member].as_str().unwrap_or_default();
         let (path, query) = text("url").split_once('?').unwrap_or((text("url"), ""));
         seeds.insert(("request_info", texts(&[text("method"), path, query])));
@@ -21,10 +21,10 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
     for case in lines(&repository.join("apiserver/src/codec/yaml/written.jsonl"))? {
         seeds.insert(("yaml", case["yaml"].as_str().unwrap_or_default().into()));
     }
-    for case in lines(&repository.join("kinds/tests/data/creates.jsonl"))? {
+    for case in lines(&repository.join("crates/kinds/tests/data/creates.jsonl"))? {
         created(&case, seeds);
     }
-    custom(&repository.join("custom/tests/data"), seeds)?;
+    custom(&repository.join("crates/custom/tests/data"), seeds)?;
     for text in ["100m", "1Ki", "1e3", "-0.5", "2024-02-29T12:30:00Z", "2024-02-29T12:30:00.5Z"] {
         seeds.insert(("scalars", texts(&[text])));
     }

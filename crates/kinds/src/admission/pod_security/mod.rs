@@ -1,6 +1,6 @@
 //! PodSecurity: what pods must not be, by the labels of their namespace.
 //!
-//! `checks` is the table of all checks of Kubernetes 1.37; `kinds/tests/data/pod-security.jsonl`
+//! `checks` is the table of all checks of Kubernetes 1.37; `crates/kinds/tests/data/pod-security.jsonl`
 //! holds what it answered to each of them, release by release. `plugin` decides who is asked.
 
 mod check;
