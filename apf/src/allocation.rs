@@ -1,4 +1,4 @@
-//! Shares out a sum in proportion to targets, within bounds (spec: apf 5.4).
+//! Shares out a sum in proportion to targets, within bounds.
 
 /// Targets below this count as this.
 const MIN_TARGET: f64 = 0.001;
@@ -25,7 +25,7 @@ pub struct Allocation {
     pub fair_prop: f64,
 }
 
-/// Why a sum cannot be shared out. The texts are those of the reference.
+/// Why a sum cannot be shared out. The texts are those of kube-apiserver.
 #[derive(Debug, Clone, Copy, PartialEq, thiserror::Error)]
 pub enum AllocationError {
     /// The sum is negative.

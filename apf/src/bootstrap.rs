@@ -1,4 +1,4 @@
-//! The objects that every server has from the start, and what keeps them (spec: apf 11).
+//! The objects that every server has from the start, and what keeps them.
 //!
 //! Their specs are in `api::flowcontrol::bootstrap`; here they become whole objects, and here is
 //! decided what to do about the stored ones. Reading and writing them is the server's.

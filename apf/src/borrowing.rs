@@ -1,9 +1,8 @@
-//! How many seats each level has at the moment: the adjustment that lends and borrows
-//! (spec: apf 5.3).
+//! How many seats each level has at the moment: the adjustment that lends and borrows.
 //!
-//! Two quirks of the reference matter here. When there is enough for everyone, what is shared out
+//! Two quirks of kube-apiserver matter here. When there is enough for everyone, what is shared out
 //! is the sum of the nominal limits, seats that the exempt level uses included: kept, see
-//! `EXEMPT_SEATS_ARE_SHARED_OUT_TOO`. And the reference reports the target of some other level as that of the
+//! `EXEMPT_SEATS_ARE_SHARED_OUT_TOO`. And kube-apiserver reports the target of some other level as that of the
 //! exempt level: here it is the exempt level's own least limit.
 
 use crate::allocation::{Item, allocate};
@@ -11,7 +10,7 @@ use crate::config::Limits;
 use crate::integrator::SeatDemandStatistics;
 
 /// Whether seats that the exempt level uses are shared out among the other levels all the same,
-/// when there is enough for everyone. So does the reference; its design says otherwise.
+/// when there is enough for everyone. So does kube-apiserver; its design says otherwise.
 const EXEMPT_SEATS_ARE_SHARED_OUT_TOO: bool = true;
 
 /// What the adjustment has to know about a level.

@@ -1,4 +1,4 @@
-//! What Priority and Fairness looks at in a request (spec: apf 3.2).
+//! What Priority and Fairness looks at in a request.
 
 /// Who sends a request and what it asks for. Identity is that after impersonation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -42,7 +42,7 @@ pub struct ResourceTarget<'a> {
     pub name: &'a str,
 }
 
-/// What kind of request it is where requests are counted by kind (spec: apf 10).
+/// What kind of request it is where requests are counted by kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RequestKind {
     /// Verb `get`, `list` or `watch`.

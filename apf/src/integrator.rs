@@ -1,4 +1,4 @@
-//! Statistics of a number that changes over time (spec: apf 5.2).
+//! Statistics of a number that changes over time.
 
 use std::time::Duration;
 
@@ -28,7 +28,7 @@ pub struct Statistics {
     pub max: f64,
 }
 
-/// A level's demand for seats over the last period and before (spec: apf 5.2).
+/// A level's demand for seats over the last period and before.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
 pub struct SeatDemandStatistics {
     /// The mean.

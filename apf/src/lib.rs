@@ -37,7 +37,7 @@
 //!
 //! # Quirks
 //!
-//! The reference does some things that its documentation does not promise. What is made of them:
+//! kube-apiserver does some things that its documentation does not promise. What is made of them:
 //!
 //! | quirk | here | where |
 //! |---|---|---|

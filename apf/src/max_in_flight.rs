@@ -1,4 +1,4 @@
-//! What limits requests when Priority and Fairness is off (spec: apf 8.8).
+//! What limits requests when Priority and Fairness is off.
 
 use std::sync::Arc;
 

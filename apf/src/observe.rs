@@ -1,5 +1,4 @@
-//! Who wants to know what happens: one call for each moment at which a metric moves
-//! (spec: apf 10).
+//! Who wants to know what happens: one call for each moment at which a metric moves.
 //!
 //! Handles are asked for once, at a digestion, and kept. All calls come with locks held: they must
 //! return at once and not call back. The moving ratios are not among them, see [`crate::ratios`].
@@ -76,8 +75,8 @@ pub trait FlowObserver: Send + Sync + 'static {
     /// A request began to execute (`current_executing_*`, `dispatched_requests_total`).
     fn dispatched(&self, _seats: u64) {}
 
-    /// A request that is not exempt was decided about (`request_wait_duration_seconds`). As in the
-    /// reference, those that waited and timed out count as executed, only those rejected at once
+    /// A request that is not exempt was decided about (`request_wait_duration_seconds`). As in
+    /// kube-apiserver, those that waited and timed out count as executed, only those rejected at once
     /// do not **\[quirk\]**.
     fn waited(&self, _duration: Duration, _execute: bool) {}
 

@@ -1,4 +1,4 @@
-//! How long a request may wait in a queue (spec: apf 8.3).
+//! How long a request may wait in a queue.
 
 use std::time::{Duration, Instant};
 

@@ -1,5 +1,4 @@
-//! The numbers whose metrics are timing histograms, and the watermarks of requests by kind
-//! (spec: apf 10).
+//! The numbers whose metrics are timing histograms, and the watermarks of requests by kind.
 
 use parking_lot::Mutex;
 
@@ -226,7 +225,7 @@ impl InFlight {
     }
 
     /// The most requests there were since the last call, for `current_inflight_requests` and
-    /// `current_inqueue_requests`. As in the reference the watermark restarts from 0 and not from
+    /// `current_inqueue_requests`. As in kube-apiserver the watermark restarts from 0 and not from
     /// the present number.
     #[must_use]
     pub fn take_watermark(&self, phase: Phase, kind: RequestKind) -> u64 {

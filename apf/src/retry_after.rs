@@ -1,4 +1,4 @@
-//! When rejected clients should try again (spec: apf 8.5).
+//! When rejected clients should try again.
 
 use std::collections::VecDeque;
 

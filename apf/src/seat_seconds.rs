@@ -1,4 +1,4 @@
-//! Seat-seconds in fixed point (spec: apf 7.1).
+//! Seat-seconds in fixed point.
 
 use std::fmt;
 use std::time::Duration;
@@ -21,7 +21,7 @@ pub struct SeatSeconds(u64);
 impl SeatSeconds {
     /// No work.
     pub const ZERO: Self = Self(0);
-    /// At this reading a progress meter is wound back (spec: apf 7.4).
+    /// At this reading a progress meter is wound back.
     pub(crate) const EPOCH_END: Self = Self(13_835_058_055_282_163_710);
     /// By so much it is wound back.
     pub(crate) const EPOCH_STEP: Self = Self(9_223_372_036_854_775_807);

@@ -1,4 +1,4 @@
-//! Shuffle sharding: each flow is dealt a hand of queues (spec: apf 7.2, 3.8).
+//! Shuffle sharding: each flow is dealt a hand of queues.
 
 use sha2::{Digest, Sha256};
 
@@ -9,7 +9,7 @@ const MAX_DECK_SIZE: i32 = 1 << 26;
 /// The largest hand that [`MAX_HASH_BITS`] admits: 15 cards, from a deck of 15 or 16.
 const MAX_HAND_SIZE: usize = 15;
 
-/// Why no hand of such a size can be dealt from such a deck. The texts are those of the reference.
+/// Why no hand of such a size can be dealt from such a deck. The texts are those of kube-apiserver.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DealerError {
     /// One of the sizes is zero or negative.
@@ -145,7 +145,7 @@ impl Hand {
     }
 }
 
-/// The hash of the flow that a FlowSchema and a distinguisher make (spec: apf 3.8).
+/// The hash of the flow that a FlowSchema and a distinguisher make.
 #[must_use]
 pub fn flow_hash(flow_schema_name: &str, distinguisher: &str) -> u64 {
     let digest = Sha256::new()

@@ -1,4 +1,4 @@
-//! Limits how often the status of a FlowSchema is written (spec: apf 4.4), so that servers that
+//! Limits how often the status of a FlowSchema is written, so that servers that
 //! disagree about it do not write without end.
 
 use std::collections::{BTreeSet, VecDeque};

@@ -1,4 +1,4 @@
-//! Histograms in which every nanosecond counts as an observation (spec: apf 10).
+//! Histograms in which every nanosecond counts as an observation.
 
 /// Counts for how long a ratio had which value. It has no clock: it is told how much time passes.
 #[derive(Debug, Clone)]

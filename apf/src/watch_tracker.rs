@@ -1,4 +1,4 @@
-//! How many watches hear of a change (spec: apf 6.4).
+//! How many watches hear of a change.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -263,9 +263,9 @@ mod tests {
         assert_eq!(security.exempt_runtime_classes, ["vm"]);
     }
 
-    /// As the reference said it when it did not start.
+    /// As kube-apiserver said it when it did not start.
     #[test]
-    fn what_is_wrong_is_said_in_the_references_words() {
+    fn what_is_wrong_is_said_in_kube_apiservers_words() {
         let failed = "failed to initialize admission plugin \"PodSecurity\": PodSecurity ";
         let refused = "couldn't init admission plugin \"PodSecurity\": ";
         for (text, start, error) in [

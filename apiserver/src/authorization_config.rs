@@ -1,4 +1,4 @@
-//! `AuthorizationConfiguration` of `apiserver.config.k8s.io` (spec: apimachinery 5.5): the modes of
+//! `AuthorizationConfiguration` of `apiserver.config.k8s.io`: the modes of
 //! `--authorization-mode`, in a file.
 
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use validation::format::{Unit, dns_subdomain};
 use crate::config_file;
 
 const KIND: &str = "AuthorizationConfiguration";
-/// What the reference knows, in the order of its errors.
+/// What kube-apiserver knows, in the order of its errors.
 const TYPES: [&str; 6] = ["ABAC", "AlwaysAllow", "AlwaysDeny", "Node", "RBAC", "Webhook"];
 const WEBHOOK: &str = "Webhook";
 
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_the_references_words() {
+    fn what_is_wrong_is_said_in_kube_apiservers_words() {
         for (authorizers, error) in [
             ("[]", "authorizers: Required value: at least one authorization mode must be defined"),
             ("[{ name: a }]", "authorizers[0].type: Required value"),

@@ -46,7 +46,7 @@ pub enum ConfigFileError {
     Content {
         /// The file.
         path: PathBuf,
-        /// What is wrong, in the reference's words.
+        /// What is wrong, in kube-apiserver's words.
         why: String,
     },
 }
@@ -93,7 +93,7 @@ pub(crate) fn object<T: Described + DeserializeOwned>(
 ///
 /// # Errors
 ///
-/// What is wrong, in the reference's words.
+/// What is wrong, in kube-apiserver's words.
 pub(crate) fn object_and_problems<T: Described + DeserializeOwned>(
     text: &[u8],
     expected: Expected,

@@ -1,5 +1,4 @@
-//! How the server ends: what is still served, what is refused, and when all was answered
-//! (spec: apf 8.1; the reference's graceful termination).
+//! How the server ends: what is still served, what is refused, and when all was answered.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;

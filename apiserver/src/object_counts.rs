@@ -1,7 +1,7 @@
 //! How many objects are stored and how large they are, counted from time to time: the work of a
-//! list is estimated by it (spec: apf 6.2).
+//! list is estimated by it.
 //!
-//! As on the reference the counts may be some minutes old, so that a list of objects that were
+//! As on kube-apiserver the counts may be some minutes old, so that a list of objects that were
 //! made just now is taken for less work than it is.
 
 use std::collections::BTreeMap;

@@ -118,10 +118,10 @@ pub enum Failure {
         /// The text.
         text: String,
     },
-    /// Because its time is up. The reference says so outside of everything that knows of forms and
+    /// Because its time is up. kube-apiserver says so outside of everything that knows of forms and
     /// seats.
     TimedOut,
-    /// Because its path is none. The reference never sees such requests; its library answers them.
+    /// Because its path is none. kube-apiserver never sees such requests; its library answers them.
     Malformed,
     /// Because the server is about to end, and another one may answer.
     Elsewhere {

@@ -9,7 +9,7 @@ use crate::crypto;
 use crate::options::Config;
 use crate::pki::Pki;
 
-/// How often the files are looked at. The reference is told of changes, and looks each minute.
+/// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Binds the address of the flags.

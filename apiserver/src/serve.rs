@@ -171,7 +171,7 @@ fn answered_as(record: &Record, endpoint: &Arc<Endpoint>) {
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
 
-/// What the request asks for, and until when it may take (spec: apimachinery 0, 0.1).
+/// What the request asks for, and until when it may take.
 fn bound(server: &Server, received: Received) -> Result<(Bounded, Option<Running>), Failure> {
     let uri = &received.parts.uri;
     let method = received.parts.method.as_str();

@@ -351,7 +351,7 @@ async fn open_storage(config: &Config) -> Result<Arc<dyn Backend>, String> {
 }
 
 /// Notes in a new store when and by whom it was made. So that no state that clients can ask for
-/// is empty: as on the reference, a watch from the very first revision is too old.
+/// is empty: as on kube-apiserver, a watch from the very first revision is too old.
 async fn note_installation(backend: &Arc<dyn Backend>, now: i64) -> Result<(), String> {
     let key = Key::new(INSTALLATION_KEY);
     if backend.status().keys > 0 {

@@ -40,7 +40,7 @@ pub enum Members {
     Sorted,
 }
 
-/// JSON in ASCII, with a blank after each comma and colon: the form in which the reference got its
+/// JSON in ASCII, with a blank after each comma and colon: the form in which kube-apiserver got its
 /// requests, and by whose text the recorded answers are sorted.
 #[must_use]
 pub fn ascii(value: &Value, members: Members) -> String {

@@ -154,7 +154,7 @@ pub(crate) fn sort(values: &mut [Value]) {
     values.sort_by_cached_key(|value| ascii(value, Members::Sorted));
 }
 
-/// The reference lists the conflicts of an apply in any order.
+/// kube-apiserver lists the conflicts of an apply in any order.
 fn sorted_conflicts(text: &str) -> Cow<'_, str> {
     if !text.starts_with("Apply failed with ") {
         return text.into();

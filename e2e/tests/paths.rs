@@ -31,14 +31,14 @@ const SENDERS: [&str; 3] = ["", "alice", "admin"];
 /// Paths that no document lists: beside those that are served, so as to be taken for them or not.
 const OTHER_PATHS: &str = include_str!("../data/access-paths.txt");
 
-/// What nobody in particular may read, as by the reference's role `system:public-info-viewer`.
+/// What nobody in particular may read, as by kube-apiserver's role `system:public-info-viewer`.
 const PUBLIC: [&str; 5] = ["/healthz", "/livez", "/readyz", "/version", "/version/"];
 
 /// What ordinary users may send: questions about themselves, which store nothing.
 const QUESTIONS: [&str; 3] =
     ["selfsubjectaccessreviews", "selfsubjectreviews", "selfsubjectrulesreviews"];
 
-/// Where the reference answers with 500, or 503, as well: a path without a resource, a binding that
+/// Where kube-apiserver answers with 500, or 503, as well: a path without a resource, a binding that
 /// names no pod, and services that are not there.
 const FAILING: [&str; 4] = [
     "/api/v1/watch",

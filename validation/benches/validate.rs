@@ -11,7 +11,7 @@ use validation::flowcontrol::{Gates, validate_create, validate_update};
 
 const RULES: usize = 20;
 
-/// The metadata of a stored object, with its books of managed fields.
+/// The metadata of a stored object, with its managedFields.
 fn metadata(generation: i32) -> Value {
     let manager = |name: &str, operation: &str, subresource: &str| {
         json!({

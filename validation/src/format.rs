@@ -1,4 +1,4 @@
-//! What names and labels look like (spec: validation 2). Each check gives its messages; none if
+//! What names and labels look like. Each check gives its messages; none if
 //! the text is right.
 
 /// How a length limit is worded; the limit is on bytes in both.

@@ -1,7 +1,7 @@
 //! Validation: the error model, the string formats, object metadata, and the rules of the kinds.
 //!
 //! Objects come in canonical form with defaults filled in (see `api::decode`). Nothing here does
-//! I/O or asks for the time. Texts are the reference's, to the byte.
+//! I/O or asks for the time. Texts are kube-apiserver's, to the byte.
 
 pub mod field;
 pub mod flowcontrol;

@@ -1,4 +1,4 @@
-//! How values are written inside messages (spec: validation 1.3, 1.4).
+//! How values are written inside messages.
 
 pub use api::quote::{go_quote, is_printable};
 use serde::Serialize;

@@ -1,5 +1,4 @@
-//! Which requests a FlowSchema claims, and how it tells them apart into flows
-//! (spec: apf 3.3 to 3.6, 3.8).
+//! Which requests a FlowSchema claims, and how it tells them apart into flows.
 
 mod classifier;
 

@@ -1,5 +1,4 @@
-//! What a PriorityLevelConfiguration asks for, read into types that cannot contradict themselves
-//! (spec: apf 4.3).
+//! What a PriorityLevelConfiguration asks for, read into types that cannot contradict themselves.
 
 use api::flowcontrol::v1::{
     LimitedPriorityLevelConfiguration, PriorityLevelConfigurationSpec, QueuingConfiguration,

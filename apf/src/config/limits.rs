@@ -1,4 +1,4 @@
-//! How many seats each level has before borrowing (spec: apf 5.1, 6.1).
+//! How many seats each level has before borrowing.
 
 use super::level::{LevelKind, LevelSpec};
 

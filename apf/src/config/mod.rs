@@ -1,6 +1,6 @@
-//! From FlowSchemas and PriorityLevelConfigurations to what is in use (spec: apf 3.7, 4.3).
+//! From FlowSchemas and PriorityLevelConfigurations to what is in use.
 //!
-//! Pure. Two quirks of the reference are kept: an exempt object without member `exempt` counts as
+//! Pure. Two quirks of kube-apiserver are kept: an exempt object without member `exempt` counts as
 //! absent although the API accepts it; and a mandatory level whose object was deleted keeps the
 //! deleted object, uid included, until there is one again.
 

@@ -1,4 +1,4 @@
-//! The way of a request through its level (spec: apf 1).
+//! The way of a request through its level.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -1,5 +1,5 @@
 //! Priority and Fairness as a whole: the levels, what is in use, and the way of a request through
-//! them (spec: apf 1, 4).
+//! them.
 //!
 //! Requests take no common lock: what is in use is swapped as a whole, and each level has a lock of
 //! its own. A level that goes out of use turns latecomers away to be classified anew.
@@ -75,7 +75,7 @@ struct LevelState {
     limits: Limits,
     current: u64,
     /// The last one that a level with queues had: a level that loses its queues keeps it, as in
-    /// the reference **\[quirk\]**.
+    /// kube-apiserver **\[quirk\]**.
     max_seats: Option<u64>,
 }
 

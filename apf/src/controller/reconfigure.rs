@@ -1,4 +1,4 @@
-//! Digestion of the objects and adjustment of the limits (spec: apf 4.3, 5.3).
+//! Digestion of the objects and adjustment of the limits.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

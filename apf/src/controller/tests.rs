@@ -110,7 +110,7 @@ fn there_are_two_levels_before_anything_is_stored() {
 }
 
 #[test]
-fn limits_of_the_default_levels_are_those_of_the_reference() {
+fn limits_of_the_default_levels_are_those_of_kube_apiserver() {
     let limits = with_defaults(Options::default()).limits();
     let current = |name: &str| limits[name].current;
     let levels = ["exempt", "node-high", "system", "leader-election", "workload-high"];
@@ -272,7 +272,7 @@ async fn rejections_lengthen_the_wait_of_their_level() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn exempt_requests_and_rejected_ones_are_observed_in_the_order_of_the_reference() {
+async fn exempt_requests_and_rejected_ones_are_observed_in_the_order_of_kube_apiserver() {
     let harness = Harness::new(2);
     let schemas = vec![schema_for_user("a", "strict"), schema_for_user("root", "exempt")];
     let exempt = bootstrap::priority_levels().find(|object| object.name == "exempt").unwrap();

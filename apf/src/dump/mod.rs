@@ -1,4 +1,4 @@
-//! The debug dumps (spec: apf 9).
+//! The debug dumps.
 
 mod table;
 #[cfg(test)]
@@ -37,7 +37,7 @@ const QUEUE_COLUMNS: [&str; 9] = [
     "MaxSeatsSum",
     "TotalWorkSum",
 ];
-/// The reference spells the fifth like this.
+/// kube-apiserver spells the fifth like this.
 const REQUEST_COLUMNS: [&str; 10] = [
     "PriorityLevelName",
     "FlowSchemaName",
@@ -81,7 +81,7 @@ impl FlowController {
                 totals.executing.to_string(),
                 totals.dispatched.to_string(),
                 totals.rejected.to_string(),
-                // The reference has such a number and never counts it up.
+                // kube-apiserver has such a number and never counts it up.
                 0.to_string(),
                 totals.cancelled.to_string(),
             ]);

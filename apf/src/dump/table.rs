@@ -1,4 +1,4 @@
-//! Columns that are aligned with commas (spec: apf 9.1).
+//! Columns that are aligned with commas.
 
 /// Columns are at least so wide.
 const MIN_WIDTH: usize = 8;

@@ -1,4 +1,4 @@
-//! Lists, and watches that begin like one (spec: apf 6.2).
+//! Lists, and watches that begin like one.
 
 use super::{Estimator, EstimatorConfig, ListQuery, ObjectStatistics, WorkEstimate};
 use crate::digest::ResourceTarget;

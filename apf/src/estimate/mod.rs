@@ -1,5 +1,4 @@
-//! How much work a request is: the seats it takes and for how long after its answer
-//! (spec: apf 6).
+//! How much work a request is: the seats it takes and for how long after its answer.
 
 mod list;
 mod mutating;
@@ -14,7 +13,7 @@ use crate::seat_seconds::SeatSeconds;
 
 pub use query::{ListQuery, UndecodableQuery};
 
-/// How long a request takes until it is known better (spec: apf 1, G).
+/// How long a request takes until it is known better.
 pub const ESTIMATED_SERVICE_DURATION: Duration = Duration::from_millis(3);
 
 /// How much work a request is.

@@ -1,4 +1,4 @@
-//! Requests that change something and are heard of by watches (spec: apf 6.3).
+//! Requests that change something and are heard of by watches.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The options of a list as far as they matter here (spec: apf 6.2).
+//! The options of a list as far as they matter here.
 
 use std::borrow::Cow;
 

@@ -60,7 +60,7 @@ pub trait RequestDetails: Send + Sync + 'static {
     fn describe(&self) -> RequestDescription;
 }
 
-/// More about a request (spec: apf 9.4); each text may be empty.
+/// More about a request; each text may be empty.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RequestDescription {
     /// The user's name.

@@ -152,7 +152,7 @@ impl Gate {
             let observer = guest.visitor.flow.observer();
             observer.rejected(RejectReason::TimeOut);
             observer.dequeued(seats);
-            // That it counts as executed is a quirk of the reference.
+            // That it counts as executed is a quirk of kube-apiserver.
             observer.waited(now.since(guest.arrived), true);
             self.surroundings.in_flight.leave(now, Phase::Waiting, guest.visitor.kind);
         }

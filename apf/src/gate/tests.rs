@@ -192,7 +192,7 @@ fn seats_do_not_linger_without_a_runtime() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_way_through_a_gate_is_observed_in_the_order_of_the_reference() {
+async fn every_way_through_a_gate_is_observed_in_the_order_of_kube_apiserver() {
     let harness = Harness::with_one_seat(1, &["a"]);
     let observer = &harness.observer;
     let first = harness.admit(&Ask::by("a")).await.unwrap();

@@ -1,4 +1,4 @@
-//! The metrics of Priority and Fairness as they are exposed (spec: apf 10).
+//! The metrics of Priority and Fairness as they are exposed.
 //!
 //! The first ones have the prefix `apiserver_flowcontrol_`; the last ones are the server's own, of
 //! which parts come from here.

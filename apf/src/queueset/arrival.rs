@@ -1,4 +1,4 @@
-//! Requests come, and may go before their turn (spec: apf 7.5, 7.10).
+//! Requests come, and may go before their turn.
 
 use super::request::Phase;
 use super::{

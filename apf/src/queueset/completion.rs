@@ -1,4 +1,4 @@
-//! Requests end and free their seats, at once or later (spec: apf 7.9, 7.11).
+//! Requests end and free their seats, at once or later.
 
 use super::request::Phase;
 use super::{Effect, Effects, Intake, Place, QueueSet, RequestId};

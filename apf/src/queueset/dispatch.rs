@@ -1,4 +1,4 @@
-//! Whose turn it is (spec: apf 7.7).
+//! Whose turn it is.
 
 use super::request::Phase;
 use super::{Bounds, DispatchOrder, Effect, Effects, QueueSet, RequestId};

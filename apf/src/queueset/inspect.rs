@@ -1,4 +1,4 @@
-//! What is in a queue set (spec: apf 9).
+//! What is in a queue set.
 
 use super::request::{Phase, Request};
 use super::{Place, QueueSet, Totals, WaitingSums};

@@ -1,8 +1,8 @@
-//! The queues of one priority level: fair queuing in virtual time (spec: apf 7).
+//! The queues of one priority level: fair queuing in virtual time.
 //!
 //! Pure: told the time, and answers what happened. A shell around it wakes the waiting.
 //!
-//! Of the reference's quirks
+//! Of kube-apiserver's quirks
 //! - seats waiting leak when a request is narrowed as it is dispatched: not here, what was added is
 //!   subtracted;
 //! - an index may name the wrong queue after another was removed, and a request that lingers may
@@ -192,7 +192,7 @@ impl<T> QueueSet<T> {
         self.lingering.keys().next().map(|(at, _)| *at)
     }
 
-    /// Brings the progress meter up to date (spec: apf 7.4).
+    /// Brings the progress meter up to date.
     fn sync(&mut self, now: Moment, effects: &mut Effects<T>) {
         let elapsed_nanos = now.nanos_since(self.synced);
         self.synced = self.synced.max(now);
@@ -246,7 +246,7 @@ impl<T> QueueSet<T> {
     }
 
     /// Keeps a flow from saving up seats it could not use: a queue does not start before its
-    /// oldest request arrived (spec: apf 7.8).
+    /// oldest request arrived.
     fn bound_next_dispatch(&mut self, index: usize) {
         let Some(queue) = self.queues.get_mut(index) else { return };
         let oldest = queue.waiting.front().and_then(|id| self.requests.get(*id));
@@ -255,7 +255,7 @@ impl<T> QueueSet<T> {
         }
     }
 
-    /// Whether a request of so many seats may execute now (spec: apf 7.6).
+    /// Whether a request of so many seats may execute now.
     fn fits(&self, seats: u64) -> bool {
         let limit = self.configuration.concurrency_limit;
         if self.configuration.intake == Intake::Exempt {

@@ -1,4 +1,4 @@
-//! One queue of a queue set (spec: apf 7.3).
+//! One queue of a queue set.
 
 use std::collections::VecDeque;
 

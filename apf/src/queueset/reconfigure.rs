@@ -1,4 +1,4 @@
-//! A queue set's configuration changes while it works (spec: apf 7.11).
+//! A queue set's configuration changes while it works.
 
 use super::queue::Queue;
 use super::{Configuration, Effects, Intake, QueueSet};

@@ -1,4 +1,4 @@
-//! One request of a queue set (spec: apf 7.3).
+//! One request of a queue set.
 
 use crate::estimate::WorkEstimate;
 use crate::moment::Moment;

@@ -1,4 +1,4 @@
-//! The audit log: who asked for what, and what became of it (spec: apimachinery 0).
+//! The audit log: who asked for what, and what became of it.
 //!
 //! The crate `audit` decides and words; here is what waits and writes. [`Notes`] is what is known of
 //! a request, [`Trail`] tells of it stage by stage, however the request ends, and `Sink` is the

@@ -142,7 +142,7 @@ impl Notes {
         }
     }
 
-    /// The answer will be JSON that the reference does not tell of.
+    /// The answer will be JSON that kube-apiserver does not tell of.
     pub fn hide_response(&self) {
         self.noted.lock().hides_response = true;
     }

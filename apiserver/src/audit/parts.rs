@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 const TOLD_FROM: Duration = Duration::from_millis(500);
 const PREFIX: &str = "apiserver.latency.k8s.io/";
 
-/// A part of serving a request, under the reference's name.
+/// A part of serving a request, under kube-apiserver's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[allow(missing_docs, reason = "the names are those that are written")]
 pub enum Part {

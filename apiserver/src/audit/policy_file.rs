@@ -14,7 +14,7 @@ const KIND: &str = "Policy";
 ///
 /// # Errors
 ///
-/// One line with everything that is wrong, in the reference's words.
+/// One line with everything that is wrong, in kube-apiserver's words.
 pub(super) fn read(path: &Path) -> Result<Policy, String> {
     let text = config_file::read(path)
         .map_err(|error| format!("loading audit policy file: failed to read file path: {error}"))?;
@@ -26,12 +26,12 @@ pub(super) fn read(path: &Path) -> Result<Policy, String> {
 ///
 /// # Errors
 ///
-/// Everything that is wrong, in the reference's words.
+/// Everything that is wrong, in kube-apiserver's words.
 pub fn from_text(text: &[u8]) -> Result<Policy, String> {
     let (document, problems) = config_file::object_and_problems::<PolicyDocument>(text, POLICY)
         .map_err(|why| format!("failed decoding: {why}"))?;
     if !problems.is_empty() {
-        // As in the reference: what is not known is no reason not to start.
+        // As in kube-apiserver: what is not known is no reason not to start.
         tracing::warn!(problems = problems.join(", "), "the audit policy has members nobody reads");
     }
     document.check()

@@ -143,7 +143,7 @@ impl Form {
             Some(Ok(event)) => event,
             Some(Err(line::TooLarge)) => {
                 failed(metrics, TRUNCATE, event, "it is too large even without its objects");
-                // As in the reference, nobody is refused for this.
+                // As in kube-apiserver, nobody is refused for this.
                 return true;
             }
         };

@@ -1,4 +1,4 @@
-//! Takes changes of the file into use while the server runs (spec: apimachinery 5.1).
+//! Takes changes of the file into use while the server runs.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! `Accept`: which representation a client gets (spec: apimachinery 4.1).
+//! `Accept`: which representation a client gets.
 
 use super::MediaType;
 
@@ -135,7 +135,7 @@ pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
 }
 
 /// The representation of whole groups for clients that ask for those; `None` for clients that know
-/// only the older documents, or get neither (spec: apimachinery 1.6).
+/// only the older documents, or get neither.
 #[must_use]
 pub fn negotiate_aggregated(accept: &str) -> Option<Accepted> {
     clauses(accept).iter().find_map(Clause::discovery).flatten()
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn cbor_is_unknown_as_it_is_to_the_reference_with_its_default_gates() {
+    fn cbor_is_unknown_as_it_is_to_kube_apiserver_with_its_default_gates() {
         for offer in [&OBJECT, &DOCUMENT] {
             assert!(negotiate("application/cbor", offer).is_err());
             assert!(negotiate("application/cbor-seq", offer).is_err());

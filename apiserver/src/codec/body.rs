@@ -1,4 +1,4 @@
-//! From a request's body to an object in canonical form (spec: apimachinery 2.2, 2.3).
+//! From a request's body to an object in canonical form.
 
 use api::decode::{Decoded, Tree, decode, parse_json};
 use api::meta::DeleteOptions;
@@ -81,7 +81,7 @@ impl ReadAs for Resource {
     fn raw_texts(&self, text: &[u8], media_type: MediaType, object: &mut Value) -> RawTexts {
         match media_type {
             MediaType::Json => RawTexts::of_json(self.raw, text),
-            // The reference reads YAML into maps, and goes on with those.
+            // kube-apiserver reads YAML into maps, and goes on with those.
             MediaType::Yaml => RawTexts::canonical(self.raw, object),
             MediaType::Protobuf => protobuf::raw_texts(text, self.type_def(), self.raw),
         }
@@ -114,7 +114,7 @@ impl ReadAs for Typed<'_> {
 ///
 /// # Errors
 ///
-/// 400 in the reference's form.
+/// 400 in kube-apiserver's form.
 pub fn read(
     text: &[u8],
     media_type: MediaType,
@@ -219,7 +219,7 @@ fn is_missing(name: &str, text: &[u8]) -> String {
 ///
 /// # Errors
 ///
-/// The reference's text for bodies that do not parse.
+/// kube-apiserver's text for bodies that do not parse.
 pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
     parse_strictly(text, media_type, None).map(|parsed| parsed.tree).map_err(|unread| unread.why)
 }
@@ -228,7 +228,7 @@ pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
 ///
 /// # Errors
 ///
-/// The reference's text.
+/// kube-apiserver's text.
 pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, String> {
     let expected = GroupVersionKind::new("meta.k8s.io", "v1", "DeleteOptions");
     let parsed = parse_strictly(text, media_type, Some(&expected));

@@ -1,4 +1,4 @@
-//! Where a list goes on (spec: apimachinery 3.3). Opaque to clients.
+//! Where a list goes on. Opaque to clients.
 
 use api::decode::{Tree, parse_json};
 use api::status::Status;
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_spelled_as_the_reference_spells_them() {
+    fn tokens_are_spelled_as_kube_apiserver_spells_them() {
         assert_eq!(
             ContinueToken::after("l-1", Some(960)).encode(),
             "eyJ2IjoibWV0YS5rOHMuaW8vdjEiLCJydiI6OTYwLCJzdGFydCI6Ii9sLTFcdTAwMDAifQ"
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_the_references() {
+    fn errors_are_kube_apiservers() {
         let array = URL_SAFE_NO_PAD.encode("[]");
         let text = URL_SAFE_NO_PAD.encode(r#"{"v":"meta.k8s.io/v1","rv":"1"}"#);
         let other = URL_SAFE_NO_PAD.encode(r#"{"v":"v2"}"#);

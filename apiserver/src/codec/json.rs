@@ -1,4 +1,4 @@
-//! JSON as the reference writes it: `<`, `>`, `&`, U+2028 and U+2029 escaped, a newline at the end.
+//! JSON as kube-apiserver writes it: `<`, `>`, `&`, U+2028 and U+2029 escaped, a newline at the end.
 
 use std::io;
 

@@ -1,7 +1,7 @@
 //! Bodies of requests, and what is left of them when the answer is there.
 //!
 //! Whoever is refused is refused before the body was read. HTTP/1 keeps a connection only if it was
-//! read all the same: a little of it is, as the reference does, and if that was not all, the answer
+//! read all the same: a little of it is, as kube-apiserver does, and if that was not all, the answer
 //! says that the connection ends. Otherwise clients would send their next request into a connection
 //! that ends for no reason that they know of.
 

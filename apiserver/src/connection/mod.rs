@@ -51,14 +51,14 @@ pub mod limits {
     pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
     /// How long the head of the first request may take, the wait for it included.
     pub const HEAD_MAX: Duration = Duration::from_secs(32);
-    /// The same of later ones in HTTP/1: as long as the reference keeps connections for nothing. Clients
+    /// The same of later ones in HTTP/1: as long as kube-apiserver keeps connections for nothing. Clients
     /// that keep them for as long find out too late that one has ended.
     pub const IDLE_MAX: Duration = Duration::from_secs(90);
-    /// Bytes of the heads of requests that are buffered. The reference takes 1 MiB; but this is what
+    /// Bytes of the heads of requests that are buffered. kube-apiserver takes 1 MiB; but this is what
     /// every client may hold before it is known, and no client of Kubernetes comes near it.
     pub const HEAD_BYTES_MAX: usize = 256 * 1024;
     /// Bytes of an HTTP/1 request's body that are read although nobody wants them, so that its
-    /// connection can be kept: as many as the reference reads.
+    /// connection can be kept: as many as kube-apiserver reads.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
     /// How long that may take; then the connection ends.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);

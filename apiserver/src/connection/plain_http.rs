@@ -7,7 +7,7 @@ use tokio::time::{Instant, timeout_at};
 /// How requests begin. A TLS record begins with a byte below 0x20.
 const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
 
-/// What the reference says.
+/// What kube-apiserver says.
 const ANSWER: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 

@@ -4,7 +4,7 @@ use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
-/// The suites that the reference knows and that are not safe enough to be spoken here. Naming them
+/// The suites that kube-apiserver knows and that are not safe enough to be spoken here. Naming them
 /// is no mistake, and has no effect.
 const UNSPOKEN: [&str; 16] = [
     "TLS_ECDHE_ECDSA_WITH_3DES_EDE_CBC_SHA",
@@ -57,7 +57,7 @@ impl CipherSuites {
     /// A name that is no suite's.
     pub fn named<'a>(names: &[&'a str]) -> Result<Self, &'a str> {
         let spoken: Vec<_> = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(name).collect();
-        // The reference's older names of two of them.
+        // kube-apiserver's older names of two of them.
         let modern = |given: &str| match given.strip_suffix("_CHACHA20_POLY1305") {
             Some(_) => format!("{given}_SHA256"),
             None => given.to_owned(),
@@ -89,7 +89,7 @@ impl Protocol {
     /// Narrows a provider to these cipher suites.
     pub(super) fn restrict(&self, mut provider: CryptoProvider) -> CryptoProvider {
         provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));
-        // What the reference chooses, and the quickest.
+        // What kube-apiserver chooses, and the quickest.
         provider.cipher_suites.sort_by_key(|suite| !name(suite).contains("AES_128"));
         provider
     }

@@ -198,7 +198,7 @@ fn names_one_host(request: &Request<Incoming>) -> bool {
     }
 }
 
-/// The answer to those who name no host or several, as the reference's.
+/// The answer to those who name no host or several, as kube-apiserver's.
 fn misdirected() -> Response<Body> {
     let mut response = Response::new(Body::from("400 Bad Request"));
     *response.status_mut() = StatusCode::BAD_REQUEST;

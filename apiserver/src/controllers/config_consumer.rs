@@ -1,5 +1,4 @@
-//! Takes every change of FlowSchemas and priority levels into use, and keeps the Dangling condition
-//! (spec: apf 4).
+//! Takes every change of FlowSchemas and priority levels into use, and keeps the Dangling condition.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Keeps the objects that every server has (spec: apf 11.2).
+//! Keeps the objects that every server has.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Takes webhook configurations and admission policies into use (spec: apimachinery 2.15).
+//! Takes webhook configurations and admission policies into use.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! Keeps what every namespace has: its service account `default`, and the authority by which pods
-//! know the server (spec: apimachinery 6.1).
+//! know the server.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Tells by a Lease in `kube-system` that this server is there, and takes away those of servers that
-//! are not (spec: apimachinery 6.1; gate `APIServerIdentity`).
+//! are not.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -165,7 +165,7 @@ fn is_expired(lease: &Value, now: i64) -> bool {
 mod tests {
     use super::*;
 
-    /// As the reference calls itself on a machine of that name.
+    /// As kube-apiserver calls itself on a machine of that name.
     #[test]
     fn a_server_has_the_same_name_at_each_start() {
         assert_eq!(name_of("vm"), "apiserver-wlv32tlttr4jl3gtroqexyxapa");

@@ -1,4 +1,4 @@
-//! Tells the node authorizer which objects nodes have to do with (spec: apimachinery 5.7).
+//! Tells the node authorizer which objects nodes have to do with.
 
 use std::sync::Arc;
 

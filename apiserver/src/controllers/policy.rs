@@ -1,4 +1,4 @@
-//! Keeps the default roles and bindings, and takes what is stored into force (spec: apimachinery 5).
+//! Keeps the default roles and bindings, and takes what is stored into force.
 
 use std::sync::Arc;
 

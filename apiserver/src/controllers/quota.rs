@@ -1,4 +1,4 @@
-//! Counts what quotas limit (spec: apimachinery 6.2). What is created is counted by admission; here
+//! Counts what quotas limit. What is created is counted by admission; here
 //! is counted anew what was deleted or shrank, and what a quota limits from now on.
 
 use std::collections::{BTreeMap, BTreeSet};

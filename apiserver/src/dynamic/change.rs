@@ -43,7 +43,7 @@ pub(super) async fn taken(
     if !request.is_of_own_kind() {
         return Ok((after != *before).then_some(after));
     }
-    // The books are the server's.
+    // managedFields are the server's.
     let books = object["metadata"]["managedFields"].clone();
     metadata::set(&mut after, "managedFields", books);
     let mut compared = after.clone();

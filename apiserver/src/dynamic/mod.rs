@@ -1,5 +1,5 @@
 //! Dynamic admission: what objects of the API say about other writes. Webhooks that change or refuse
-//! them, and policies in CEL (spec: apimachinery 2.15).
+//! them, and policies in CEL.
 //!
 //! Configurations are read when they change (`Compiled`), never while a request runs: a request
 //! takes the view that is in use and asks those whose rules match.

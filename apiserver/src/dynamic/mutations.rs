@@ -1,5 +1,4 @@
-//! MutatingAdmissionPolicies and their bindings, applied one after the other
-//! (spec: apimachinery 6.2).
+//! MutatingAdmissionPolicies and their bindings, applied one after the other.
 
 mod apply;
 
@@ -94,7 +93,7 @@ pub(crate) async fn apply_policies(
         }
     }
     if mutated == Mutated::Changed {
-        // Even if nothing came of it: the reference asks again whoever was asked.
+        // Even if nothing came of it: kube-apiserver asks again whoever was asked.
         round.require_others();
     }
     round.leave(object.as_ref());

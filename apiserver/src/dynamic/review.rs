@@ -54,7 +54,7 @@ pub struct Answer {
     pub result: Value,
 }
 
-/// Reads an answer, in the way the reference does.
+/// Reads an answer, in the way kube-apiserver does.
 ///
 /// # Errors
 ///

@@ -1,5 +1,5 @@
 //! Which requests webhooks and policies are asked about: operations, groups, versions, resources and
-//! scope (spec: apimachinery 2.15).
+//! scope.
 
 use serde_json::Value;
 

@@ -288,7 +288,7 @@ impl FlowControl {
         }
     }
 
-    /// A debug dump: `dump_priority_levels`, `dump_queues` or `dump_requests` (spec: apf 9).
+    /// A debug dump: `dump_priority_levels`, `dump_queues` or `dump_requests`.
     /// `None` if there is no such dump.
     #[must_use]
     pub fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {

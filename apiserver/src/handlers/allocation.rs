@@ -1,5 +1,4 @@
-//! Services get addresses and ports before they are stored, and give them back (spec: apimachinery
-//! 6.1). An address that a service has is an IPAddress of its own; ports are read off the services.
+//! Services get addresses and ports before they are stored, and give them back. An address that a service has is an IPAddress of its own; ports are read off the services.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

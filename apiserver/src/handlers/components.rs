@@ -24,9 +24,9 @@ use crate::resources::{Resource, Strategy};
 use crate::server::Server;
 
 const PLURAL: &str = "componentstatuses";
-/// What the reference calls the kind where there is none.
+/// What kube-apiserver calls the kind where there is none.
 const SINGULAR: &str = "componentstatus";
-/// What the reference calls its first store.
+/// What kube-apiserver calls its first store.
 const STORE: &str = "etcd-0";
 
 static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {

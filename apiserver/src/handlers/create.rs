@@ -1,4 +1,4 @@
-//! Creating (spec: apimachinery 2.4, 2.5).
+//! Creating.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

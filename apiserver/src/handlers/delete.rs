@@ -1,4 +1,4 @@
-//! Deleting (spec: apimachinery 2.12).
+//! Deleting.
 
 use std::sync::Arc;
 
@@ -80,7 +80,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
     let mut list_options = ListOptions::read(&call.request.query, false)?;
-    // The reference reads page by page, and pages are of one version.
+    // kube-apiserver reads page by page, and pages are of one version.
     list_options.limit.get_or_insert(usize::MAX);
     call.check_fields(&list_options)?;
     let page = call.page(&list_options).await?;
@@ -101,7 +101,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     call.presenter(accepted)?.list(&page.entries, &page.meta)
 }
 
-/// Options as the audit log shows them: in the version in which the reference keeps them.
+/// Options as the audit log shows them: in the version in which kube-apiserver keeps them.
 fn audited(options: &Value) -> bytes::Bytes {
     let mut told = json!({ "kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal" });
     for member in TOLD_OPTIONS {
@@ -197,7 +197,7 @@ impl Deletion<'_> {
 
     /// What is at hand can be read: nothing else is ever served.
     fn is_readable(&self, key: &str, name: &str) -> Status {
-        // The reference keeps groups in one place.
+        // kube-apiserver keeps groups in one place.
         let group = format!("/{}/", self.resource.kind.group);
         let is_apart = self.resource.is_typed() && !self.resource.kind.group.is_empty();
         let key = if is_apart { key.replacen(&group, "/", 1) } else { key.to_owned() };

@@ -28,7 +28,7 @@ pub(super) fn storage(error: &storage::Error) -> Status {
         storage::Error::TooLarge { limit_bytes } => {
             Status::request_entity_too_large(&format!("limit is {limit_bytes}"))
         }
-        // What the reference answers when etcd is out of space. Without `Retry-After`: clients back
+        // What kube-apiserver answers when etcd is out of space. Without `Retry-After`: clients back
         // off as from any failed write, and tools that look for the text find it.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
         storage::Error::ReadOnly(_) | storage::Error::Closed => {
@@ -41,7 +41,7 @@ pub(super) fn storage(error: &storage::Error) -> Status {
 /// What is wrong with an object of a kind.
 pub(super) fn invalid(resource: &Resource, name: &str, errors: &ErrorList) -> Result<(), Status> {
     let mut kind = resource.group_kind();
-    // Inside the reference events are those of the core group, whoever asks.
+    // Inside kube-apiserver events are those of the core group, whoever asks.
     if (kind.group, kind.resource) == ("events.k8s.io", "Event") {
         kind.group = "";
     }

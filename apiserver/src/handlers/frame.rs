@@ -1,4 +1,4 @@
-//! How the events of a watch follow each other in its answer (spec: apimachinery 3.5, appendix C).
+//! How the events of a watch follow each other in its answer.
 
 use bytes::Bytes;
 
@@ -17,7 +17,7 @@ pub(super) fn content_type(media_type: MediaType) -> &'static str {
 pub(super) enum Framing {
     /// By itself, in one stream of bytes: JSON by the end of its line, protobuf by its length.
     Stream,
-    /// By what carries it, as a WebSocket does. The end of line stays: the reference leaves it.
+    /// By what carries it, as a WebSocket does. The end of line stays: kube-apiserver leaves it.
     Messages,
 }
 

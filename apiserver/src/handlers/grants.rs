@@ -1,4 +1,4 @@
-//! Nobody can grant more than they may do themselves (spec: apimachinery 5.3).
+//! Nobody can grant more than they may do themselves.
 
 use api::status::Status;
 use auth::User;

@@ -1,5 +1,4 @@
-//! The options of verbs, from the query or a body, and what is wrong with them
-//! (spec: apimachinery 2.1, 2.12, 3.2; validation 3.5, 3.8).
+//! The options of verbs, from the query or a body, and what is wrong with them.
 
 use api::meta;
 use api::status::{GroupResource, Status};
@@ -303,7 +302,7 @@ impl ListOptions {
     /// 400 for what cannot be read, 422 for what makes no sense.
     pub(crate) fn read(query: &Query, watch: bool) -> Result<Self, Status> {
         let number = |name: &str| query.number(name).map_err(Status::bad_request);
-        // Of several faults the reference names that of a number first.
+        // Of several faults kube-apiserver names that of a number first.
         let timeout = number("timeoutSeconds")?;
         let limit = number("limit")?;
         let labels =

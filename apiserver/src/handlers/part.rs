@@ -33,7 +33,7 @@ impl Part {
     /// `resize`: the resources of a pod's containers.
     pub(crate) const RESIZE: Self = Self { subresource: "resize", members: &[] };
 
-    /// `scale`: how many there are to be. The object is written as a whole; only the books tell.
+    /// `scale`: how many there are to be. The object is written as a whole; only managedFields tell.
     pub(crate) const SCALE: Self = Self { subresource: "scale", members: &[] };
     /// `binding`: the node of a pod, and what its status says of it.
     pub(crate) const BINDING: Self = Self { subresource: "binding", members: &[] };
@@ -108,7 +108,7 @@ impl Part {
         match self {
             Self::WHOLE if resource.has_status => patch::managed::reset_on_main(),
             Self::WHOLE | Self::RESIZE => FieldSet::default(),
-            // Documents lose their metadata only after the books are kept.
+            // Documents lose their metadata only after managedFields are kept.
             Self::STATUS if !resource.is_typed() => {
                 [Path::of_fields(&["spec"])].into_iter().collect()
             }

@@ -1,4 +1,4 @@
-//! Patching and applying (spec: apimachinery 2.9, 2.11).
+//! Patching and applying.
 
 use api::decode::{Tree, kind_of};
 use api::status::{Cause, Details, GroupResource, Reason, Status};
@@ -109,7 +109,7 @@ struct Applied {
 }
 
 fn applied(text: &[u8]) -> Result<Applied, Status> {
-    // The reference reads it twice, and what begins as JSON only the second time.
+    // kube-apiserver reads it twice, and what begins as JSON only the second time.
     let phase = match text.trim_ascii_start().first() {
         Some(b'{') => "decoding patch: error converting YAML to JSON",
         _ => "encoding patch",

@@ -155,7 +155,7 @@ impl<'a> Presenter<'a> {
             Transform::PartialObjectMetadataList(version) => {
                 let items: Vec<Value> =
                     self.values(entries).iter().map(|value| self.partial(value, version)).collect();
-                // In text the reference says null of none here, and only here.
+                // In text kube-apiserver says null of none here, and only here.
                 let says_null = items.is_empty() && self.accepted.media_type != MediaType::Protobuf;
                 text::to_vec(&json!({
                     "kind": "PartialObjectMetadataList",

@@ -1,4 +1,4 @@
-//! Getting and listing (spec: apimachinery 2.6, 3.1 to 3.3).
+//! Getting and listing.
 
 use std::borrow::Cow;
 use std::ops::{Deref, Range};

@@ -1,4 +1,4 @@
-//! Updating (spec: apimachinery 2.7, 2.8).
+//! Updating.
 
 use api::status::{Reason, Status};
 use serde_json::Value;

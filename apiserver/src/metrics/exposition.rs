@@ -1,4 +1,4 @@
-//! Writing it all in the text format 0.0.4, as the reference does: families and series in order,
+//! Writing it all in the text format 0.0.4, as kube-apiserver does: families and series in order,
 //! families without series left out.
 
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ impl Exposition {
     }
 }
 
-/// What the library writes otherwise than the reference: whole numbers have a fraction, and all
+/// What the library writes otherwise than kube-apiserver: whole numbers have a fraction, and all
 /// counters end in the same word.
 fn tidy(text: &str) -> String {
     let bare = table::all().filter(|metric| metric.kind == Kind::Counter).map(|metric| metric.name);

@@ -24,7 +24,7 @@ impl<M: Clone> Family<M> {
     fn of(metric: &'static Metric, new: fn(&Metric) -> M) -> Arc<Self> {
         let family = Self { metric, new, series: RwLock::default() };
         if metric.labels.is_empty() {
-            // What has no labels is there from the start, as in the reference.
+            // What has no labels is there from the start, as in kube-apiserver.
             family.series.write().insert(Labels::new(), new(metric));
         }
         Arc::new(family)

@@ -20,7 +20,7 @@ use super::instruments::add_to_sum;
 use super::per_thread::PerThread;
 use super::reading::{Reading, Value};
 
-/// All flows that ever had a request, by FlowSchema and level: as in the reference, their series
+/// All flows that ever had a request, by FlowSchema and level: as in kube-apiserver, their series
 /// outlive their objects.
 #[derive(Debug, Default)]
 pub(super) struct Flows(Mutex<BTreeMap<(String, String), Arc<Flow>>>);

@@ -1,4 +1,4 @@
-//! The metrics that the server exposes (spec: apf 10).
+//! The metrics that the server exposes.
 //!
 //! Two tables say which there are: [`apf::metrics::METRICS`] and the server's own in `table`. From
 //! them come the families that are counted in and what is written. Whoever counts resolves its

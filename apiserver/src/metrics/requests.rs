@@ -180,7 +180,7 @@ impl RequestMetrics {
         }
     }
 
-    /// A request was never served (spec: apf 8.6).
+    /// A request was never served.
     fn rejected(&self, endpoint: &Endpoint) {
         self.endpoint(endpoint).codes(&self.families, endpoint, REJECTED).terminations.get().inc();
         let endpoint = &endpoint.without_path();
@@ -260,7 +260,7 @@ impl Drop for Watching {
 }
 
 /// A request that waits for seats. If this is dropped, its client went away meanwhile, which counts
-/// as a rejection (spec: apf 7.10).
+/// as a rejection.
 pub(crate) struct Waiting<'a> {
     metrics: &'a RequestMetrics,
     endpoint: Option<&'a Endpoint>,

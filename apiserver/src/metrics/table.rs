@@ -1,6 +1,6 @@
 //! The table of the server's own metrics; those of flow control are in [`apf::metrics::METRICS`].
 //!
-//! Names, kinds, labels and bounds are the reference's (`tests/data/metrics.json`).
+//! Names, kinds, labels and bounds are kube-apiserver's (`tests/data/metrics.json`).
 
 use apf::metrics::{Kind, METRICS, Metric, Stability};
 

@@ -52,7 +52,7 @@ fn assert_lines(text: &str, lines: &[&str]) {
 const SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 
 #[test]
-fn series_appear_on_first_use_with_the_reference_s_names() {
+fn series_appear_on_first_use_with_kube_apiserver_s_names() {
     let counting = Counting::new();
     let flow = counting.observer().flow("level", "schema");
     let metrics = counting.into_metrics(About::default(), in_flight(), None);

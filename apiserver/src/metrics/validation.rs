@@ -1,4 +1,4 @@
-//! Counts and logs what is found out about the rules of validation (spec: validation 17).
+//! Counts and logs what is found out about the rules of validation.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
 //! Groups that APIServices promise and other servers would serve. No request is passed on to them: a
-//! version that is not served here is answered as the reference answers for a server that it cannot
+//! version that is not served here is answered as kube-apiserver answers for a server that it cannot
 //! reach.
 
 use serde_json::{Value, json};

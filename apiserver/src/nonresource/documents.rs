@@ -1,4 +1,4 @@
-//! What the server tells about its API (spec: apimachinery 1.1, 1.2, 1.7).
+//! What the server tells about its API.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock, OnceLock};
@@ -72,7 +72,7 @@ pub(crate) fn build_info() -> Vec<(&'static str, String)> {
         .into()
 }
 
-/// A discovery document of whole groups, and its tag: the same in every form, as the reference has
+/// A discovery document of whole groups, and its tag: the same in every form, as kube-apiserver has
 /// it.
 #[derive(Debug)]
 pub(super) struct Aggregated {

@@ -1,4 +1,4 @@
-//! `/healthz`, `/livez`, `/readyz` and their checks (spec: apimachinery 1.3).
+//! `/healthz`, `/livez`, `/readyz` and their checks.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -8,7 +8,7 @@ use crate::request::Authorized;
 use crate::server::Server;
 use validation::text::go_quote;
 
-/// The checks of the reference, in the order in which they are listed. Those of parts that this
+/// The checks of kube-apiserver, in the order in which they are listed. Those of parts that this
 /// server does not have pass: there is nothing that could fail.
 const CHECKS: &str = include_str!("health_checks.txt");
 

@@ -49,7 +49,7 @@ impl Indicators {
                 }
             }
         }
-        // In the order of all labels, as the reference has it.
+        // In the order of all labels, as kube-apiserver has it.
         total.sort_unstable();
         let mut text = String::new();
         for (name, about, kind, lines) in [

@@ -37,7 +37,7 @@ pub(crate) async fn serve(
 ) -> Result<Reply, Failure> {
     let served = server.served();
     let documents = &served.documents;
-    // Some of the reference's routes are looked for without the slashes at the end.
+    // Some of kube-apiserver's routes are looked for without the slashes at the end.
     let without_slashes = path.trim_end_matches('/');
     match path {
         "/" | "/index.html" => {
@@ -117,8 +117,8 @@ fn dump(server: &Server, request: &Authorized, name: &str) -> Reply {
     }
 }
 
-/// The document of a group, whatever the method: in front of it, and of the list of groups, the
-/// reference has no routes that could tell.
+/// The document of a group, whatever the method: in front of it, and of the list of groups,
+/// kube-apiserver has no routes that could tell.
 pub(crate) fn group(
     server: &Arc<Server>,
     request: &Authorized,

@@ -1,4 +1,4 @@
-//! OpenAPI v2 and v3 (spec: apimachinery 1.5, 1.6). Documents are large and seldom asked for: each
+//! OpenAPI v2 and v3. Documents are large and seldom asked for: each
 //! is made when it is first wanted, on a thread where that holds nobody up.
 
 use std::collections::BTreeMap;
@@ -23,7 +23,7 @@ use crate::request::Authorized;
 
 const JSON: &str = "application/json";
 
-/// The protobuf form of OpenAPI v2, which is not that of objects; the reference spells it in two ways,
+/// The protobuf form of OpenAPI v2, which is not that of objects; kube-apiserver spells it in two ways,
 /// and always answers in the first one.
 const V2_PROTOBUF: [&str; 2] = [
     "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",

@@ -1,13 +1,13 @@
 //! `--enable-admission-plugins` and `--disable-admission-plugins`: which plugins look at writes.
 //!
-//! All names of the reference are known, also those of plugins that are not here: they are taken
+//! All names of kube-apiserver are known, also those of plugins that are not here: they are taken
 //! and do nothing.
 
 use std::collections::BTreeSet;
 
 use validation::text::go_quote;
 
-/// The reference's plugins, and whether they are on where no flag says otherwise.
+/// kube-apiserver's plugins, and whether they are on where no flag says otherwise.
 const KNOWN: [(&str, bool); 37] = [
     ("AlwaysAdmit", false),
     ("AlwaysDeny", false),
@@ -63,7 +63,7 @@ impl AdmissionPlugins {
     ///
     /// # Errors
     ///
-    /// Everything that is wrong, a line each, in the reference's words.
+    /// Everything that is wrong, a line each, in kube-apiserver's words.
     pub fn parse(enabled: &[&str], disabled: &[&str]) -> Result<Self, Vec<String>> {
         let mut errors = Vec::new();
         let mut plugins = Self::default();

@@ -210,7 +210,7 @@ impl Default for BatchFlags {
 }
 
 /// The audit log that the flags ask for. What they say of a log that nobody asks for is not looked
-/// at, as in the reference.
+/// at, as in kube-apiserver.
 pub(super) fn audit(reader: &mut Reader<'_>) -> AuditFlags {
     let policy_file = reader.path("audit-policy-file");
     let log = reader.path("audit-log-path").map(|path| {
@@ -260,7 +260,7 @@ fn batch(reader: &mut Reader<'_>) -> BatchFlags {
     BatchFlags { buffer_size, max_size, max_wait, throttle }
 }
 
-/// A number from 1 on; `what` is the reference's word for it.
+/// A number from 1 on; `what` is kube-apiserver's word for it.
 fn positive(reader: &mut Reader<'_>, what: &str, flag: &str) -> usize {
     let number = reader.integer(flag);
     if number <= 0 {

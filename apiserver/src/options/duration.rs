@@ -1,4 +1,4 @@
-//! Durations as the reference's flags and queries write them: `1h30m`, `1m0s`, `250ms`.
+//! Durations as kube-apiserver's flags and queries write them: `1h30m`, `1m0s`, `250ms`.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ pub struct GoDuration {
 ///
 /// # Errors
 ///
-/// The reference's text.
+/// kube-apiserver's text.
 pub fn parse(text: &str) -> Result<GoDuration, String> {
     let invalid = || format!("time: invalid duration {}", validation::text::go_quote(text));
     let (negative, mut rest) = match text.strip_prefix('-') {

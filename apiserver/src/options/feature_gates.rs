@@ -1,10 +1,10 @@
-//! `--feature-gates` (spec: validation 18).
+//! `--feature-gates`.
 
 use std::collections::BTreeMap;
 
 use super::values;
 
-/// Every gate of the reference: name, stage, default.
+/// Every gate of kube-apiserver: name, stage, default.
 const KNOWN: &str = include_str!("feature_gates.txt");
 
 /// Gates that can no longer be changed, and the value they are locked to.
@@ -42,7 +42,7 @@ impl FeatureGates {
     ///
     /// # Errors
     ///
-    /// The reference's text.
+    /// kube-apiserver's text.
     pub fn parse<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let mut gates = Self::default();
         let mut set = BTreeMap::new();
@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_are_the_references() {
+    fn errors_are_kube_apiservers() {
         for (value, error) in [
             ("Bogus=true", "unrecognized feature gate: Bogus"),
             (

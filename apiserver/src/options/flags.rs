@@ -347,7 +347,7 @@ static FLAGS: &[Flag] = &[
     flag(OUTPUT, "v", Kind::Integer, "0", "How much to log, from 0 to 10"),
 ];
 
-/// Flags of the reference that are taken and do nothing here: name and kind, a line each.
+/// Flags of kube-apiserver that are taken and do nothing here: name and kind, a line each.
 const ACCEPTED_FLAGS: &str = include_str!("accepted.txt");
 
 /// The flags that are taken and do nothing.

@@ -78,7 +78,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         runtime_config: runtime_config(reader),
         goaway_chance: goaway_chance(reader),
         profiling: reader.boolean("profiling"),
-        // The reference turns it off where everybody may do everything.
+        // kube-apiserver turns it off where everybody may do everything.
         anonymous_auth: reader.boolean("anonymous-auth")
             && !modes.contains(&AuthorizationMode::AlwaysAllow),
         anonymous_auth_given: !reader.given("anonymous-auth").is_empty(),
@@ -210,7 +210,7 @@ fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
 
 fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
     match reader.text("storage-backend") {
-        // The reference's, for which ours on disk stands in.
+        // kube-apiserver's, for which ours on disk stands in.
         "etcd3" => BackendKind::Sled,
         name => BackendKind::from_name(name).unwrap_or_else(|| {
             reader.wrong("storage-backend", name, "must be sled or memory");

@@ -1,4 +1,4 @@
-//! The command line: flags under the reference's names, read and then understood.
+//! The command line: flags under kube-apiserver's names, read and then understood.
 //!
 //! `flags` is the one table of all flags; from it come the parser and `--help`. `interpret` turns
 //! what was given into a [`Config`], and says everything that is wrong at once.

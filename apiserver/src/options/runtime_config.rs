@@ -19,7 +19,7 @@ impl RuntimeConfig {
     ///
     /// # Errors
     ///
-    /// The reference's texts, all of them.
+    /// kube-apiserver's texts, all of them.
     pub fn parse<'a>(items: impl IntoIterator<Item = &'a str>) -> Result<Self, Vec<String>> {
         let mut said = BTreeMap::new();
         let mut errors = Vec::new();
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_the_references() {
+    fn errors_are_kube_apiservers() {
         assert_eq!(
             RuntimeConfig::parse(["batch/v1=maybe"]).unwrap_err(),
             ["invalid value of batch/v1: maybe, err: strconv.ParseBool: parsing \"maybe\": \

@@ -75,7 +75,7 @@ fn booleans_need_no_value_and_take_one_after_an_equals_sign_only() {
 }
 
 #[test]
-fn lists_add_up_and_are_split_at_commas_where_the_reference_does() {
+fn lists_add_up_and_are_split_at_commas_where_kube_apiserver_does() {
     let config = read(&[
         "--authorization-mode=Node,RBAC",
         "--authorization-mode",
@@ -100,7 +100,7 @@ fn lists_add_up_and_are_split_at_commas_where_the_reference_does() {
 }
 
 #[test]
-fn the_references_flags_are_taken_even_without_effect() {
+fn kube_apiservers_flags_are_taken_even_without_effect() {
     let config = read(&[
         "--etcd-servers=http://127.0.0.1:2379",
         "--allow-privileged",
@@ -132,7 +132,7 @@ fn with_always_allow_nobody_is_anonymous() {
 }
 
 #[test]
-fn what_is_wrong_is_said_in_the_references_words() {
+fn what_is_wrong_is_said_in_kube_apiservers_words() {
     for (argument, error) in [
         ("--bogus=1", "unknown flag: --bogus"),
         ("-x", "unknown shorthand flag: 'x' in -x"),

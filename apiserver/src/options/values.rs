@@ -1,4 +1,4 @@
-//! Values of flags: what the reference's flag library takes, and what it says of the rest.
+//! Values of flags: what kube-apiserver's flag library takes, and what it says of the rest.
 
 use std::net::IpAddr;
 

@@ -85,7 +85,7 @@ impl Pki {
     }
 
     /// The same with what its files hold now; nothing is made. What clients are told to trust and
-    /// what signs tokens stay as they were at the start, as in the reference.
+    /// what signs tokens stay as they were at the start, as in kube-apiserver.
     ///
     /// # Errors
     ///

@@ -1,4 +1,4 @@
-//! The query of a URL, read as the reference reads it.
+//! The query of a URL, read as kube-apiserver reads it.
 
 use auth::percent::query_pairs;
 
@@ -43,7 +43,7 @@ impl Query {
     ///
     /// # Errors
     ///
-    /// The reference's text for what is not a number.
+    /// kube-apiserver's text for what is not a number.
     pub fn number(&self, name: &str) -> Result<Option<i64>, String> {
         self.first(name).map(parse_int).transpose()
     }
@@ -53,7 +53,7 @@ impl Query {
 ///
 /// # Errors
 ///
-/// The reference's text.
+/// kube-apiserver's text.
 pub fn parse_int(text: &str) -> Result<i64, String> {
     text.parse::<i64>().map_err(|error| number_error("ParseInt", text, &error))
 }
@@ -62,7 +62,7 @@ pub fn parse_int(text: &str) -> Result<i64, String> {
 ///
 /// # Errors
 ///
-/// The reference's text.
+/// kube-apiserver's text.
 pub fn parse_uint(text: &str) -> Result<u64, String> {
     let parsed = if text.starts_with('+') { "+".parse::<u64>() } else { text.parse::<u64>() };
     parsed.map_err(|error| number_error("ParseUint", text, &error))

@@ -1,4 +1,4 @@
-//! The fields by which objects can be selected (spec: apimachinery 3.3).
+//! The fields by which objects can be selected.
 
 use std::borrow::Cow;
 

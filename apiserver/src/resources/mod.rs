@@ -323,7 +323,7 @@ impl Resource {
         self.layout == Layout::Typed
     }
 
-    /// How the reference's program calls the type of its objects, or of lists of them.
+    /// How kube-apiserver's program calls the type of its objects, or of lists of them.
     #[must_use]
     pub fn program_type(&self, list: bool) -> String {
         match (self.is_typed(), list) {

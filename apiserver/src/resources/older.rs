@@ -1,4 +1,4 @@
-//! The types of older versions of flow control, made from those of v1 (spec: validation 15).
+//! The types of older versions of flow control, made from those of v1.
 
 use std::sync::Arc;
 

@@ -147,7 +147,7 @@ impl Kinds for Resources {
     }
 }
 
-/// Kinds that the reference registers anew for each group and version.
+/// Kinds that kube-apiserver registers anew for each group and version.
 pub(crate) fn is_in_each_version(kind: &str) -> bool {
     const KINDS: [&str; 7] = [
         "WatchEvent",

@@ -76,7 +76,7 @@ pub trait Strategy: Send + Sync {
     }
 
     /// The members of the metadata that a write of the status may change as well: of many kinds none,
-    /// of older ones some (spec: apimachinery 2.8).
+    /// of older ones some.
     fn metadata_with_status(&self) -> &'static [&'static str] {
         &[]
     }

@@ -20,7 +20,7 @@ impl FieldSelector {
     ///
     /// # Errors
     ///
-    /// The reference's text.
+    /// kube-apiserver's text.
     pub fn parse(selector: &str) -> Result<Self, String> {
         let mut parts = split_terms(selector);
         parts.sort_unstable();

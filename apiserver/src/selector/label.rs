@@ -44,7 +44,7 @@ impl LabelSelector {
     ///
     /// # Errors
     ///
-    /// The reference's text.
+    /// kube-apiserver's text.
     pub fn parse(selector: &str) -> Result<Self, String> {
         Parser { tokens: tokens(selector), at: 0 }.selector()
     }
@@ -235,7 +235,7 @@ fn found(token: Token<'_>, expected: &str) -> String {
     format!("found '{}', {expected}", token.text())
 }
 
-/// The key has no path of its own; the reference prints its missing path as `<nil>`.
+/// The key has no path of its own; kube-apiserver prints its missing path as `<nil>`.
 fn check_key(key: &str) -> Result<(), String> {
     let details = format::qualified_name(key);
     if details.is_empty() {
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_the_references() {
+    fn errors_are_kube_apiservers() {
         for (selector, error) in [
             ("=b", "found '=', expected: !, identifier, or 'end of string'"),
             ("a===b", "unable to parse requirement: found '=', expected: identifier"),

@@ -1,4 +1,4 @@
-//! Label and field selectors (spec: apimachinery 3.4).
+//! Label and field selectors.
 
 mod field;
 mod label;

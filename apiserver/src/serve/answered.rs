@@ -17,7 +17,7 @@ use crate::server::Server;
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
 /// Frees the seats now or, if the answer is large, when its client has taken it: the seats of a list
-/// stand for its memory (spec: apf 6.2).
+/// stand for its memory.
 pub(super) fn give_seats_back(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
     if response.body().size_hint().lower() > BUFFERED_BYTES {
         let body = in_pieces(std::mem::take(response.body_mut()), || ());

@@ -1,4 +1,4 @@
-//! Quantities such as `100m` or `1Gi` (spec: apimachinery, `resource.Quantity`): reading, comparing,
+//! Quantities such as `100m` or `1Gi`: reading, comparing,
 //! adding, and the one way in which each is written.
 
 use std::cmp::Ordering;

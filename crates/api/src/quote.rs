@@ -1,4 +1,4 @@
-//! How texts are quoted inside messages (spec: validation 1.4).
+//! How texts are quoted inside messages.
 
 use std::fmt::Write as _;
 

@@ -1,5 +1,4 @@
-//! The Status object: what a request ends with when it does not end with an object
-//! (spec: apimachinery 1.9).
+//! The Status object: what a request ends with when it does not end with an object.
 
 use serde::{Deserialize, Serialize};
 
@@ -7,7 +6,7 @@ use crate::quote::go_quote;
 
 /// Why a request failed, as `status.reason`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "the names are the reasons that the reference writes")]
+#[allow(missing_docs, reason = "the names are the reasons that kube-apiserver writes")]
 pub enum Reason {
     Unauthorized,
     Forbidden,
@@ -41,7 +40,7 @@ pub struct Status {
     /// What went wrong, for people.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub message: String,
-    /// What went wrong, for programs; absent where the reference gives none.
+    /// What went wrong, for programs; absent where kube-apiserver gives none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reason: Option<Reason>,
     /// In place of `reason`.
@@ -343,7 +342,7 @@ impl Status {
             .with_details(Details { causes: vec![cause], ..Details::default() })
     }
 
-    /// 500 without a reason: the reference's form for errors it has no form for.
+    /// 500 without a reason: kube-apiserver's form for errors it has no form for.
     #[must_use]
     pub fn other(message: impl Into<String>) -> Self {
         Self::failure(500, None, message)

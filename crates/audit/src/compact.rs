@@ -1,4 +1,4 @@
-//! JSON in one line, as the reference writes what others wrote.
+//! JSON in one line, as kube-apiserver writes what others wrote.
 
 use std::fmt::Write as _;
 

@@ -16,7 +16,7 @@ use crate::stage::Level;
 
 const TRUNCATED: &str = "audit.k8s.io/truncated";
 
-/// The order of the reference's members.
+/// The order of kube-apiserver's members.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Written<'e> {
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn an_event_is_one_line_of_json_in_the_references_order() {
+    fn an_event_is_one_line_of_json_in_kube_apiservers_order() {
         assert_eq!(
             json(&event()),
             concat!(

@@ -2,7 +2,7 @@
 //!
 //! Nothing here serves HTTP, waits, or asks for the time: callers hand over headers, a verified
 //! certificate and the current second, and get a decision. The order of use is that of the request
-//! pipeline (spec: apimachinery 0): [`request_info`], [`authenticate`], [`impersonate`],
+//! pipeline: [`request_info`], [`authenticate`], [`impersonate`],
 //! [`authorize`].
 
 pub mod authenticate;

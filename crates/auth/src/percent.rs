@@ -22,7 +22,7 @@ pub fn decode_path(text: &str) -> Result<Cow<'_, str>, BadEscape> {
     decode(text, Plus::Itself)
 }
 
-/// The parameters of a query string in their order. As in the reference, pairs that contain a `;`
+/// The parameters of a query string in their order. As in kube-apiserver, pairs that contain a `;`
 /// or a bad escape are dropped, and the others kept.
 pub fn query_pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
     query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')).filter_map(|pair| {

@@ -31,7 +31,7 @@ pub const POD_UID_KEY: &str = "authentication.kubernetes.io/pod-uid";
 pub(crate) const NODE_PREFIX: &str = "system:node:";
 const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
-/// Who acts. Field order is that of the reference's log and error texts.
+/// Who acts. Field order is that of kube-apiserver's log and error texts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct User {
     /// Unique among the users of one moment, such as `alice` or `system:serviceaccount:ns:name`.
@@ -51,7 +51,7 @@ impl User {
         Self { name: name.into(), ..Self::default() }
     }
 
-    /// Whoever shows no credential (spec: apimachinery 5.1).
+    /// Whoever shows no credential.
     #[must_use]
     pub fn anonymous() -> Self {
         Self::new(ANONYMOUS).with_groups([UNAUTHENTICATED_GROUP])
@@ -78,7 +78,7 @@ impl User {
     }
 
     /// Adds `system:authenticated`, as for everybody whose credential was good, unless the
-    /// credential itself says that it proves something or nothing (spec: apimachinery 5.1).
+    /// credential itself says that it proves something or nothing.
     pub fn ensure_authenticated(&mut self) {
         if self.name != ANONYMOUS && !self.is_in(UNAUTHENTICATED_GROUP) {
             self.ensure_group(AUTHENTICATED_GROUP);
@@ -86,7 +86,7 @@ impl User {
     }
 
     /// The text that Go's `%#v` prints for such a user, nil slices and maps included. An error of
-    /// the reference contains it (spec: apimachinery 5.6).
+    /// kube-apiserver contains it.
     #[must_use]
     pub fn go_syntax(&self) -> String {
         format!(

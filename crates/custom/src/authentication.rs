@@ -1,5 +1,5 @@
 //! Expressions of an `AuthenticationConfiguration`: they look at the claims of a token, or at the user
-//! that was made of them (spec: apimachinery 5.1).
+//! that was made of them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -9,7 +9,7 @@ use serde_json::{Number, Value as Json, json};
 use crate::cel::{Program, Type, Value, Variable};
 use crate::declared::{map, user_info};
 
-/// What one evaluation may cost: the reference does not count, this server does.
+/// What one evaluation may cost: kube-apiserver does not count, this server does.
 const COST_MAX: u64 = 1_000_000;
 
 static CLAIMS: LazyLock<Type> = LazyLock::new(|| map(Type::anything()));
@@ -66,7 +66,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// The claims of a token. All of their numbers are floating-point numbers, as in the reference.
+    /// The claims of a token. All of their numbers are floating-point numbers, as in kube-apiserver.
     #[must_use]
     pub fn claims(mut claims: Json) -> Self {
         float(&mut claims);
@@ -104,7 +104,7 @@ impl Expression {
     ///
     /// # Errors
     ///
-    /// What is wrong with it, in the reference's words.
+    /// What is wrong with it, in kube-apiserver's words.
     pub fn compile(text: &str, subject: Subject, wanted: Wanted) -> Result<Self, String> {
         let (name, value_type) = subject.variable();
         let variable = Variable { name: name.to_owned(), value_type: value_type.clone() };

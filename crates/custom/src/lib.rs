@@ -1,5 +1,5 @@
 //! Custom resources: what a `CustomResourceDefinition` says, what makes one invalid, and what its
-//! schema does to objects (spec: apimachinery 9).
+//! schema does to objects.
 //!
 //! An object goes this way: it is read as JSON, [`Schema::prune`] takes away what the schema does not
 //! know, [`Schema::apply_defaults`] fills in what was left out, and [`Schema::validate`] refuses.

@@ -1,4 +1,4 @@
-//! Regular expressions as the reference's library reads them (RE2), on the engine that is at hand.
+//! Regular expressions as kube-apiserver's library reads them (RE2), on the engine that is at hand.
 //!
 //! Both run in linear time. They differ in what the short classes mean (ASCII only in RE2) and in what
 //! stands in brackets, so expressions are rewritten before they are compiled.
@@ -46,7 +46,7 @@ pub(crate) struct Pattern {
     pub(crate) regex: Arc<Regex>,
 }
 
-/// Why a text is no regular expression, in the reference's words.
+/// Why a text is no regular expression, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing regexp: {reason}: `{part}`")]
 pub(crate) struct PatternError {
@@ -84,7 +84,7 @@ impl Pattern {
     }
 }
 
-/// The reference's words for what the engine at hand says.
+/// kube-apiserver's words for what the engine at hand says.
 fn reason(text: &str, problem: &str) -> PatternError {
     let whole = |reason| PatternError { reason, part: text.to_owned() };
     let part = |reason, part: &str| PatternError { reason, part: part.to_owned() };
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_the_references_words() {
+    fn what_is_wrong_is_said_in_kube_apiservers_words() {
         for (pattern, text) in [
             ("(a", "error parsing regexp: missing closing ): `(a`"),
             ("a[b", "error parsing regexp: missing closing ]: `[b`"),

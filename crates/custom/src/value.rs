@@ -88,7 +88,7 @@ pub(crate) fn bytes(value: &Value) -> usize {
     }
 }
 
-/// The whole part of a number; of one that is too large, what the reference's machine makes of it.
+/// The whole part of a number; of one that is too large, what kube-apiserver's machine makes of it.
 pub(crate) fn cut(number: f64) -> i64 {
     if number.abs() < i64::MAX as f64 { number as i64 } else { i64::MIN }
 }
@@ -96,7 +96,7 @@ pub(crate) fn cut(number: f64) -> i64 {
 /// Numbers from ten to this power are printed with an exponent.
 const GO_EXPONENT_MAX: i32 = 6;
 
-/// A floating-point number as the reference's programming language prints it.
+/// A floating-point number as kube-apiserver's programming language prints it.
 pub(crate) fn go_float(number: f64) -> String {
     if number == 0.0 {
         return if number.is_sign_negative() { "-0" } else { "0" }.to_owned();

@@ -1,5 +1,5 @@
 //! What Kubernetes 1.37.2 says of definitions, of custom resources, and of rules, case by case, against
-//! what we say. The reference walks maps in any order, so errors are compared in any order as well.
+//! what we say. kube-apiserver walks maps in any order, so errors are compared in any order as well.
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test, which is what it is for")]
 
@@ -51,7 +51,7 @@ impl Differing {
     }
 }
 
-/// Whether two values are the same; the reference writes whole floating-point numbers as whole ones.
+/// Whether two values are the same; kube-apiserver writes whole floating-point numbers as whole ones.
 fn same(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Number(left), Value::Number(right)) => left.as_f64() == right.as_f64(),
@@ -251,7 +251,7 @@ fn evaluations_cost_what_was_recorded() {
     let text = cel::Value::Text("a.b-c/1:d?".into());
     let list = cel::Value::List(Arc::new((0..8).map(cel::Value::Int).collect()));
     // The first is charged more here, for what it copies. The others differ by 4 at the most: by how
-    // the reference writes macros out, rounds, or counts a variable.
+    // kube-apiserver writes macros out, rounds, or counts a variable.
     let known = [
         "list + list",
         "lists.range(-1)",

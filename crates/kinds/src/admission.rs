@@ -1,4 +1,4 @@
-//! What admission plugins make of objects, and why they refuse them (spec: apimachinery 2.15, 7.2).
+//! What admission plugins make of objects, and why they refuse them.
 //!
 //! Pure functions: what a plugin needs to know of other objects is handed to it. A refusal is the
 //! text that follows `… is forbidden: `.

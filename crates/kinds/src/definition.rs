@@ -1,6 +1,5 @@
 //! The life of a definition of custom resources, as its status tells it: which of its names are
-//! accepted, whether it is established, what becomes of it when it is deleted (spec: apimachinery
-//! 9.1).
+//! accepted, whether it is established, what becomes of it when it is deleted.
 
 mod condition;
 mod names;

@@ -1,4 +1,4 @@
-//! How the deletion of some kinds differs from that of all others (spec: apimachinery 2.12, 6).
+//! How the deletion of some kinds differs from that of all others.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! Members of built-in kinds that hold raw JSON: text that the reference keeps as it was sent, so
+//! Members of built-in kinds that hold raw JSON: text that kube-apiserver keeps as it was sent, so
 //! that what differs in nothing but spaces, the order of keys or the spelling of a number is
 //! something else to it.
 

@@ -1,4 +1,4 @@
-//! What the server refuses. Texts, paths and order are the reference's.
+//! What the server refuses. Texts, paths and order are kube-apiserver's.
 
 pub(crate) mod admission;
 mod affinity;
@@ -67,8 +67,8 @@ pub fn validate_create(group: &str, kind: &str, object: &Value) -> ErrorList {
     errors
 }
 
-/// The errors of a changed object. Errors that two rules find are listed twice, as in the
-/// reference; whoever answers lists them once.
+/// The errors of a changed object. Errors that two rules find are listed twice, as in
+/// kube-apiserver; whoever answers lists them once.
 #[must_use]
 pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     let mut errors = metadata::of_changed(object, old);

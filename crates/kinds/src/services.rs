@@ -1,4 +1,4 @@
-//! Which addresses and ports services get (spec: apimachinery 6.1). Pure: what is taken is an
+//! Which addresses and ports services get. Pure: what is taken is an
 //! argument, as is what chance has to say.
 
 mod allocate;

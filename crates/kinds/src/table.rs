@@ -1,8 +1,8 @@
-//! Tables: what kubectl prints (spec: apimachinery 4.4, apf 2.6).
+//! Tables: what kubectl prints.
 //!
 //! Each file below holds the Tables of a group, or of a kind that needs more room; `registry` is
 //! the one list of them. Cells are made from objects in canonical JSON, in which anything may be
-//! absent or null: a cell then shows what the reference shows for the zero value of its type.
+//! absent or null: a cell then shows what kube-apiserver shows for the zero value of its type.
 
 mod admission;
 mod apps;
@@ -49,8 +49,8 @@ pub struct Column {
     pub cell_type: &'static str,
     /// `name` for the column of names, else mostly empty.
     pub format: &'static str,
-    /// What the cells hold, in words for people. Descriptions of at most 40 characters are the
-    /// reference's, which clients may compare; all others are longer, and our own.
+    /// What the cells hold, in words for people. Descriptions of at most 40 characters are
+    /// kube-apiserver's, which clients may compare; all others are longer, and our own.
     pub description: &'static str,
     /// 0 for what is always shown, more for what is shown when asked for.
     pub priority: i32,
@@ -97,7 +97,7 @@ impl Column {
 }
 
 /// Makes the cells of an object, at a moment: one for each column, in their order. Rows of
-/// `ipaddresses` have one more, an age, as the reference's have.
+/// `ipaddresses` have one more, an age, as kube-apiserver's have.
 pub type Cells = fn(&Value, Timestamp) -> Vec<Value>;
 
 /// How the Tables of a kind look.
@@ -122,7 +122,7 @@ pub static GENERIC: Table = Table::new(&[Column::NAME, Column::CREATED_AT], |obj
 });
 
 /// The Table of a built-in resource, for instance of `apps` and `deployments`. One that is not
-/// known looks as the reference's resources without a printer do.
+/// known looks as kube-apiserver's resources without a printer do.
 #[must_use]
 pub fn of(group: &str, plural: &str) -> &'static Table {
     registry::find(group, plural).unwrap_or(&GENERIC)

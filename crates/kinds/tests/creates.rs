@@ -1,4 +1,4 @@
-//! Replays recorded creates: what the reference filled in, decided and refused, and what became of
+//! Replays recorded creates: what kube-apiserver filled in, decided and refused, and what became of
 //! labels and generation when the label `x: y` was added.
 //!
 //! `data/creates.jsonl` has a line for each: the path, the body, and the answer, in which what

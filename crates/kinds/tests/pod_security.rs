@@ -40,7 +40,7 @@ fn answers(level: &str, pod: &Value) -> Value {
 }
 
 #[test]
-fn every_check_of_every_release_answers_as_the_reference_does() {
+fn every_check_of_every_release_answers_as_kube_apiserver_does() {
     let mut count = 0;
     for line in include_str!("data/pod-security.jsonl").lines() {
         let case: Value = serde_json::from_str(line).unwrap();

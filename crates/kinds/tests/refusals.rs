@@ -1,4 +1,4 @@
-//! Replays what the reference said of objects in which one field is not as it should be.
+//! Replays what kube-apiserver said of objects in which one field is not as it should be.
 //!
 //! `data/refusals.jsonl` has a line for each: the body, and the causes of the refusal as
 //! `[field, reason, message]`; none where it was taken.

@@ -23,7 +23,7 @@ const NOW: &str = "2026-11-30T12:30:00Z";
 const TIME: &str = "2026-11-30T12:00:00Z";
 const AGE: &str = "30m";
 
-/// Addresses have one cell more than columns, in the reference too.
+/// Addresses have one cell more than columns, in kube-apiserver too.
 const MORE_CELLS_THAN_COLUMNS: &str = "ipaddresses";
 
 #[derive(Deserialize)]
@@ -74,7 +74,7 @@ fn cells(table: &Table, object: &Value) -> Vec<Value> {
 }
 
 #[test]
-fn every_resource_has_the_columns_of_the_reference() {
+fn every_resource_has_the_columns_of_kube_apiserver() {
     let all = recorded_columns();
     assert_eq!(all.len(), 65);
     for (path, expected) in all {

@@ -1,4 +1,4 @@
-//! Replays recorded warnings: what the reference told the makers of objects, and those who changed
+//! Replays recorded warnings: what kube-apiserver told the makers of objects, and those who changed
 //! them.
 //!
 //! `data/warnings.jsonl` has a line for each: the body of a create and its warnings, and of some an
@@ -13,7 +13,7 @@ use recorded::{filled, of_body};
 use serde_json::{Value, json};
 
 #[test]
-fn everybody_is_told_what_the_reference_tells_them() {
+fn everybody_is_told_what_kube_apiserver_tells_them() {
     let mut count = 0;
     for line in include_str!("data/warnings.jsonl").lines() {
         let case: Value = serde_json::from_str(line).unwrap();

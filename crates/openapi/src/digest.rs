@@ -6,8 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sha2::{Digest as _, Sha256, Sha512};
 
-/// SHA-512 as upper-case hex digits: the `hash` of `/openapi/v3` and the entity tag of documents
-/// (spec: apimachinery 1.6, 1.7).
+/// SHA-512 as upper-case hex digits: the `hash` of `/openapi/v3` and the entity tag of documents.
 #[must_use]
 pub fn sha512_hex(document: &[u8]) -> String {
     Sha512::digest(document).iter().fold(String::with_capacity(128), |mut hex, byte| {
@@ -17,8 +16,7 @@ pub fn sha512_hex(document: &[u8]) -> String {
     })
 }
 
-/// The first eight bytes of the SHA-256 of `<group>/<version>/<kind>` in base64 (spec:
-/// apimachinery 1.5).
+/// The first eight bytes of the SHA-256 of `<group>/<version>/<kind>` in base64.
 pub(crate) fn storage_version_hash(group: &str, version: &str, kind: &str) -> String {
     let digest = Sha256::digest(format!("{group}/{version}/{kind}"));
     STANDARD.encode(digest.get(..8).unwrap_or_default())

@@ -1,4 +1,4 @@
-//! Discovery: which groups, versions and resources there are (spec: apimachinery 1.5, 1.6).
+//! Discovery: which groups, versions and resources there are.
 //!
 //! The functions return the wire types; serialized as they are, their members stand in the order
 //! that clients have always seen. The entity tag of an aggregated document is the

@@ -139,7 +139,7 @@ impl PathItem {
     }
 }
 
-/// Media types of requests and answers (spec: apimachinery 4.2).
+/// Media types of requests and answers.
 pub(crate) mod media {
     pub(crate) const ANY: &[&str] = &["*/*"];
     pub(crate) const JSON: &[&str] = &["application/json"];

@@ -1,4 +1,4 @@
-//! The paths of a resource, from its verbs (spec: apimachinery 1.8).
+//! The paths of a resource, from its verbs.
 
 use std::sync::Arc;
 

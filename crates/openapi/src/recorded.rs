@@ -1,4 +1,4 @@
-//! The kinds that the reference has built in, as recorded tables: what no Rust type describes.
+//! The kinds that kube-apiserver has built in, as recorded tables: what no Rust type describes.
 //!
 //! `data/` holds one line of JSON for each group version and for each type; a line is parsed when
 //! it is first asked for. `examples/compact_reference` makes the lines. Kinds and meta types that
@@ -14,7 +14,7 @@ use api::schema::TypeDef;
 
 use crate::resource::{Group, GroupVersion, Resource, Version};
 
-/// A group version of the reference.
+/// A group version of kube-apiserver.
 #[derive(Debug)]
 pub struct RecordedVersion {
     group_version: GroupVersion,
@@ -35,7 +35,7 @@ impl RecordedVersion {
     }
 }
 
-/// The group versions of the reference in served order; a group's preferred version comes first.
+/// The group versions of kube-apiserver in served order; a group's preferred version comes first.
 #[must_use]
 pub fn group_versions() -> &'static [RecordedVersion] {
     static VERSIONS: LazyLock<Vec<RecordedVersion>> = LazyLock::new(|| {
@@ -46,7 +46,7 @@ pub fn group_versions() -> &'static [RecordedVersion] {
     &VERSIONS
 }
 
-/// Everything the reference serves, in served order.
+/// Everything kube-apiserver serves, in served order.
 #[must_use]
 pub fn groups() -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();

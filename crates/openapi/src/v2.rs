@@ -1,4 +1,4 @@
-//! OpenAPI v2 (Swagger 2.0): one document for everything (spec: apimachinery 1.7).
+//! OpenAPI v2 (Swagger 2.0): one document for everything.
 
 mod protobuf;
 

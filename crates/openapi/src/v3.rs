@@ -1,5 +1,4 @@
-//! OpenAPI v3: one document for each group version and each path beside them (spec: apimachinery
-//! 1.7).
+//! OpenAPI v3: one document for each group version and each path beside them.
 
 mod protobuf;
 

@@ -8,11 +8,11 @@ pub struct Patched {
     /// The document.
     pub value: Value,
     /// What a strict reader would refuse in the patch itself, in document order; what the decoded
-    /// document adds comes after it (spec: apimachinery 2.3).
+    /// document adds comes after it.
     pub problems: Vec<String>,
 }
 
-/// Why a patch cannot be applied, sorted by how to answer (spec: apimachinery 2.9).
+/// Why a patch cannot be applied, sorted by how to answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PatchError {
     /// 400 with this text.

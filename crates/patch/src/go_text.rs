@@ -1,4 +1,4 @@
-//! Values as the reference's error texts show them: the notations of Go's `fmt` package.
+//! Values as kube-apiserver's error texts show them: the notations of Go's `fmt` package.
 
 use serde_json::{Map, Number, Value};
 use validation::text::go_quote as quoted;

@@ -11,7 +11,7 @@ use crate::{PatchError, Patched};
 /// Applies a merge patch: members of objects are merged, `null` deletes, everything else replaces.
 ///
 /// Objects that were merged come out with sorted members; what the patch did not touch keeps its
-/// order, as the reference prints the whole document in an error (spec: apimachinery 2.3).
+/// order, as kube-apiserver prints the whole document in an error.
 ///
 /// # Errors
 ///
@@ -37,7 +37,7 @@ fn merged(target: Value, patch: Value) -> Value {
     let (mut members, patch) = match (target, patch) {
         (Value::Object(members), Value::Object(patch)) => (members, patch),
         (_, Value::Object(patch)) => (Map::new(), patch),
-        // Before what takes the place of an object the reference stops.
+        // Before what takes the place of an object kube-apiserver stops.
         (Value::Object(_), patch) => return patch,
         (_, Value::Array(items)) => return items.into_iter().map(without_nulls).collect(),
         (_, patch) => return patch,

@@ -36,7 +36,7 @@ impl Program {
         Self::Ours(plan.server.clone())
     }
 
-    /// Ours, and the reference if the plan has one.
+    /// Ours, and kube-apiserver if the plan has one.
     pub(super) fn all(plan: &Plan) -> impl Iterator<Item = Self> {
         std::iter::once(Self::ours(plan)).chain(plan.baseline.clone().map(Self::Reference))
     }
@@ -192,7 +192,7 @@ fn reference(baseline: &Baseline, folder: &Path) -> Result<Running, Error> {
     Ok(Running::Reference { processes, target: Target::new(address, TOKENS) })
 }
 
-/// The reference wants a key of its user's; OpenSSL makes one.
+/// kube-apiserver wants a key of its user's; OpenSSL makes one.
 fn make_key(path: &Path) -> Result<(), Error> {
     let output = Command::new("openssl")
         .args(["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out"])

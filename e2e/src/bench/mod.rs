@@ -42,7 +42,7 @@ pub struct Plan {
     pub events: usize,
 }
 
-/// The reference's two programs.
+/// kube-apiserver's two programs.
 #[derive(Debug, Clone)]
 pub struct Baseline {
     /// kube-apiserver.

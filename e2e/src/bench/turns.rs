@@ -16,7 +16,7 @@ use crate::error::Error;
 /// Long beside a request, which may be alone under way at its end.
 const TURN: Duration = Duration::from_millis(500);
 
-/// What start-up left to do is done by then; the reference works for some seconds longer.
+/// What start-up left to do is done by then; kube-apiserver works for some seconds longer.
 const SETTLING: Duration = Duration::from_secs(2);
 
 /// A server that stands still between its turns.

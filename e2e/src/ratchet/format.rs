@@ -10,7 +10,7 @@ use crate::replay::StepKey;
 
 /// What stands at the top of a new list.
 pub(super) const HEADER: &str = "\
-# Steps of recorded cases that do not agree with the reference yet: `file case steps: reason`.
+# Steps of recorded cases that do not agree with kube-apiserver yet: `file case steps: reason`.
 # This list may only shrink: `cargo run -p e2e -- ratchet` takes out what agrees by now.
 ";
 

@@ -88,7 +88,7 @@ fn play(server: &Server, step: &Value) {
 }
 
 #[test]
-fn every_event_is_as_the_reference_wrote_it() {
+fn every_event_is_as_kube_apiserver_wrote_it() {
     let recorded: Value = serde_json::from_str(include_str!("recorded.json")).unwrap();
     let folder = tempfile::tempdir().unwrap();
     let server = start(folder.path(), text(&recorded, "policy"), &[]);

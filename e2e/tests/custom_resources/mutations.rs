@@ -1,4 +1,4 @@
-//! MutatingAdmissionPolicies, as the reference answered (Kubernetes 1.37.2), and what policies may ask
+//! MutatingAdmissionPolicies, as kube-apiserver answered (Kubernetes 1.37.2), and what policies may ask
 //! the authorizer.
 
 use e2e::clock::poll;
@@ -83,14 +83,18 @@ fn policies_change_objects_in_both_ways() {
     let (status, made) = changed_by(&running, &mutations, &spec);
     assert_eq!((status, &made["data"]), (201, &json!({ "k": "v", "n": "1", "m": "1" })), "{made}");
     assert_eq!(made["metadata"]["labels"], json!({ "a": "b" }));
-    let books = &made["metadata"]["managedFields"];
+    let managed_fields = &made["metadata"]["managedFields"];
     // What admission adds on creation nobody owns.
-    assert_eq!(books[0]["fieldsV1"], json!({ "f:data": { ".": {}, "f:k": {} } }), "{books}");
-    assert_eq!(books[1], Value::Null);
+    assert_eq!(
+        managed_fields[0]["fieldsV1"],
+        json!({ "f:data": { ".": {}, "f:k": {} } }),
+        "{managed_fields}"
+    );
+    assert_eq!(managed_fields[1], Value::Null);
 }
 
 #[test]
-fn what_a_policy_cannot_do_is_refused_in_the_references_words() {
+fn what_a_policy_cannot_do_is_refused_in_kube_apiservers_words() {
     let running = Running::new();
     let failed =
         |why: &str| (403, "Invalid", format!("policy 'p' with binding 'p' denied request: {why}"));

@@ -86,7 +86,7 @@ fn clients_that_ignore_retry_after_cost_no_memory_and_every_request_is_counted()
     );
     assert_eq!(counted("apiserver_flowcontrol_rejected_requests_total", &of_level), rejected);
     let ended = [("code", "429"), ("subresource", "/version")];
-    // Only one of the two names the path (spec: apf 8.6).
+    // Only one of the two names the path.
     assert_eq!(
         counted("apiserver_request_total", &[("code", "429"), ("subresource", "")]),
         rejected

@@ -117,7 +117,7 @@ pub(crate) fn owned_by(object: &Value, applier: Applier<'_>) -> BTreeSet<Path> {
     owned_where(object, |entry| is_of(entry, applier))
 }
 
-/// The fields that somebody else than the applier owns. What nobody kept books of belongs to whoever
+/// The fields that somebody else than the applier owns. What nobody kept managed_fields of belongs to whoever
 /// wrote before the first apply.
 pub(crate) fn owned_by_others(object: &Value, applier: Applier<'_>) -> BTreeSet<Path> {
     if !has_books(object) {

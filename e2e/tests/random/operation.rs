@@ -176,7 +176,7 @@ fn take_step(object: &mut Value, step: &Value) -> Option<()> {
     let (parent, member) = step["path"].as_str()?.rsplit_once('/')?;
     let parent = object.pointer_mut(parent)?.as_object_mut()?;
     match step["op"].as_str()? {
-        // As in the reference, what is not there is replaced as well.
+        // As in kube-apiserver, what is not there is replaced as well.
         "add" | "replace" => {
             parent.insert(member.to_owned(), step["value"].clone());
         }

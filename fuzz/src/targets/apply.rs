@@ -47,7 +47,7 @@ fn check(kind: &Kind, live: &Value, applied: &Value) {
     assert_eq!(kind.stored(third).as_ref(), Some(&second));
 }
 
-/// The books can be read and are written as they were read.
+/// managedFields can be read and are written as they were read.
 fn check_books(object: &Value) {
     for entry in object["metadata"]["managedFields"].as_array().into_iter().flatten() {
         let fields = FieldSet::from_fields_v1(&entry["fieldsV1"]);

@@ -6,7 +6,7 @@ use custom::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
 
 use crate::{bounded, json, texts};
 
-/// What an evaluation may cost: the reference's limit for one call.
+/// What an evaluation may cost: kube-apiserver's limit for one call.
 const COST_MAX: u64 = 1_000_000;
 const TEXT_BYTES_MAX: usize = 64;
 const ITEMS_MAX: usize = 8;

@@ -89,7 +89,7 @@ impl ErrorType {
     }
 }
 
-/// A value as messages show it. How depends on the type it has in the reference's program.
+/// A value as messages show it. How depends on the type it has in kube-apiserver's program.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Shown(String);
 
@@ -147,7 +147,7 @@ plain!(i32, i64, u64, usize, f64, bool);
 /// Which rule made an error; used to tell whether two rules mean the same. Never on the wire.
 pub type Origin = &'static str;
 
-/// How settled the declarative rule is that made an error (spec: validation 16.1).
+/// How settled the declarative rule is that made an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Level {
     /// Always enforced; also what is said of handwritten rules.

@@ -1,4 +1,4 @@
-//! Errors about fields, and how they become causes and messages (spec: validation 1).
+//! Errors about fields, and how they become causes and messages.
 
 mod error;
 mod list;

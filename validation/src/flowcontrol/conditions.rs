@@ -1,4 +1,4 @@
-//! Conditions: each type once, none without a type (spec: validation 5.7).
+//! Conditions: each type once, none without a type.
 
 use std::collections::BTreeSet;
 

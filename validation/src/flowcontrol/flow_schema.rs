@@ -1,6 +1,6 @@
-//! The rules of FlowSchemas (spec: validation 5).
+//! The rules of FlowSchemas.
 //!
-//! All of them are code: the reference declares none, and its texts and order are on the wire. Tags
+//! All of them are code: kube-apiserver declares none, and its texts and order are on the wire. Tags
 //! would also ratchet, which handwritten rules do not: a stored violation blocks every update.
 
 use api::flowcontrol::bootstrap;

@@ -1,5 +1,5 @@
 //! Specs as messages about mandatory objects show them: by the names of the stored form, with
-//! every member (spec: validation 8.3).
+//! every member.
 
 use api::schema::{Described, Field, Presence, Shape, TypeDef};
 use serde_json::{Map, Value};

@@ -1,4 +1,4 @@
-//! The rules of FlowSchemas and PriorityLevelConfigurations (spec: validation 5 to 9, 16, 19).
+//! The rules of FlowSchemas and PriorityLevelConfigurations.
 
 mod conditions;
 mod flow_schema;

@@ -1,4 +1,4 @@
-//! The recorded requests: each with the causes that the reference answered.
+//! The recorded requests: each with the causes that kube-apiserver answered.
 
 use api::decode::{Tree, decode};
 use api::schema::{Described, TypeDef};

@@ -1,4 +1,4 @@
-//! Whether handwritten and declarative rules found the same (spec: validation 16.2, 16.3).
+//! Whether handwritten and declarative rules found the same.
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;

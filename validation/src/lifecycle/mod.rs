@@ -1,5 +1,4 @@
-//! How handwritten and declarative rules go together while rules move from one to the other
-//! (spec: validation 16, 17).
+//! How handwritten and declarative rules go together while rules move from one to the other.
 //!
 //! Both run on every request. Declarative errors of level beta take the place of the handwritten
 //! ones they match; those of level alpha are only compared. Differences and panics are told to an

@@ -1,4 +1,4 @@
-//! The rules of object metadata (spec: validation 4).
+//! The rules of object metadata.
 
 mod view;
 

@@ -1,4 +1,4 @@
-//! What each rule checks (spec: validation 13).
+//! What each rule checks.
 
 use validation_tags::model::{Constant, Definition, Kind, Type};
 use validation_tags::{Literal, Rule, Tag};

@@ -1,4 +1,4 @@
-//! Walking an object along its plan (spec: validation 12).
+//! Walking an object along its plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Formats as rules report them (spec: validation 14).
+//! Formats as rules report them.
 
 use validation_tags::Format;
 
@@ -79,7 +79,7 @@ fn check_full_name(text: &str, path: &Trail<'_>) -> Vec<Error> {
                 errors.extend(check_identifier(name, path));
             }
         }
-        // The reference takes any text with more slashes.
+        // kube-apiserver takes any text with more slashes.
         _ => {}
     }
     errors

@@ -1,4 +1,4 @@
-//! Rules declared on types: the engine (spec: validation 12, 13).
+//! Rules declared on types: the engine.
 //!
 //! A [`Validator`] is made once per type, from a type's table or from a model of types known only
 //! at run time, and then validates objects in canonical form.

@@ -1,5 +1,4 @@
-//! From rules in the order of the source to checks in the order in which they run
-//! (spec: validation 12.2, 12.3).
+//! From rules in the order of the source to checks in the order in which they run.
 
 use validation_tags::model::{Default, Definition, Field, Kind, Model, NamedType, Type, TypeId};
 use validation_tags::{ListKind, Rule};
@@ -166,7 +165,7 @@ fn has_validated(known: &impl Fn(TypeId) -> bool, value_type: &Type) -> bool {
     }
 }
 
-/// Optional fields with a default must be set once defaulting has run (spec: validation 13.2).
+/// Optional fields with a default must be set once defaulting has run.
 fn with_default(model: &Model<Rule>, field: &Field<Rule>) -> Vec<Rule> {
     let Some(default) = field.default else { return field.rules.clone() };
     let nilable =

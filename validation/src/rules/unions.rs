@@ -1,4 +1,4 @@
-//! Checks over several fields of a struct or items of a list (spec: validation 13.18 to 13.21).
+//! Checks over several fields of a struct or items of a list.
 
 use validation_tags::model::Kind;
 

@@ -1,4 +1,4 @@
-//! What an update must not do (spec: validation 13.12).
+//! What an update must not do.
 
 use validation_tags::Constraint;
 use validation_tags::model::{Kind, Type};

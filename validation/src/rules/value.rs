@@ -79,7 +79,7 @@ impl<'a> Values<'a> {
         self.member(field_type, owner?.0.map(|object| member(object, name)))
     }
 
-    /// Whether a value counts as set (spec: validation 12.5).
+    /// Whether a value counts as set.
     pub(super) fn is_set(self, value_type: &Type, slot: Slot<'_>) -> bool {
         let Some(given) = slot else { return false };
         match self.0.kind(value_type) {
@@ -93,7 +93,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// Whether two values mean the same (spec: validation 12.4).
+    /// Whether two values mean the same.
     pub(super) fn equal(self, value_type: &Type, a: Slot<'_>, b: Slot<'_>) -> bool {
         let (a, b) = match (a, b) {
             (None, None) => return true,
@@ -165,7 +165,7 @@ impl<'a> Values<'a> {
         }
     }
 
-    /// A value as messages show it (spec: validation 1.3): text of a named type as JSON, other
+    /// A value as messages show it: text of a named type as JSON, other
     /// text quoted.
     pub(super) fn shown(self, value_type: &Type, slot: Slot<'_>) -> Shown {
         let target = match value_type {

@@ -124,7 +124,7 @@ impl Replay {
         ] {
             assert_eq!(actual, number(state, field), "{when}: {field}");
         }
-        // The reference leaks seats that were waited for when it narrows a request.
+        // kube-apiserver leaks seats that were waited for when it narrows a request.
         let leaked = self.leaked_seats();
         let seats_waiting = snapshot.totals.seats_waiting + leaked;
         assert_eq!(seats_waiting, number(state, "seatsWaiting"), "{when}");

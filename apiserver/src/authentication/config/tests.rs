@@ -91,7 +91,7 @@ fn files_that_are_no_configuration_are_refused() {
 }
 
 #[test]
-fn what_is_wrong_is_said_in_the_references_words() {
+fn what_is_wrong_is_said_in_kube_apiservers_words() {
     let username = "  claimMappings: { username: { claim: sub, prefix: '' } }\n";
     let issuer = "- issuer: { url: 'https://x', audiences: [a] }\n";
     for (lines, error) in [
@@ -189,7 +189,7 @@ fn flags_are_one_issuer_in_short() {
 /// `authentication-expressions.jsonl` holds an entry of `jwt` a line, and what Kubernetes 1.37.2 said of
 /// it; nothing if it was taken.
 #[test]
-fn expressions_are_refused_as_the_reference_refuses_them() {
+fn expressions_are_refused_as_kube_apiserver_refuses_them() {
     let lines = include_str!("../../../tests/data/authentication-expressions.jsonl").lines();
     for line in lines {
         let case: serde_json::Value = serde_json::from_str(line).unwrap();

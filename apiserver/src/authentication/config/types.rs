@@ -1,4 +1,4 @@
-//! `AuthenticationConfiguration` of `apiserver.config.k8s.io` (spec: apimachinery 5.1), as written.
+//! `AuthenticationConfiguration` of `apiserver.config.k8s.io`, as written.
 
 use api::Schema;
 use api::decode::null_as_empty;

@@ -2,7 +2,7 @@
 
 use validation::text::go_quote;
 
-/// What is wrong with a URL, in the reference's words; nothing if it can be used.
+/// What is wrong with a URL, in kube-apiserver's words; nothing if it can be used.
 pub(super) fn problems(url: &str) -> Vec<String> {
     if url.bytes().any(|byte| byte < b' ' || byte == 0x7f) {
         let quoted = go_quote(url);

@@ -1,4 +1,4 @@
-//! The rules of an `AuthenticationConfiguration`, in the reference's order and words.
+//! The rules of an `AuthenticationConfiguration`, in kube-apiserver's order and words.
 
 use std::collections::BTreeSet;
 

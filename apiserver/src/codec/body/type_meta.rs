@@ -65,7 +65,7 @@ fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
     texts.next().unwrap_or_default()
 }
 
-/// Which member of a document's type a name stands for. The reference looks for them with the one
+/// Which member of a document's type a name stands for. kube-apiserver looks for them with the one
 /// parser it has that does not care for the case of letters, whatever it reads the rest with.
 fn names_type(name: &str) -> Option<&'static str> {
     let is = |wanted: &str| name.chars().map(folded).eq(wanted.chars().map(folded));
@@ -102,7 +102,7 @@ mod tests {
         Ok(format!("{} {}", kind.group_version(), kind.kind))
     }
 
-    /// As the reference answered to creates.
+    /// As kube-apiserver answered to creates.
     #[test]
     fn kind_and_version_are_found_whatever_the_case_of_their_letters() {
         for (text, expected) in [

@@ -86,7 +86,7 @@ impl Envelope {
     ) -> Result<GroupVersionKind, DecodeError> {
         let (group, version) = match self.api_version.split_once('/') {
             None => ("", self.api_version.as_str()),
-            // The reference does not look at versions that it cannot take apart.
+            // kube-apiserver does not look at versions that it cannot take apart.
             Some((_, version)) if version.contains('/') => ("", ""),
             Some(parts) => parts,
         };
@@ -119,7 +119,7 @@ impl Envelope {
     }
 }
 
-/// Puts an object's message into an envelope. The reference writes both empty texts at the end.
+/// Puts an object's message into an envelope. kube-apiserver writes both empty texts at the end.
 pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
     out.extend_from_slice(&PREFIX);

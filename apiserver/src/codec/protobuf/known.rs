@@ -1,4 +1,4 @@
-//! Documents of the kinds that the reference has, in protobuf.
+//! Documents of the kinds that kube-apiserver has, in protobuf.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::{DecodeError, decode, encode, encode_list};
 use crate::resources::{GroupVersionKind, older};
 
-/// What stands in metadata only; the reference has it in no group of its own.
+/// What stands in metadata only; kube-apiserver has it in no group of its own.
 const META: &str = "meta.k8s.io";
 
 /// Holds nothing but the documents of discovery.
@@ -63,7 +63,7 @@ pub fn type_of(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     TYPES.get(&key).map(Arc::clone)
 }
 
-/// Reads an object of any kind that the reference has; what it does not say of its kind is that of
+/// Reads an object of any kind that kube-apiserver has; what it does not say of its kind is that of
 /// `expected`.
 ///
 /// # Errors

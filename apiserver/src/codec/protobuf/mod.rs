@@ -1,8 +1,7 @@
-//! `application/vnd.kubernetes.protobuf`: objects as protobuf messages in an envelope
-//! (spec: apimachinery, appendix C).
+//! `application/vnd.kubernetes.protobuf`: objects as protobuf messages in an envelope.
 //!
 //! There are no generated messages: the table of a type says where each field stands. What is
-//! written is what the reference writes byte for byte: fields in the order of their numbers, map
+//! written is what kube-apiserver writes byte for byte: fields in the order of their numbers, map
 //! entries in the order of their keys, and plain values even where they are zero.
 
 mod any;
@@ -39,7 +38,7 @@ pub const PREFIX: [u8; 4] = *b"k8s\0";
 /// How many levels of JSON an object may have, so that it can be read from JSON again.
 const LEVELS_MAX: usize = 127;
 
-/// Bytes that are no object, in the reference's words where it has some.
+/// Bytes that are no object, in kube-apiserver's words where it has some.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// There are no bytes.

@@ -180,7 +180,7 @@ impl<'l> Reader<'l> {
     ) -> Result<Value, DecodeError> {
         Ok(match (shape, payload) {
             (Shape::Bool, Payload::Varint(number)) => Value::from(number != 0),
-            // The reference keeps the low bits of numbers that are too large.
+            // kube-apiserver keeps the low bits of numbers that are too large.
             (Shape::Int32, Payload::Varint(number)) => Value::from(number as i32),
             (_, Payload::Varint(number)) => Value::from(number.cast_signed()),
             (_, Payload::Double(number)) => scalar::double(number),

@@ -54,7 +54,7 @@ impl Reader<'_> {
         Ok(Value::Array(items))
     }
 
-    /// A key and a value; absent ones are zero. The reference does not ask for their forms.
+    /// A key and a value; absent ones are zero. kube-apiserver does not ask for their forms.
     pub(super) fn entry(
         &mut self,
         shape: &Shape,

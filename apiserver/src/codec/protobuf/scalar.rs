@@ -126,7 +126,7 @@ pub(super) fn last_bytes<'b>(
     Ok(found)
 }
 
-/// Text; what is not UTF-8 is replaced, as the reference does when it writes JSON.
+/// Text; what is not UTF-8 is replaced, as kube-apiserver does when it writes JSON.
 pub(super) fn text(bytes: &[u8]) -> Value {
     Value::from(String::from_utf8_lossy(bytes))
 }

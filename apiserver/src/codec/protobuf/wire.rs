@@ -9,7 +9,7 @@ const GROUP: u8 = 3;
 const END_OF_GROUP: u8 = 4;
 const FIXED32: u8 = 5;
 
-/// Bytes that are not in the wire format, in the reference's words.
+/// Bytes that are not in the wire format, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The bytes end inside a value.
@@ -18,7 +18,7 @@ pub enum WireError {
     /// A varint of more than ten bytes.
     #[error("proto: integer overflow")]
     Overflow,
-    /// A length that the reference's signed numbers cannot hold.
+    /// A length that kube-apiserver's signed numbers cannot hold.
     #[error("proto: negative length found during unmarshaling")]
     NegativeLength,
     /// The end of a group that did not begin, inside something unknown.
@@ -35,9 +35,9 @@ pub enum WireError {
     IllegalTag {
         /// The message that was read.
         message: String,
-        /// The number, as the reference's signed numbers show it.
+        /// The number, as kube-apiserver's signed numbers show it.
         number: i32,
-        /// The whole tag; the reference shows it as the wire type.
+        /// The whole tag; kube-apiserver shows it as the wire type.
         wire: u64,
     },
     /// A field in another form than its type has.
@@ -105,7 +105,7 @@ impl<'b> Cursor<'b> {
         if wire_type == END_OF_GROUP {
             return Err(WireError::EndOfGroup(message.to_owned()));
         }
-        // The reference keeps the low 32 bits as a signed number.
+        // kube-apiserver keeps the low 32 bits as a signed number.
         let number = (wire >> 3) as u32;
         if number == 0 || number.cast_signed() < 0 {
             let number = number.cast_signed();

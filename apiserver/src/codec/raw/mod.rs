@@ -74,7 +74,7 @@ impl RawTexts {
         texts
     }
 
-    /// Brings the raw JSON of an object into the form that it has when the reference writes what
+    /// Brings the raw JSON of an object into the form that it has when kube-apiserver writes what
     /// it read into maps: keys in order, numbers spelled in one way.
     #[must_use]
     pub fn canonical(members: &[RawMember], object: &mut Value) -> Self {
@@ -198,7 +198,7 @@ impl<'t> IntoIterator for &'t RawTexts {
     }
 }
 
-/// Puts raw JSON that a merge patch went into in the order in which the reference writes it: it
+/// Puts raw JSON that a merge patch went into in the order in which kube-apiserver writes it: it
 /// sorts the objects that a patch meets, and leaves those in them as they are.
 pub fn sort_merged(members: &[RawMember], object: &mut Value, patch: &Value) {
     for member in members.iter().filter(|member| !member.path.contains(&EACH)) {

@@ -16,7 +16,7 @@ fn a_text_is_taken_down_only_if_its_value_would_be_written_in_another_way() {
     for plain in [r#"{"b":1,"a":"é"}"#, "{}", "[1,2]", "5", "null"] {
         assert!(texts_of(DATA, &format!(r#"{{"data":{plain}}}"#)).is_empty(), "{plain}");
     }
-    // As the reference keeps them.
+    // As kube-apiserver keeps them.
     for other in [r#"{"a": 1}"#, r#"{"a":1e3}"#, r#"{"a":1,"a":1}"#, r#"{"a":"\u0041"}"#, r#""<""#]
     {
         assert_eq!(texts_of(DATA, &format!(r#" {{"x":1, "data" :  {other} }}"#)), [other]);
@@ -50,7 +50,7 @@ fn compact_text_keeps_all_but_spaces() {
 
 #[test]
 fn what_was_read_into_maps_has_its_keys_in_order_and_numbers_in_one_spelling() {
-    // As the reference answers to an apply of each.
+    // As kube-apiserver answers to an apply of each.
     for (sent, kept) in [
         (r#"{"b":1,"a":{"d":1,"c":2}}"#, r#"{"a":{"c":2,"d":1},"b":1}"#),
         (r#"{"a":1.0,"b":1e3,"c":1E5}"#, r#"{"a":1,"b":1000,"c":100000}"#),

@@ -29,7 +29,7 @@ pub(super) fn compact(text: &str) -> String {
     out
 }
 
-/// A value as the reference writes maps: keys in order, and numbers as it understood them.
+/// A value as kube-apiserver writes maps: keys in order, and numbers as it understood them.
 pub(super) fn of_maps(value: &Value) -> String {
     let mut out = String::new();
     put(&mut out, value);

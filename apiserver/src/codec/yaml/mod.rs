@@ -25,8 +25,8 @@ pub use write::to_vec;
 /// A document, and what a strict reader has to say of it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Document {
-    /// What it says. Members are in the order of their names, and none stands twice: the
-    /// reference makes JSON of YAML, and that is how it does.
+    /// What it says. Members are in the order of their names, and none stands twice:
+    /// kube-apiserver makes JSON of YAML, and that is how it does.
     pub tree: Tree,
     /// What stands twice all the same.
     pub repeated_keys: RepeatedKeys,
@@ -40,7 +40,7 @@ pub struct RepeatedKeys {
 }
 
 impl RepeatedKeys {
-    /// All of them as one error of the reference's parser; `None` if there are none.
+    /// All of them as one error of kube-apiserver's parser; `None` if there are none.
     #[must_use]
     pub fn message(&self) -> Option<String> {
         let lines = self.lines.join("\n  ");
@@ -110,7 +110,7 @@ mod tests {
         );
     }
 
-    /// What the reference's own parser makes of texts.
+    /// What kube-apiserver's own parser makes of texts.
     #[derive(serde::Deserialize)]
     struct Recorded {
         text: String,
@@ -122,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn documents_are_read_as_the_reference_reads_them() {
+    fn documents_are_read_as_kube_apiserver_reads_them() {
         for line in include_str!("recorded.jsonl").lines() {
             let Recorded { text, json, error, strict } = serde_json::from_str(line).unwrap();
             match read(text.as_bytes()) {
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_written_as_the_reference_writes_them() {
+    fn values_are_written_as_kube_apiserver_writes_them() {
         #[derive(serde::Deserialize)]
         struct Written {
             json: String,

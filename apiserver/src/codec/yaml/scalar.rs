@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 /// The column after which the next space becomes a line break.
 const WIDTH: usize = 80;
 
-/// Begins some files; the reference writes nothing as it is of a text that begins with it.
+/// Begins some files; kube-apiserver writes nothing as it is of a text that begins with it.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
 /// Where a scalar stands.
@@ -102,7 +102,7 @@ fn is_base_sixty(text: &str) -> bool {
         })
 }
 
-/// Of what needs more than sixteen bits, such as emoji, the reference prints nothing.
+/// Of what needs more than sixteen bits, such as emoji, kube-apiserver prints nothing.
 fn is_printable(character: char) -> bool {
     matches!(character, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}')
         && character != BYTE_ORDER_MARK

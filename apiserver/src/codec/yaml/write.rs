@@ -111,7 +111,7 @@ fn by_key<'a>(mut members: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a
     sorted
 }
 
-/// Keys in the reference's order: letters behind other characters, digits by their number.
+/// Keys in kube-apiserver's order: letters behind other characters, digits by their number.
 fn natural_order(a: &str, b: &str) -> Ordering {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let Some(at) = a.iter().zip(&b).position(|(x, y)| x != y) else {

@@ -1,5 +1,5 @@
 //! Looks after the definitions of custom resources: accepts their names, serves their objects, and
-//! when they go takes their objects with them (spec: apimachinery 9.1).
+//! when they go takes their objects with them.
 
 mod cleanup;
 mod known;

@@ -338,7 +338,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_owner_in_another_namespace_is_told_in_the_references_words() {
+    fn an_owner_in_another_namespace_is_told_in_kube_apiservers_words() {
         let object = json!({ "kind": "Pod", "apiVersion": "v1",
             "metadata": { "name": "p", "namespace": "a", "uid": "1" } });
         let owner = OwnerReference {

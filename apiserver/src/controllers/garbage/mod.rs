@@ -1,5 +1,4 @@
-//! The garbage collector: what lost its owners goes, and what is to go in order goes in order
-//! (spec: apimachinery 2.12, 6.2).
+//! The garbage collector: what lost its owners goes, and what is to go in order goes in order.
 //!
 //! [`graph`] and [`verdict`] decide and are pure; [`see`] sees, [`act`] does. Nothing is
 //! remembered but in the objects' finalizers and references, so a restart begins where it was.

@@ -153,7 +153,7 @@ fn in_the_foreground_the_owner_goes_last() {
 }
 
 #[test]
-fn orphans_stay_and_lose_the_reference() {
+fn orphans_stay_and_lose_kube_apiserver() {
     let mut cluster = Cluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", true)]);
@@ -189,7 +189,7 @@ fn a_circle_that_was_all_deleted_at_once_does_not_hold_itself_either() {
 }
 
 #[test]
-fn who_has_another_owner_loses_only_the_reference() {
+fn who_has_another_owner_loses_only_kube_apiserver() {
     let mut cluster = Cluster::default();
     cluster.add("waits", &[]);
     cluster.add("stays", &[]);

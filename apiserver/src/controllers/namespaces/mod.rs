@@ -1,4 +1,4 @@
-//! Empties namespaces that are being deleted, and lets them go (spec: apimachinery 6).
+//! Empties namespaces that are being deleted, and lets them go.
 
 mod remains;
 

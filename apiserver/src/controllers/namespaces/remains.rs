@@ -119,7 +119,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_is_told_in_the_references_words_and_once() {
+    fn what_is_left_is_told_in_kube_apiservers_words_and_once() {
         let mut remains = Remains::default();
         assert!(remains.is_empty());
         remains.add("persistentvolumeclaims", "", &["kubernetes.io/pvc-protection".to_owned()]);

@@ -1,5 +1,4 @@
-//! Keeps the objects that a cluster has from its first moment, besides flow control and RBAC
-//! (spec: apimachinery 6.1).
+//! Keeps the objects that a cluster has from its first moment, besides flow control and RBAC.
 
 mod api_services;
 mod objects;

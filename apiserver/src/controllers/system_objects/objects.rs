@@ -111,7 +111,7 @@ pub(in crate::controllers) fn advertised_address(config: &Config) -> Option<IpAd
 }
 
 /// Whether endpoints may have the address. Of one that only this machine or its link knows there are
-/// none: the reference fails to make them then, says so in its log, and goes on.
+/// none: kube-apiserver fails to make them then, says so in its log, and goes on.
 fn may_be_endpoint(address: &IpAddr) -> bool {
     let is_link_local = match address {
         IpAddr::V4(address) => address.is_link_local(),

@@ -40,7 +40,7 @@ pub(in crate::dynamic) enum Params {
     Found(Vec<Value>),
 }
 
-/// Why there are no parameters, in the reference's words.
+/// Why there are no parameters, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(in crate::dynamic) enum ParamError {
     /// Nothing of the kind is served.

@@ -73,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_are_written_as_the_reference_writes_them() {
+    fn failures_are_written_as_kube_apiserver_writes_them() {
         let failure = Failure {
             message: "1 < 2".to_owned(),
             policy: "p".to_owned(),

@@ -1,5 +1,4 @@
-//! Connections to what runs on nodes: `exec`, `attach`, `portforward`, `log` and `proxy` (spec:
-//! apimachinery 2.14). Nothing runs here, so none comes about: answers are those of the reference
+//! Connections to what runs on nodes: `exec`, `attach`, `portforward`, `log` and `proxy`. Nothing runs here, so none comes about: answers are those of kube-apiserver
 //! for pods without a node and nodes without an address. This server connects to no other node.
 
 use api::status::{GroupResource, Status};
@@ -139,7 +138,7 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
     }
     let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
     match (node, connect) {
-        // As in the reference, there is nothing to read yet, and nothing wrong with that.
+        // As in kube-apiserver, there is nothing to read yet, and nothing wrong with that.
         ("", Connect::Log) => Ok(nothing()),
         ("", _) => {
             let name = &call.name;

@@ -1,5 +1,5 @@
 //! Subresources that are neither the object nor a part of it: what they take and answer with is of
-//! another kind (spec: apimachinery 2.13).
+//! another kind.
 
 mod binding;
 mod connect;

@@ -228,7 +228,7 @@ fn replicas_path(resource: &Resource) -> Vec<String> {
     }
 }
 
-/// The reference keeps the books of a Scale, not of the object: a count that nobody owned stays so, and
+/// kube-apiserver keeps managedFields of a Scale, not of the object: a count that nobody owned stays so, and
 /// one of nothing is left out of a Scale, so that nobody owns it any more.
 fn settle_entries(object: &mut Value, live: &Value, path: &[String]) {
     let names: Vec<String> = path.iter().map(|name| format!("f:{name}")).collect();

@@ -1,4 +1,4 @@
-//! `token`: makes a token of a service account (spec: apimachinery 5.2).
+//! `token`: makes a token of a service account.
 
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;

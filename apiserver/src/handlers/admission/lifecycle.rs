@@ -1,5 +1,4 @@
-//! NamespaceLifecycle: new objects need a namespace that is there, and there to stay
-//! (spec: apimachinery 2.4).
+//! NamespaceLifecycle: new objects need a namespace that is there, and there to stay.
 
 use api::status::{Cause, GroupResource, Status};
 use serde_json::{Value, json};

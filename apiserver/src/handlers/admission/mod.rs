@@ -1,6 +1,6 @@
-//! Admission: what looks at a write before it is validated (spec: apimachinery 2.15, 7.2).
+//! Admission: what looks at a write before it is validated.
 //!
-//! A plugin is one entry of [`PLUGINS`]; the order is that of the reference. What a plugin decides
+//! A plugin is one entry of [`PLUGINS`]; the order is that of kube-apiserver. What a plugin decides
 //! is in [`kinds::admission`]; here it gets to know what it needs of other objects.
 
 mod dynamic;

@@ -151,7 +151,7 @@ mod tests {
     use crate::options::AdmissionPlugins;
 
     #[test]
-    fn every_plugin_is_one_of_the_reference_and_on_by_default() {
+    fn every_plugin_is_one_of_kube_apiserver_and_on_by_default() {
         let usual = AdmissionPlugins::default();
         for plugin in &PLUGINS {
             assert!(usual.has(plugin.name), "{}", plugin.name);

@@ -1,5 +1,4 @@
-//! ResourceQuota: what a write adds is charged before it is stored, and given back if it is not
-//! (spec: apimachinery 2.15).
+//! ResourceQuota: what a write adds is charged before it is stored, and given back if it is not.
 
 use std::sync::Arc;
 

@@ -46,7 +46,7 @@ pub(super) fn check(review: &Review, asked: &Value) -> ErrorList {
     errors
 }
 
-/// Questions have no metadata but the books, and their namespace.
+/// Questions have no metadata but managedFields, and their namespace.
 fn check_metadata(namespace: Option<&str>, metadata: &Value, errors: &mut ErrorList) {
     let of_its_own =
         |name: &str| name != "managedFields" && !(name == "namespace" && namespace.is_some());
@@ -126,7 +126,7 @@ pub(super) fn text<'v>(object: &'v Value, name: &str) -> &'v str {
     object[name].as_str().unwrap_or_default()
 }
 
-/// Attributes as the reference's internal type shows them.
+/// Attributes as kube-apiserver's internal type shows them.
 fn shown(attributes: Option<&Value>) -> Shown {
     match attributes {
         None => Shown::json(&Value::Null),

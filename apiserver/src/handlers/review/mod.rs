@@ -1,5 +1,4 @@
-//! Reviews: questions about who one is and what one may, answered and never stored
-//! (spec: apimachinery 5.4).
+//! Reviews: questions about who one is and what one may, answered and never stored.
 
 mod check;
 mod selectors;
@@ -191,7 +190,7 @@ fn answer(
     let mut answer = with_managed_fields(review, asked, Writer { manager, now });
     let errors = check::check(review, &answer);
     if let Some(aggregate) = errors.aggregate() {
-        // The reference leaves the kind out.
+        // kube-apiserver leaves the kind out.
         let group = GroupResource { group: review.group(), resource: "" };
         return Err(Status::invalid(group, "", &aggregate, errors.causes()));
     }

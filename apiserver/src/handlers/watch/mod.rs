@@ -1,4 +1,4 @@
-//! Watching (spec: apimachinery 3.5).
+//! Watching.
 
 mod stream;
 

@@ -26,8 +26,7 @@ pub(super) struct Live {
     pub(super) next_bookmark: Option<Instant>,
 }
 
-/// The events that a watch begins with, and the seats it holds until the connection took them all
-/// (spec: apf 8.4). What comes later costs nobody a seat.
+/// The events that a watch begins with, and the seats it holds until the connection took them all. What comes later costs nobody a seat.
 struct Initial {
     _seats: Sending,
     left: usize,

@@ -1,4 +1,4 @@
-//! How an HTTP/1.1 connection becomes a WebSocket (RFC 6455), with the reference's refusals.
+//! How an HTTP/1.1 connection becomes a WebSocket (RFC 6455), with kube-apiserver's refusals.
 
 use axum::body::Body;
 use http::header::{
@@ -29,7 +29,7 @@ pub(super) enum Refusal {
     /// Another version than 13.
     #[error("missing or bad WebSocket Version")]
     Version,
-    /// No origin, or one that is no URL. The reference says no more than the status.
+    /// No origin, or one that is no URL. kube-apiserver says no more than the status.
     #[error("")]
     Origin,
     /// The choice of several protocols; a watch has none, and takes the word for a single one.
@@ -41,7 +41,7 @@ pub(super) enum Refusal {
 }
 
 impl Handshake {
-    /// Reads the headers in the reference's order.
+    /// Reads the headers in kube-apiserver's order.
     pub(super) fn read(headers: &HeaderMap, upgradable: bool) -> Result<Self, Refusal> {
         if !upgradable {
             return Err(Refusal::NotUpgradable);

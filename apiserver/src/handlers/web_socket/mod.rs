@@ -1,4 +1,4 @@
-//! Watches over WebSockets, one message for each event (spec: apimachinery 3.5).
+//! Watches over WebSockets, one message for each event.
 
 mod channel;
 mod handshake;
@@ -17,7 +17,7 @@ pub(super) use channel::Form;
 
 use crate::request::Authorized;
 
-/// What a watch over a WebSocket counts as: the reference writes no status itself there.
+/// What a watch over a WebSocket counts as: kube-apiserver writes no status itself there.
 const COUNTED_CODE: u16 = 0;
 
 /// Answers the handshake. If it is good, the events are sent on the connection from then on;

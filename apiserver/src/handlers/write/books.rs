@@ -1,4 +1,4 @@
-//! The books of managed fields.
+//! managedFields.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::resources::{GroupVersionKind, Resource, Resources};
 impl WriteContext<'_> {
     /// The object with its managed fields as the write leaves them.
     pub(crate) fn keep_books(&self, live: Option<&Value>, mut object: Value) -> Value {
-        // Of documents the reference does not see that nothing is sent.
+        // Of documents kube-apiserver does not see that nothing is sent.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         self.resource.drop_empty(&mut object);

@@ -172,7 +172,7 @@ impl WriteContext<'_> {
             return Err(self.forbidden(object, why));
         }
         self.clear_metadata(object)?;
-        // A status that is sent is lost, but not on the books: what cannot be told apart in it
+        // A status that is sent is lost, but not on managedFields: what cannot be told apart in it
         // leaves the object without any.
         let mut kept = self.keep_books(None, object.clone());
         metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());

@@ -1,5 +1,4 @@
-//! The way of every write, whoever asks for it: prepare, keep the books, validate, store
-//! (spec: apimachinery 2.4, 2.7, 2.8; validation 3.1, 3.2).
+//! The way of every write, whoever asks for it: prepare, keep managedFields, validate, store.
 
 mod books;
 mod conversions;
@@ -53,7 +52,7 @@ pub(crate) struct Origin {
     pub(crate) is_admitted: bool,
     /// How raw JSON is spelled.
     pub(crate) spelling: Spelling,
-    /// What a conversion webhook said for the books.
+    /// What a conversion webhook said for managedFields.
     pub(crate) conversions: Conversions,
 }
 
@@ -87,7 +86,7 @@ pub(crate) struct WriteContext<'a> {
 pub(crate) struct Proposal {
     /// The object, decoded and with defaults.
     pub(crate) object: Value,
-    /// Whether the books of managed fields are already kept.
+    /// Whether managedFields are already kept.
     pub(crate) applied: bool,
     /// The uid that the object must have, by the request.
     pub(crate) uid: Option<String>,

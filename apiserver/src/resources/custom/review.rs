@@ -1,4 +1,4 @@
-//! Versions that a webhook converts (spec: apimachinery 9.3): what it is asked, and what of its
+//! Versions that a webhook converts: what it is asked, and what of its
 //! answer is taken.
 
 use std::collections::BTreeMap;

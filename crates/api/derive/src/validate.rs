@@ -1,6 +1,6 @@
 //! Reading and checking the tags in `validate(…)` and `value_type(…)`.
 //!
-//! The grammar is that of the reference's comments without the plus signs and prefixes:
+//! The grammar is that of kube-apiserver's comments without the plus signs and prefixes:
 //! `name(argument: value) = payload`. Whether a tag may stand where it stands is decided by the
 //! table of tags; what depends on other structs is checked when the rules are first used.
 

@@ -76,7 +76,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_is_where_the_reference_finds_it() {
+    fn what_is_wrong_is_where_kube_apiserver_finds_it() {
         let cases = [
             ("!!", 0),
             ("YQ=", 3),

@@ -1,5 +1,5 @@
 //! Reading a tree by a schema: types are checked, unknown and duplicate fields are noted and
-//! dropped, and what is left is put into canonical form (spec: apimachinery 2.2, 2.3).
+//! dropped, and what is left is put into canonical form.
 
 use serde_json::{Map, Number, Value};
 
@@ -81,7 +81,7 @@ enum Step<'s> {
     Item(usize),
 }
 
-/// As in the reference, a value of the wrong JSON type does not end the reading, and the first one is
+/// As in kube-apiserver, a value of the wrong JSON type does not end the reading, and the first one is
 /// told at the end; what is no time, no amount, and neither number nor text ends it at once.
 struct Reader<'s> {
     problems: Vec<String>,

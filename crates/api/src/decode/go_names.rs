@@ -1,4 +1,4 @@
-//! What the reference's messages call fields and their types.
+//! What kube-apiserver's messages call fields and their types.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -1,7 +1,7 @@
-//! What is wrong with a text that is not JSON, in the words that the reference's scanner has for it
+//! What is wrong with a text that is not JSON, in the words that kube-apiserver's scanner has for it
 //! and clients know. Nothing here is on the way of a text that is JSON.
 
-/// A text is not JSON, as the reference says it.
+/// A text is not JSON, as kube-apiserver says it.
 ///
 /// `None` if the text is JSON after all, but for what [`mended`] mends, or for nesting.
 pub(super) fn error(text: &[u8]) -> Option<String> {
@@ -9,7 +9,7 @@ pub(super) fn error(text: &[u8]) -> Option<String> {
 }
 
 /// The text with U+FFFD in place of each byte that is not UTF-8 and of each half of a surrogate
-/// pair that stands alone, which is how the reference reads them; `None` if there are none.
+/// pair that stands alone, which is how kube-apiserver reads them; `None` if there are none.
 pub(super) fn mended(text: &[u8]) -> Option<String> {
     let mut whole = String::with_capacity(text.len());
     for chunk in text.utf8_chunks() {

@@ -30,11 +30,11 @@ pub enum Tree {
 pub struct SyntaxError(String);
 
 /// Parses JSON text. Nesting deeper than 127 levels is an error. Bytes that are not UTF-8 and halves
-/// of surrogate pairs read as U+FFFD, in the reference too.
+/// of surrogate pairs read as U+FFFD, in kube-apiserver too.
 ///
 /// # Errors
 ///
-/// [`SyntaxError`], in the reference's words.
+/// [`SyntaxError`], in kube-apiserver's words.
 pub fn parse_json(text: &[u8]) -> Result<Tree, SyntaxError> {
     let parsed = match serde_json::from_slice(text) {
         Ok(tree) => return Ok(tree),

@@ -1,4 +1,4 @@
-//! The objects that every server has from the start (spec: apf 11.1).
+//! The objects that every server has from the start.
 
 use std::sync::LazyLock;
 

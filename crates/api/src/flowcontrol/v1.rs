@@ -1,4 +1,4 @@
-//! `flowcontrol.apiserver.k8s.io/v1` (spec: apf 2.2, 2.3).
+//! `flowcontrol.apiserver.k8s.io/v1`.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Aggregated discovery: everything in one document (spec: apimachinery 1.6).
+//! Aggregated discovery: everything in one document.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Discovery as every client understands it (spec: apimachinery 1.5).
+//! Discovery as every client understands it.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! Reading times as the reference reads them, and what it says of text that is none.
+//! Reading times as kube-apiserver reads them, and what it says of text that is none.
 
 use jiff::civil::{Date, Time};
 
@@ -18,7 +18,7 @@ impl Timestamp {
     ///
     /// # Errors
     ///
-    /// What is wrong with the text, in the reference's words.
+    /// What is wrong with the text, in kube-apiserver's words.
     pub fn from_object(text: &str) -> Result<Self, String> {
         parse(text, Fraction::Free).map(Self::from_utc)
     }
@@ -29,7 +29,7 @@ impl MicroTime {
     ///
     /// # Errors
     ///
-    /// What is wrong with the text, in the reference's words.
+    /// What is wrong with the text, in kube-apiserver's words.
     pub fn from_object(text: &str) -> Result<Self, String> {
         parse(text, Fraction::Micros).map(Self::from_utc)
     }
@@ -171,7 +171,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn times_are_refused_in_the_words_of_the_reference() {
+    fn times_are_refused_in_the_words_of_kube_apiserver() {
         let layout = "\"2006-01-02T15:04:05Z07:00\"";
         let cases = [
             ("bad", format!(" as {layout}: cannot parse \"bad\" as \"2006\"")),

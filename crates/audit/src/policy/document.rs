@@ -97,7 +97,7 @@ impl PolicyDocument {
     ///
     /// # Errors
     ///
-    /// Everything that is wrong with it, in the reference's words and order.
+    /// Everything that is wrong with it, in kube-apiserver's words and order.
     pub fn check(self) -> Result<Policy, String> {
         let mut errors = ErrorList::default();
         let omitted = stages(&self.omit_stages, &Path::new("omitStages"), &mut errors);
@@ -194,7 +194,7 @@ fn check_paths(urls: &[String], path: &Path, errors: &mut ErrorList) {
     }
 }
 
-/// The reference names the list and not its item.
+/// kube-apiserver names the list and not its item.
 fn check_resources(resources: &[GroupResources], path: &Path, errors: &mut ErrorList) {
     for GroupResources { group, resources, resource_names } in resources {
         if !group.is_empty() && group != "*" {
@@ -219,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_the_references_words() {
+    fn what_is_wrong_is_said_in_kube_apiservers_words() {
         let levels = "supported values: \"None\", \"Metadata\", \"Request\", \"RequestResponse\"";
         let stages = "allowed stages are RequestReceived,ResponseStarted,ResponseComplete,Panic";
         for (rule, error) in [

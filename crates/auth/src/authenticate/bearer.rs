@@ -1,4 +1,4 @@
-//! The `Authorization` header (spec: apimachinery 5.1).
+//! The `Authorization` header.
 
 use std::borrow::Cow;
 

@@ -1,5 +1,4 @@
-//! Tokens with which machines join a cluster: secrets of a type of their own (spec: apimachinery 5.1;
-//! upstream: `--enable-bootstrap-token-auth`).
+//! Tokens with which machines join a cluster: secrets of a type of their own.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Users that a trusted proxy names in headers (`--requestheader-*`; spec: apimachinery 5.1).
+//! Users that a trusted proxy names in headers (`--requestheader-*`).
 
 use http::{HeaderMap, HeaderName};
 

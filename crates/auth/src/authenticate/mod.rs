@@ -1,6 +1,6 @@
-//! Who is asking? (spec: apimachinery 5.1)
+//! Who is asking?
 //!
-//! Credentials are tried in the reference's order: front proxy, client certificate, bearer tokens,
+//! Credentials are tried in kube-apiserver's order: front proxy, client certificate, bearer tokens,
 //! and the token in a WebSocket protocol. The first good one counts. A bad one makes the request
 //! unauthorized unless another is good; a request without any is anonymous.
 
@@ -299,7 +299,7 @@ impl Authenticator {
         if let Some(found) = self.cache.get(token, audiences, now_unix_seconds) {
             return Ok(found);
         }
-        // The reference asks its loopback tokens first, and they know no other.
+        // kube-apiserver asks its loopback tokens first, and they know no other.
         let mut error = AuthenticationError { errors: vec![INVALID_BEARER_TOKEN.to_owned()] };
         let external = self.external.iter().map(|external| external as &dyn TokenAuthenticator);
         for authenticator in self.tokens.iter().map(Box::as_ref).chain(external) {

@@ -1,6 +1,6 @@
 //! Tokens that were good a moment ago are good without another look (upstream: ten seconds).
 //!
-//! So a deleted service account's token lives a little longer, as in the reference, and signatures
+//! So a deleted service account's token lives a little longer, as in kube-apiserver, and signatures
 //! are verified once and not with each request.
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! The static tokens of `--token-auth-file` (spec: apimachinery 5.1).
+//! The static tokens of `--token-auth-file`.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

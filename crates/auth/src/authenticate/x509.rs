@@ -1,4 +1,4 @@
-//! Users from client certificates that TLS has verified (spec: apimachinery 5.1).
+//! Users from client certificates that TLS has verified.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! The refusal that clients read (spec: apimachinery 5.2).
+//! The refusal that clients read.
 
 use std::fmt;
 

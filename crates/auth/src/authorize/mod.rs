@@ -1,4 +1,4 @@
-//! May they? Authorizers, how several are joined, and the refusal (spec: apimachinery 5.2, 5.5).
+//! May they? Authorizers, how several are joined, and the refusal.
 
 mod attributes;
 mod forbidden;

@@ -16,7 +16,7 @@ pub enum AuthorizationMode {
     AlwaysAllow,
     /// Nobody may do anything.
     AlwaysDeny,
-    /// What kubelets may do (spec: apimachinery 5.7).
+    /// What kubelets may do.
     Node,
     /// Roles and bindings.
     Rbac,

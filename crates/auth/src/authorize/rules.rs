@@ -1,4 +1,4 @@
-//! What a user may do, for `SelfSubjectRulesReview` (spec: apimachinery 5.4).
+//! What a user may do, for `SelfSubjectRulesReview`.
 
 use serde::Serialize;
 

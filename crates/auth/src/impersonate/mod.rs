@@ -1,4 +1,4 @@
-//! Acting as somebody else (spec: apimachinery 5.6).
+//! Acting as somebody else.
 //!
 //! Two kinds of permission exist. The classic one is verb `impersonate` on whoever is meant. The
 //! constrained ones ask for verb `impersonate:<mode>` on whoever is meant, and besides for

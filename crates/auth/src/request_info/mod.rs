@@ -1,5 +1,4 @@
-//! What a request asks for, read from its method, path and query alone (spec: apimachinery 0.1,
-//! apf 3.1; upstream: `RequestInfoFactory`).
+//! What a request asks for, read from its method, path and query alone.
 
 mod query;
 #[cfg(test)]
@@ -37,7 +36,7 @@ pub struct RequestInfo {
     pub label_selector: String,
 }
 
-/// Which of the two in-flight limits a request counts against (spec: apf 8.8).
+/// Which of the two in-flight limits a request counts against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum MutatingKind {
     /// `get`, `list` and `watch`.
@@ -96,7 +95,7 @@ impl RequestInfo {
         Ok(info)
     }
 
-    /// Whether the request may last as long as its client likes (spec: apf 8.2): it has no
+    /// Whether the request may last as long as its client likes: it has no
     /// deadline, and flow control lets it pass unless it is a watch.
     #[must_use]
     pub fn is_long_running(&self) -> bool {
@@ -105,7 +104,7 @@ impl RequestInfo {
             || (!self.is_resource_request && self.path.starts_with("/debug/pprof/"))
     }
 
-    /// Whether API Priority and Fairness classifies the request (spec: apf 8.2).
+    /// Whether API Priority and Fairness classifies the request.
     #[must_use]
     pub fn is_subject_to_flow_control(&self) -> bool {
         self.verb == "watch" || !self.is_long_running()

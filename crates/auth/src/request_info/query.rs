@@ -46,7 +46,7 @@ fn is_path_segment(name: &str) -> bool {
     !name.is_empty() && name != "." && name != ".." && !name.contains(['/', '%'])
 }
 
-/// The fields that a selector requires to equal a value, sorted as the reference sorts them; `None`
+/// The fields that a selector requires to equal a value, sorted as kube-apiserver sorts them; `None`
 /// if it is no selector.
 fn field_requirements(selector: &str) -> Option<Vec<(String, String)>> {
     let mut terms = split_terms(selector);

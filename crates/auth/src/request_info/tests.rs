@@ -103,7 +103,7 @@ fn paths_are_decoded_before_they_are_split() {
     assert_eq!(resolve("GET", "/%zz"), Err(RequestInfoError::BadEscape(BadEscape)));
 }
 
-/// The reference tells those who may not that they cannot list the resource "v1" of that group.
+/// kube-apiserver tells those who may not that they cannot list the resource "v1" of that group.
 #[test]
 fn a_version_may_be_an_empty_part_of_the_path() {
     let info = resolve("GET", "/apis/flowcontrol.apiserver.k8s.io//v1").unwrap();

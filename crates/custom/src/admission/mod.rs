@@ -1,5 +1,4 @@
-//! Expressions that look at requests: the match conditions of webhooks, and admission policies
-//! (spec: apimachinery 2.15).
+//! Expressions that look at requests: the match conditions of webhooks, and admission policies.
 
 mod frame;
 mod mutations;
@@ -227,7 +226,7 @@ mod tests {
             "request.operation == 'CREATE' && request.userInfo.username.startsWith('ali')",
             "'dev' in request.userInfo.groups && !request.dryRun",
             "request.resource.resource == 'pods'",
-            // The reference shows conditions no namespace.
+            // kube-apiserver shows conditions no namespace.
             "namespaceObject == null",
             "!has(object.spec)",
         ] {

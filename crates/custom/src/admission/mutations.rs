@@ -1,4 +1,4 @@
-//! What a MutatingAdmissionPolicy makes of an object (spec: apimachinery 6.2).
+//! What a MutatingAdmissionPolicy makes of an object.
 
 use serde_json::{Map, Value as Json};
 

@@ -1,5 +1,5 @@
 //! What expressions of a policy would have against the types of the objects that it is about. A
-//! policy works without: its author is told (spec: apimachinery 6.2).
+//! policy works without: its author is told.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! `authorizer` in expressions: what the sender of a request may do (spec: apimachinery 2.15).
+//! `authorizer` in expressions: what the sender of a request may do.
 
 use std::fmt;
 use std::sync::Arc;

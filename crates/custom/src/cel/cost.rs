@@ -1,7 +1,7 @@
 //! What expressions cost: an estimate when they are compiled, the truth when they are evaluated. Both
 //! count the same things; only the sizes of values differ.
 //!
-//! Estimates are the reference's, so that the same rules are refused, and like those they are no upper
+//! Estimates are kube-apiserver's, so that the same rules are refused, and like those they are no upper
 //! bound: `''.split(',')` is taken to have no item, and has one. Only the limit of an evaluation protects.
 
 /// The size of what has no known bound.

@@ -45,7 +45,7 @@ impl Bracketed {
     }
 }
 
-/// Says why an expression is too deep, in the reference's words; `None` if it is not.
+/// Says why an expression is too deep, in kube-apiserver's words; `None` if it is not.
 pub(super) fn problem(text: &str) -> Option<&'static str> {
     let mut scan = Scan { rest: text.chars().peekable(), open: vec![Bracketed::default()] };
     while let Some(character) = scan.rest.next() {
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn brackets_and_chains_may_have_as_many_levels_as_in_the_reference() {
+    fn brackets_and_chains_may_have_as_many_levels_as_in_kube_apiserver() {
         let nested = Some("expression recursion limit exceeded: 250");
         let long = Some("max recursion depth exceeded");
         for (before, middle, after, most, problem) in [

@@ -1,6 +1,6 @@
 //! What an evaluation really does, beside what it costs.
 //!
-//! Costs are the reference's, so that the same rules are refused. They do not see all: to compare two
+//! Costs are kube-apiserver's, so that the same rules are refused. They do not see all: to compare two
 //! lists costs by their length, whatever is in them. So those who walk or copy values count steps,
 //! each about eight bytes' worth, and an evaluation ends when it took too many. The count is the
 //! thread's, because values and functions know no evaluator.

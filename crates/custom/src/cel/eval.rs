@@ -18,7 +18,7 @@ pub(super) fn bounded(size: usize) -> Result<(), EvalError> {
     if size > RESULT_SIZE_MAX { Err(EvalError::TooCostly) } else { Ok(()) }
 }
 
-/// Why an expression has no value, in the reference's words.
+/// Why an expression has no value, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
     /// It cost more than it may.

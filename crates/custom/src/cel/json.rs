@@ -23,7 +23,7 @@ impl Value<'_> {
             Self::Int(number) => Json::from(*number),
             Self::Uint(number) => Json::from(*number),
             Self::Double(number) => match Number::from_f64(*number) {
-                // The reference writes whole numbers without a fraction.
+                // kube-apiserver writes whole numbers without a fraction.
                 Some(_) if number.fract() == 0.0 && number.abs() <= SAFE_MAX as f64 => {
                     Json::from(*number as i64)
                 }

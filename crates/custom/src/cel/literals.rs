@@ -119,7 +119,7 @@ impl Checker<'_> {
                 }
             }
         }
-        // The reference looks into a set, for nothing.
+        // kube-apiserver looks into a set, for nothing.
         if let (Model::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
             return Expr::Call(native, args, Model::Free);
         }

@@ -1,5 +1,5 @@
 //! Objects that expressions make: `Object{spec: Object.spec{replicas: 3}}` and
-//! `JSONPatch{op: "remove", path: "/spec"}` (spec: apimachinery 6.2).
+//! `JSONPatch{op: "remove", path: "/spec"}`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
 //! Expressions in CEL, as Kubernetes has them: read by crate `cel`, whose grammar and macros are the
-//! standard's; checked, estimated and evaluated here, because the reference knows the types of what
+//! standard's; checked, estimated and evaluated here, because kube-apiserver knows the types of what
 //! expressions look at, refuses what may cost too much, and stops what does.
 //!
 //! What is not known here is refused when an expression is compiled, never ignored.

@@ -57,7 +57,7 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
     }
 }
 
-/// What comes of sorting so many items: as many as comparisons, says the reference.
+/// What comes of sorting so many items: as many as comparisons, says kube-apiserver.
 pub(super) fn of_sorted(item: &Type, size: u64) -> Type {
     Type::list(item.clone(), size.saturating_mul(size))
 }

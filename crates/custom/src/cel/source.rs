@@ -12,7 +12,7 @@ use super::wording;
 /// Enough for an expression of the greatest depth, without optimizations. Only what is used is taken.
 const STACK_BYTES: usize = 64 << 20;
 
-/// Reads an expression. Problems are worded by the grammar, which is the reference's.
+/// Reads an expression. Problems are worded by the grammar, which is kube-apiserver's.
 pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     if let Some(problem) = depth::problem(text) {
         return Err(format!("ERROR: <input>:-1:0: {problem}"));

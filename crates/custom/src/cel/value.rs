@@ -93,7 +93,7 @@ pub struct Url {
     pub(super) query: String,
 }
 
-/// What is said of a value that is not of its type, in the words of the reference's language.
+/// What is said of a value that is not of its type, in the words of kube-apiserver's language.
 fn unexpected(expected: &Type, found: &Json) -> EvalError {
     let expected = match expected {
         Type::Bool => "bool",

@@ -1,4 +1,4 @@
-//! Syntax errors in the reference's words. Its parser is generated from the same grammar, but what it
+//! Syntax errors in kube-apiserver's words. Its parser is generated from the same grammar, but what it
 //! expects after a whole operand is only what its rule goes on with, not every operator.
 
 use ::cel::ParseError;
@@ -26,7 +26,7 @@ const LITERALS: [&str; 3] = ["true", "false", "null"];
 /// Macros that are told of in other words than the rest: they need an identifier.
 const IDENTIFYING: [&str; 2] = [".map", ".filter"];
 
-/// The errors as the reference words them, and in its order.
+/// The errors as kube-apiserver words them, and in its order.
 pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
     // Brackets that are no tokens are not open, nor are those of which the end is missing.
     let mut read = text.to_owned();
@@ -70,7 +70,7 @@ fn blank(text: &mut String, start: usize, part: &str) {
     }
 }
 
-/// An error after what was read before, if the reference has other words for it.
+/// An error after what was read before, if kube-apiserver has other words for it.
 fn worded(before: &str, problem: &str) -> Option<String> {
     expected_next(before, problem)
         .or_else(|| literal_as_field(problem))

@@ -82,7 +82,7 @@ fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
 }
 
 fn validate_service(errors: &mut ErrorList, service: &Value, path: &Path) {
-    // The reference takes one for the other.
+    // kube-apiserver takes one for the other.
     for (member, named) in [("name", "namespace"), ("namespace", "name")] {
         if service.text(member).is_empty() {
             errors.push(Error::required(&path.child(named), ""));

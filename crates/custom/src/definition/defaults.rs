@@ -1,4 +1,4 @@
-//! Defaults are values that their own schema allows and knows in full (spec: apimachinery 9.2).
+//! Defaults are values that their own schema allows and knows in full.
 
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};

@@ -4,7 +4,7 @@ use serde_json::Value;
 
 use crate::value::Members;
 
-/// Why a text is no path of a field, in the reference's words.
+/// Why a text is no path of a field, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FieldPathError {
     #[error("does not refer to a valid field")]

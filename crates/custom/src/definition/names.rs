@@ -12,7 +12,7 @@ const LABEL: &str = "a DNS-1035 label must consist of lower case alphanumeric ch
                      '[a-z]([-a-z0-9]*[a-z0-9])?')";
 const LABEL_BYTES_MAX: usize = 63;
 
-/// What is wrong with a DNS-1035 label, in the reference's words; nothing if it is one.
+/// What is wrong with a DNS-1035 label, in kube-apiserver's words; nothing if it is one.
 #[must_use]
 pub fn label_problem(text: &str) -> String {
     let first: String = text.chars().take(LABEL_BYTES_MAX).collect();

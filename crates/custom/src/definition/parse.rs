@@ -118,6 +118,6 @@ fn columns(columns: &[Value]) -> Vec<Column> {
             path: JsonPath::parse(path),
         }
     };
-    // The reference gives up at the first path that it cannot read.
+    // kube-apiserver gives up at the first path that it cannot read.
     columns.iter().map(column).take_while(|column| column.path.is_valid()).collect()
 }

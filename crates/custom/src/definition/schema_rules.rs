@@ -1,5 +1,4 @@
-//! What a schema must not say, beyond being structural, and whether its rules compile (spec:
-//! apimachinery 9.2).
+//! What a schema must not say, beyond being structural, and whether its rules compile.
 
 use std::cmp::Reverse;
 
@@ -261,7 +260,7 @@ fn over_budget(name: &str, cost: u64, max: u64) -> String {
     )
 }
 
-/// A rule as the reference's program sees it.
+/// A rule as kube-apiserver's program sees it.
 fn shown(rule: &Value) -> Shown {
     Shown::json(&json!({
         "Rule": rule.text("rule"),

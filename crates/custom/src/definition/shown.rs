@@ -1,4 +1,4 @@
-//! Schemas as the reference's messages show them: by its own names, with all that is not said.
+//! Schemas as kube-apiserver's messages show them: by its own names, with all that is not said.
 
 use serde_json::{Map, Value, json};
 

@@ -1,5 +1,5 @@
 //! Whether a schema is structural: every value has a type, and what stands inside `allOf` and its
-//! like only narrows what stands outside (spec: apimachinery 9.2).
+//! like only narrows what stands outside.
 
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};

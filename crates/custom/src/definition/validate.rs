@@ -1,4 +1,4 @@
-//! What makes a definition invalid, in the reference's words and order (spec: apimachinery 9.2).
+//! What makes a definition invalid, in kube-apiserver's words and order.
 
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -89,7 +89,7 @@ fn validate_preserve(errors: &mut ErrorList, spec: &Value) {
     }
 }
 
-/// What may be written once for all versions the reference's program keeps in one place, and errors
+/// What may be written once for all versions kube-apiserver's program keeps in one place, and errors
 /// name that place.
 struct Shared<'d> {
     versions: &'d [Value],
@@ -300,7 +300,7 @@ fn validate_root(errors: &mut ErrorList, schema: &Value, path: &Path) {
     }
 }
 
-/// A version as the reference's program sees it, with what all versions share taken out.
+/// A version as kube-apiserver's program sees it, with what all versions share taken out.
 fn shown_version(version: &Value) -> Value {
     json!({
         "Name": version.text("name"),

@@ -1,4 +1,4 @@
-//! `x-kubernetes-validations`: rules in CEL at the places of a schema (spec: apimachinery 9.3).
+//! `x-kubernetes-validations`: rules in CEL at the places of a schema.
 
 mod run;
 #[cfg(test)]

@@ -21,7 +21,7 @@ const DATE_TIME_BYTES_MIN: u64 = 21;
 /// The type of a schema's values, and the fewest bytes that one takes; `None` if expressions do not
 /// see them.
 pub(super) fn of(node: &Node, is_object: bool) -> Option<(Type, u64)> {
-    // Messages show the name, in which the reference has a number that differs each time.
+    // Messages show the name, in which kube-apiserver has a number that differs each time.
     static NEXT: AtomicU32 = AtomicU32::new(1);
     let number = NEXT.fetch_add(1, Ordering::Relaxed);
     named(&format!("selfType{number}"), node, is_object)
@@ -83,7 +83,7 @@ fn map(name: &str, node: &Node, schema: &Node) -> Option<(Type, u64)> {
     let (value, bytes_min) = named(&format!("{name}.@elem"), schema, schema.embedded)?;
     let fitting = (REQUEST_BYTES_MAX - BRACKETS_BYTES) / (bytes_min + 6);
     let max = bound(node.limits.max_properties).unwrap_or(fitting);
-    // Nothing can bound keys, and the reference takes them for empty.
+    // Nothing can bound keys, and kube-apiserver takes them for empty.
     let key = Type::Text(0);
     Some((Type::Map(Arc::new(MapType { key, value, max })), BRACKETS_BYTES))
 }

@@ -81,7 +81,7 @@ fn key_text(value: &Value) -> String {
     }
 }
 
-/// Whether a value is what it was. In objects the reference only compares what the schema knows: one in
+/// Whether a value is what it was. In objects kube-apiserver only compares what the schema knows: one in
 /// which there is anything else counts as changed.
 pub(crate) fn is_unchanged(node: &Node, value: &Value, old: &Value) -> bool {
     match (value, old) {

@@ -1,4 +1,4 @@
-//! Filling in what was left out (spec: apimachinery 9.3).
+//! Filling in what was left out.
 
 use serde_json::{Map, Value};
 

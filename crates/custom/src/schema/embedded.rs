@@ -1,4 +1,4 @@
-//! Objects inside objects have a type and metadata (spec: apimachinery 9.3).
+//! Objects inside objects have a type and metadata.
 
 use api::decode::{Tree, decode};
 use api::meta::ObjectMeta;

@@ -1,4 +1,4 @@
-//! What sets and list maps promise: that no item comes twice (spec: apimachinery 9.3).
+//! What sets and list maps promise: that no item comes twice.
 
 use std::collections::BTreeMap;
 

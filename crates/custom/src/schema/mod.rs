@@ -90,7 +90,7 @@ impl Schema {
 
     /// Takes away what the schema does not know, but nothing of `apiVersion`, `kind` and `metadata` of
     /// the object itself. Gives the paths of what was taken, such as `spec.bogus` or
-    /// `spec.items[0].x`, in the order in which the reference names them: `unknown field "spec.bogus"`.
+    /// `spec.items[0].x`, in the order in which kube-apiserver names them: `unknown field "spec.bogus"`.
     pub fn prune(&self, object: &mut Value) -> Vec<String> {
         prune::prune(&self.root, object, true)
     }

@@ -1,4 +1,4 @@
-//! The schema as clients are told of it (spec: apimachinery 9.3).
+//! The schema as clients are told of it.
 
 use serde_json::{Map, Value, json};
 

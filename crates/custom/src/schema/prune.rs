@@ -1,4 +1,4 @@
-//! Taking away what the schema does not know (spec: apimachinery 9.3).
+//! Taking away what the schema does not know.
 
 use std::collections::BTreeSet;
 

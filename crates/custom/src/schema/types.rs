@@ -1,5 +1,5 @@
-//! The schema as a table, for those who read objects by tables: server-side apply and the books of
-//! managed fields (spec: apimachinery 2.11).
+//! The schema as a table, for those who read objects by tables: server-side apply and managedFields of
+//! managed fields.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub(super) fn type_def(kind: KindName<'_>, node: &Node) -> TypeDef {
 struct Scope {
     /// The value is an object with metadata.
     is_object: bool,
-    /// What is not declared is kept somewhere above; the reference takes that for all below.
+    /// What is not declared is kept somewhere above; kube-apiserver takes that for all below.
     open: bool,
 }
 
@@ -93,7 +93,7 @@ fn shape(name: &str, openapi_name: &str, node: &Node, open: bool) -> Shape {
         shape(name, &openapi_name, node, open)
     };
     match node.kind {
-        // To the reference, text of a format may be written otherwise as well.
+        // To kube-apiserver, text of a format may be written otherwise as well.
         Some(Kind::String) if node.format.as_ref().is_some_and(|format| format.name != "byte") => {
             Shape::IntOrString
         }

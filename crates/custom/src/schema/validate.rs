@@ -1,5 +1,4 @@
-//! Whether a value is one of its schema, in the words of the reference's library (spec: apimachinery
-//! 9.3).
+//! Whether a value is one of its schema, in the words of kube-apiserver's library.
 
 mod numbers;
 mod result;
@@ -124,7 +123,7 @@ fn checks(node: &Node, value: &Value, old: Old<'_>, place: &Place) -> Outcome {
     outcome
 }
 
-/// The reference's name of a value's type.
+/// kube-apiserver's name of a value's type.
 fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "null",
@@ -163,7 +162,7 @@ fn check_type(node: &Node, value: &Value, place: &Place) -> Option<Error> {
         node.kind.is_some_and(|kind| has_type(kind, value))
     };
     if let Some(format) = &node.format {
-        // With a format, the reference's library says nothing about the type of text and lists.
+        // With a format, kube-apiserver's library says nothing about the type of text and lists.
         let is_sequence = value.is_string() || value.is_array();
         let is_numeric =
             node.int_or_string || matches!(node.kind, Some(Kind::Integer | Kind::Number));
@@ -182,7 +181,7 @@ fn check_type(node: &Node, value: &Value, place: &Place) -> Option<Error> {
     (!fits).then(|| place.wrong_type(expected, type_name(value)))
 }
 
-/// Whether a value is an allowed one. The reference's library turns numbers into those of the kind that
+/// Whether a value is an allowed one. kube-apiserver's library turns numbers into those of the kind that
 /// is allowed before it compares them, which cuts off fractions.
 fn is_one_of(allowed: &Value, value: &Value) -> bool {
     match (allowed, value) {

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn too_little_and_too_much_is_told_in_the_references_words() {
+    fn too_little_and_too_much_is_told_in_kube_apiservers_words() {
         let container = |member: &str, amount: &str| {
             let mut item = json!({"type": "Container"});
             item[member] = json!({"cpu": amount});

@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn what_there_is_no_room_for_is_refused_in_the_references_words() {
+    fn what_there_is_no_room_for_is_refused_in_kube_apiservers_words() {
         let quota = quota(
             &json!({"pods": "1", "requests.memory": "1Gi", "requests.cpu": "9"}),
             &json!({"pods": "1", "requests.memory": "512Mi", "requests.cpu": "1"}),

@@ -1,4 +1,4 @@
-//! The older versions of flow control (spec: validation 15). They differ in the shares of limited
+//! The older versions of flow control. They differ in the shares of limited
 //! priority levels, which in them are a plain number that cannot be left out.
 
 use api::flowcontrol::{GROUP, v1};

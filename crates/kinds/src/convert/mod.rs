@@ -1,5 +1,4 @@
-//! Kinds that are served in more than one version: how an object is written in another
-//! (spec: apimachinery 2.3, validation 15). One version is the hub, in which objects are stored.
+//! Kinds that are served in more than one version: how an object is written in another. One version is the hub, in which objects are stored.
 
 mod autoscaling;
 mod events;
@@ -33,7 +32,7 @@ pub fn of(group: &str, version: &str, kind: &str) -> Option<Conversion> {
     }
 }
 
-/// An annotation that only says what the reference keeps elsewhere. Whoever asks for metadata alone, or
+/// An annotation that only says what kube-apiserver keeps elsewhere. Whoever asks for metadata alone, or
 /// for a Table, does not get it.
 #[must_use]
 pub fn derived_annotation(group: &str, kind: &str) -> Option<&'static str> {

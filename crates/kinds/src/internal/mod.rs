@@ -1,4 +1,4 @@
-//! How the reference shows what may not change: as its program keeps it, under the names of that
+//! How kube-apiserver shows what may not change: as its program keeps it, under the names of that
 //! program's fields, with all of them there.
 //!
 //! `types.txt` has a line for each type: its name, then its fields in order. `Containers:Container` holds

@@ -400,7 +400,7 @@ mod tests {
     }
 
     #[test]
-    fn every_listed_kind_is_one_that_the_reference_has() {
+    fn every_listed_kind_is_one_that_kube_apiserver_has() {
         let mut served = BTreeSet::new();
         for group in openapi::recorded::groups() {
             let resources = group.versions.into_iter().flat_map(|version| version.resources);

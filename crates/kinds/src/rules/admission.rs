@@ -68,7 +68,7 @@ fn validate_webhook(errors: &mut ErrorList, webhook: &Value, path: &Path) {
 
 /// A service that is called: by a port that can be, and a path of names.
 fn validate_service(errors: &mut ErrorList, service: &Value, path: &Path) {
-    // The reference tells of each as if it were the other.
+    // kube-apiserver tells of each as if it were the other.
     for (member, told) in [("namespace", "name"), ("name", "namespace")] {
         if service.is_blank(member) {
             errors.push(Error::required(&path.child(told), ""));
@@ -232,7 +232,7 @@ fn validate_resources(errors: &mut ErrorList, rule: &Value, path: &Path) {
             continue;
         }
         let Some((resource, part)) = text.split_once('/') else {
-            // The reference looks at the last one only.
+            // kube-apiserver looks at the last one only.
             has_plain = text != "*";
             continue;
         };

@@ -51,7 +51,7 @@ pub(crate) fn create(object: &Value, errors: &mut ErrorList) {
             validate_behavior(errors, rules, &path.child("behavior").child(direction));
         }
     }
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     if let Some(min) = min.filter(|min| *min < 0) {
         errors.push(Error::invalid(&path.child("minReplicas"), min, checks::NOT_NEGATIVE));
     }

@@ -211,7 +211,7 @@ fn validate_cron_job(object: &Value, errors: &mut ErrorList) {
     }
     let limits = ["successfulJobsHistoryLimit", "failedJobsHistoryLimit"];
     checks::not_negative(errors, spec, &path, &limits);
-    // Found by a declared rule, which the reference looks at last.
+    // Found by a declared rule, which kube-apiserver looks at last.
     checks::required(errors, spec, &path, "schedule");
 }
 

@@ -123,7 +123,7 @@ pub(super) fn immutable(
     immutable_of_type(errors, object, old, path, (member, ""));
 }
 
-/// The same, shown as the reference keeps values of a type.
+/// The same, shown as kube-apiserver keeps values of a type.
 pub(super) fn immutable_of_type(
     errors: &mut ErrorList,
     object: &Value,

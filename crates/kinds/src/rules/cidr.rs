@@ -1,4 +1,4 @@
-//! Addresses and networks as the reference reads them.
+//! Addresses and networks as kube-apiserver reads them.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -11,7 +11,7 @@ const NO_CIDR: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8
 ///
 /// # Errors
 ///
-/// What is wrong with it, in the reference's words.
+/// What is wrong with it, in kube-apiserver's words.
 pub(super) fn address(text: &str) -> Result<IpAddr, &'static str> {
     match lenient(text).ok_or(NO_ADDRESS)? {
         (_, true) => Err("must not have leading 0s"),
@@ -29,7 +29,7 @@ pub(super) fn is_no_address(text: &str) -> bool {
 ///
 /// # Errors
 ///
-/// What is wrong with it, in the reference's words.
+/// What is wrong with it, in kube-apiserver's words.
 pub(super) fn canonical_address(text: &str) -> Result<IpAddr, String> {
     let address = address(text)?;
     must_read(text, &address.to_string())?;
@@ -40,7 +40,7 @@ pub(super) fn canonical_address(text: &str) -> Result<IpAddr, String> {
 ///
 /// # Errors
 ///
-/// What is wrong with it, in the reference's words.
+/// What is wrong with it, in kube-apiserver's words.
 pub(super) fn network(text: &str) -> Result<(IpAddr, u8), &'static str> {
     let (address, length, has_zeros) = parts(text).ok_or(NO_CIDR)?;
     if has_zeros {
@@ -68,7 +68,7 @@ pub(super) fn lenient_network(text: &str) -> Option<(IpAddr, u8)> {
 ///
 /// # Errors
 ///
-/// What is wrong with it, in the reference's words.
+/// What is wrong with it, in kube-apiserver's words.
 pub(super) fn canonical(text: &str) -> Result<(), String> {
     let (address, length) = network(text)?;
     must_read(text, &format!("{address}/{length}"))
@@ -124,7 +124,7 @@ fn lenient(text: &str) -> Option<(IpAddr, bool)> {
 mod tests {
     use super::*;
 
-    /// As the reference answers.
+    /// As kube-apiserver answers.
     #[test]
     fn a_network_is_written_in_one_way() {
         for text in ["10.0.0.0/8", "0.0.0.0/0", "2001:db8::/64", "::/0", "10.0.0.1/32"] {
@@ -146,7 +146,7 @@ mod tests {
         }
     }
 
-    /// As the reference answers.
+    /// As kube-apiserver answers.
     #[test]
     fn an_address_has_no_zeros_in_front_and_is_of_one_family() {
         for text in ["10.0.0.1", "0.0.0.0", "2001:DB8::1"] {

@@ -1,4 +1,4 @@
-//! Containers, in the order in which the reference looks at them.
+//! Containers, in the order in which kube-apiserver looks at them.
 
 use std::collections::BTreeSet;
 

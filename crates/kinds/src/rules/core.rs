@@ -96,7 +96,7 @@ pub(crate) fn create_secret(object: &Value, errors: &mut ErrorList) {
             }
         }
     }
-    // The reference forgot to fill in this path.
+    // kube-apiserver forgot to fill in this path.
     let odd_path = Path::new("data[%s]");
     match secret_type {
         "kubernetes.io/service-account-token" => {
@@ -165,7 +165,7 @@ pub(crate) fn create_node(object: &Value, errors: &mut ErrorList) {
 
 fn validate_taints(object: &Value, errors: &mut ErrorList) {
     let taints = object.member("spec").items("taints");
-    // The reference tells of them as if they were metadata.
+    // kube-apiserver tells of them as if they were metadata.
     let path = Path::new("metadata").child("taints");
     let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {

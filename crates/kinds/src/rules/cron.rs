@@ -28,7 +28,7 @@ const WORDS: [&str; 7] =
 ///
 /// # Errors
 ///
-/// What is wrong with it, in the words of the reference.
+/// What is wrong with it, in the words of kube-apiserver.
 pub(super) fn check(schedule: &str) -> Result<(), String> {
     if schedule.is_empty() {
         return Err("empty spec string".to_owned());

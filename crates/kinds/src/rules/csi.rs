@@ -22,7 +22,7 @@ const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 /// The rules of a driver.
 pub(crate) fn create_driver(driver: &Value, errors: &mut ErrorList) {
     let (spec, path) = (driver.member("spec"), Path::new("spec"));
-    // The names in errors are the reference's, also where they are not those of the members.
+    // The names in errors are kube-apiserver's, also where they are not those of the members.
     for (member, told) in [
         ("attachRequired", "attachedRequired"),
         ("podInfoOnMount", "podInfoOnMount"),
@@ -115,7 +115,7 @@ pub(crate) fn create_node(node: &Value, errors: &mut ErrorList) {
     }
 }
 
-/// The reference tells of keys as if they were the driver.
+/// kube-apiserver tells of keys as if they were the driver.
 fn validate_topology(errors: &mut ErrorList, driver: &Value, path: &Path) {
     let mut keys = BTreeSet::new();
     for key in driver.items("topologyKeys").iter().filter_map(Value::as_str) {
@@ -165,7 +165,7 @@ pub(crate) fn create_attachment(attachment: &Value, errors: &mut ErrorList) {
         let (text, path) = (spec.member("source").text(name), path.child("source").child(name));
         checks::each_message(errors, &path, text, format::dns_subdomain(text, Unit::Characters));
     }
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     driver_name(errors, spec, &path, "attacher");
 }
 

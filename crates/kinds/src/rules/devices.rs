@@ -15,7 +15,7 @@ const DRIVER_CHARACTERS_MAX: usize = 63;
 const NO_REQUEST: &str = "must be the name of a request in the claim or the name of a request and a \
     subrequest separated by '/'";
 
-/// What is wrong, and what declared rules find, which the reference looks at last.
+/// What is wrong, and what declared rules find, which kube-apiserver looks at last.
 #[derive(Default)]
 struct Found {
     first: ErrorList,

@@ -70,7 +70,7 @@ pub(super) fn validate_all_of(errors: &mut ErrorList, container: &Value, path: &
             1 => continue,
             _ => "may not have more than one field specified at a time",
         };
-        // The reference does not say in which source.
+        // kube-apiserver does not say in which source.
         errors.push(Error::invalid(path, "", detail));
     }
 }

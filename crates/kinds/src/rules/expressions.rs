@@ -1,5 +1,4 @@
-//! Conditions of webhooks and admission policies: what does not compile is refused
-//! (spec: apimachinery 2.15).
+//! Conditions of webhooks and admission policies: what does not compile is refused.
 
 use std::collections::BTreeSet;
 

@@ -28,7 +28,7 @@ pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     if spec.text("completionMode") == "Indexed" {
         validate_success(errors, spec, &path.child("rules"));
     } else {
-        // The reference shows its own names of the members.
+        // kube-apiserver shows its own names of the members.
         let rules = success.items("rules").iter().map(|rule| {
             json!({"SucceededIndexes": rule.member("succeededIndexes"),
                 "SucceededCount": rule.member("succeededCount")})

@@ -177,7 +177,7 @@ pub(crate) fn create_ingress_class(class: &Value, errors: &mut ErrorList) {
         path_segment(errors, parameters, &path, member);
     }
     validate_scope(errors, parameters, &path);
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     for member in ["kind", "name"] {
         checks::required(errors, parameters, &path, member);
     }
@@ -311,7 +311,7 @@ fn validate_peer(errors: &mut ErrorList, peer: &Value, path: &Path) {
     }
 }
 
-/// Found by declared rules, which the reference looks at last.
+/// Found by declared rules, which kube-apiserver looks at last.
 fn blocks_have_ranges(errors: &mut ErrorList, spec: &Value, path: &Path) {
     for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
         for (index, rule) in spec.items(direction).iter().enumerate() {
@@ -386,7 +386,7 @@ fn validate_slice(slice: &Value, errors: &mut ErrorList) {
             checks::each_message(errors, &path.child("appProtocol"), protocol, wrong);
         }
     }
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     for (index, endpoint) in endpoints.iter().enumerate() {
         checks::required(errors, endpoint, &Path::new("endpoints").index(index), "addresses");
     }

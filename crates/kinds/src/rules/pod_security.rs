@@ -62,7 +62,7 @@ fn validate_seccomp(errors: &mut ErrorList, profile: &Value, path: &Path) {
         }
         (true, true) => volume::relative(errors, &at, text),
         (false, true) => {
-            // The reference shows the profile, by its own names of the members.
+            // kube-apiserver shows the profile, by its own names of the members.
             let shown = json!({"Type": profile.text("type"), "LocalhostProfile": text});
             let detail = "can only be set when seccomp type is Localhost";
             errors.push(Error::invalid(&at, Shown::json(&shown), detail));

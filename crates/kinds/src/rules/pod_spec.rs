@@ -118,7 +118,7 @@ fn validate_claims(errors: &mut ErrorList, spec: &Value, path: &Path) {
                     specified",
             ),
         };
-        // The reference shows its own names of the members.
+        // kube-apiserver shows its own names of the members.
         let shown = json!({"Name": name, "ResourceClaimName": claim.member(sources[0]),
             "ResourceClaimTemplateName": claim.member(sources[1])});
         errors.extend(detail.map(|detail| Error::invalid(&path, Shown::json(&shown), detail)));

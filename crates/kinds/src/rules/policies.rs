@@ -1,5 +1,4 @@
-//! Admission policies, those that refuse and those that change, and their bindings
-//! (spec: apimachinery 2.15, 6.2).
+//! Admission policies, those that refuse and those that change, and their bindings.
 
 use std::collections::BTreeSet;
 
@@ -158,7 +157,7 @@ fn check_named_rule(errors: &mut ErrorList, rule: &Value, path: &Path) {
     validate_rule(errors, rule, path);
 }
 
-/// Whether only what can be changed is to be changed. The reference does not say in which rule.
+/// Whether only what can be changed is to be changed. kube-apiserver does not say in which rule.
 fn check_operations(errors: &mut ErrorList, matched: &Value, path: &Path) {
     let rules = matched.items("resourceRules").iter();
     for operation in rules.flat_map(|rule| rule.items("operations")) {
@@ -259,7 +258,7 @@ fn check_validation(
 fn check_annotations(errors: &mut ErrorList, policy: &Value, path: &Path, problems: &Problems<'_>) {
     let list = policy.member("spec").items("auditAnnotations");
     if list.len() > ANNOTATIONS_MAX {
-        // The reference shows its own names of the members.
+        // kube-apiserver shows its own names of the members.
         let shown = list.iter().map(|each| {
             serde_json::json!({ "Key": each.text("key"),
                 "ValueExpression": each.text("valueExpression") })
@@ -337,7 +336,7 @@ fn check_binding(errors: &mut ErrorList, spec: &Value, path: &Path) {
     check_match_resources(errors, spec.member("matchResources"), &path.child("matchResources"));
 }
 
-/// Found by a declared rule, which the reference looks at last.
+/// Found by a declared rule, which kube-apiserver looks at last.
 fn names_a_policy(errors: &mut ErrorList, spec: &Value) {
     checks::required(errors, spec, &Path::new("spec"), "policyName");
 }

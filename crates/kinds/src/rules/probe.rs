@@ -107,7 +107,7 @@ fn validate_http_get(errors: &mut ErrorList, get: &Value, path: &Path) {
         let name = header.text("name");
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-".contains(&byte);
         if name.is_empty() || !name.bytes().all(known) {
-            // The reference does not say in which header.
+            // kube-apiserver does not say in which header.
             let path = path.child("httpHeaders");
             let detail = "a valid HTTP header must consist of alphanumeric characters or '-' (e.g. \
                 'X-Header-Name', regex used for validation is '[-A-Za-z0-9]+')";

@@ -97,7 +97,7 @@ fn take<'a>(
     }
 }
 
-/// A volume with files about the pod itself. The reference does not say in which file.
+/// A volume with files about the pod itself. kube-apiserver does not say in which file.
 pub(super) fn downward(errors: &mut ErrorList, source: &Value, path: &Path) {
     volume::validate_mode(errors, source, path, "defaultMode");
     volume::validate_user(errors, source, path, "defaultUser");
@@ -128,7 +128,7 @@ fn downward_file(errors: &mut ErrorList, file: &Value, path: &Path) {
     volume::validate_user(errors, file, path, "user");
 }
 
-/// A token's path is told as one of the volume, in the reference too.
+/// A token's path is told as one of the volume, in kube-apiserver too.
 fn service_account_token(errors: &mut ErrorList, token: &Value, path: &Path, volume_path: &Path) {
     let seconds_path = path.child("expirationSeconds");
     match token.int("expirationSeconds") {

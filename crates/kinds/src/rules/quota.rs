@@ -125,7 +125,7 @@ mod tests {
         errors.iter().map(ToString::to_string).collect()
     }
 
-    /// As the reference answers.
+    /// As kube-apiserver answers.
     #[test]
     fn plain_names_are_those_that_are_counted() {
         for name in ["pods", "cpu", "limits.cpu", "requests.storage", "hugepages-2Mi", "count/x.y"]
@@ -149,7 +149,7 @@ mod tests {
         }
     }
 
-    /// As the reference answers.
+    /// As kube-apiserver answers.
     #[test]
     fn scopes_are_known_fit_what_is_counted_and_go_together() {
         for (hard, scopes, expected) in [

@@ -41,7 +41,7 @@ fn validate_rules(errors: &mut ErrorList, role: &Value, namespaced: bool) {
     for (index, rule) in role.items("rules").iter().enumerate() {
         validate_rule(errors, rule, namespaced, &Path::new("rules").index(index));
     }
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     for (index, rule) in role.items("rules").iter().enumerate() {
         checks::required(errors, rule, &Path::new("rules").index(index), "verbs");
     }
@@ -96,7 +96,7 @@ pub(crate) fn update_cluster_role_binding(binding: &Value, old: &Value, errors: 
 fn same_role(errors: &mut ErrorList, binding: &Value, old: &Value) {
     let role = binding.member("roleRef");
     if role != old.member("roleRef") {
-        // As the reference's program sees it; its declared rule speaks before the handwritten one.
+        // As kube-apiserver's program sees it; its declared rule speaks before the handwritten one.
         let shown = json!({"APIGroup": role.text("apiGroup"), "Kind": role.text("kind"),
             "Name": role.text("name")});
         errors.push(Error::invalid(&Path::new("roleRef"), Shown::json(&shown), checks::IMMUTABLE));
@@ -119,7 +119,7 @@ fn validate_binding(errors: &mut ErrorList, binding: &Value, namespaced: bool) {
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         validate_subject(errors, subject, namespaced, &Path::new("subjects").index(index));
     }
-    // Found by declared rules, which the reference looks at last.
+    // Found by declared rules, which kube-apiserver looks at last.
     for (index, subject) in binding.items("subjects").iter().enumerate() {
         checks::required(errors, subject, &Path::new("subjects").index(index), "name");
     }

@@ -36,7 +36,7 @@ pub(super) fn validate_resizing(
     }
 }
 
-/// The reference does not say in which policy.
+/// kube-apiserver does not say in which policy.
 fn one_of(errors: &mut ErrorList, path: &Path, text: &str, supported: &[&str]) {
     if text.is_empty() {
         errors.push(Error::required(path, ""));

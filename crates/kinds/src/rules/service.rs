@@ -118,7 +118,7 @@ fn validate_balancing(errors: &mut ErrorList, spec: &Value, path: &Path) {
     }
 }
 
-/// From where a balanced service is reached. The reference makes up this one's name.
+/// From where a balanced service is reached. kube-apiserver makes up this one's name.
 fn validate_source_ranges(errors: &mut ErrorList, spec: &Value, path: &Path) {
     let (ranges, path) =
         (spec.items("loadBalancerSourceRanges"), path.child("LoadBalancerSourceRanges"));
@@ -366,7 +366,7 @@ fn validate_endpoint(errors: &mut ErrorList, address: &Value, path: &Path) {
     }
     match read {
         Some(address) => checks::reachable(errors, &ip_path, text, address),
-        // The reference looks twice, and says less the second time.
+        // kube-apiserver looks twice, and says less the second time.
         None if cidr::is_no_address(text) => {
             errors.push(Error::invalid(&ip_path, text, "must be a valid IP address"));
         }

@@ -304,7 +304,7 @@ fn validate_topologies(errors: &mut ErrorList, class: &Value, path: &Path) {
                 errors.push(Error::duplicate(&path.child("key"), key));
             }
         }
-        // The reference compares with as many empty terms as there are terms.
+        // kube-apiserver compares with as many empty terms as there are terms.
         if keys.is_empty() || terms.contains(&keys) {
             errors.push(Error::duplicate(&path, ""));
         }

@@ -77,7 +77,7 @@ pub(super) fn relative(errors: &mut ErrorList, path: &Path, text: &str) {
     no_steps_back(errors, path, text);
 }
 
-/// A path that leads down and does not look like the reference's own files.
+/// A path that leads down and does not look like kube-apiserver's own files.
 pub(super) fn not_reserved(errors: &mut ErrorList, path: &Path, text: &str) {
     relative(errors, path, text);
     if text.starts_with("..") && !text.starts_with("../") {

@@ -130,7 +130,7 @@ pub(super) fn validate(errors: &mut ErrorList, volume: &Value, path: &Path, hold
     let mut first = true;
     for name in order.iter().filter(|name| volume.member(name).is_object()) {
         let (of_members, of_whole) = path_names(name);
-        // Two flexVolumes there cannot be; the reference forgets to look in persistent volumes.
+        // Two flexVolumes there cannot be; kube-apiserver forgets to look in persistent volumes.
         let second_is_fine = holder == Holder::PersistentVolume && *name == "flexVolume";
         if first || second_is_fine {
             let path = path.child(of_members);
@@ -494,7 +494,7 @@ pub(super) fn validate_template_metadata(errors: &mut ErrorList, metadata: &Valu
             && *value != ""
             && *value != 0
     }) {
-        // The reference makes up this one's name.
+        // kube-apiserver makes up this one's name.
         let name = if name == "uid" { "uID" } else { name };
         errors.push(Error::forbidden(&path.child(name), "cannot be set"));
     }

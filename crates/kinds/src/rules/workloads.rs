@@ -56,7 +56,7 @@ fn deployment_strategy(errors: &mut ErrorList, strategy: &Value, path: &Path) {
 pub(crate) fn create_replica_set(object: &Value, errors: &mut ErrorList) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     checks::not_negative(errors, spec, &path, &["replicas", "minReadySeconds"]);
-    // The reference speaks of deployments here, too.
+    // kube-apiserver speaks of deployments here, too.
     required_selector(errors, spec, &path, "deployment");
     replicated_template(errors, spec, &path, "invalid label selector", "ReplicaSet");
 }

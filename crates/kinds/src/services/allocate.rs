@@ -32,7 +32,7 @@ pub struct Free<'a> {
 pub enum Refused {
     /// It asks for something that it cannot have.
     Invalid(ErrorList),
-    /// Nothing is left, in the reference's words.
+    /// Nothing is left, in kube-apiserver's words.
     Exhausted(String),
 }
 

@@ -180,7 +180,7 @@ mod tests {
     /// `service-families.jsonl` holds what Kubernetes 1.37.2 made of services on a cluster with IPv4
     /// and IPv6, and what it said of those that it refused before it gave them addresses.
     #[test]
-    fn services_on_a_cluster_of_two_families_are_settled_as_by_the_reference() {
+    fn services_on_a_cluster_of_two_families_are_settled_as_by_kube_apiserver() {
         let lines = include_str!("../../tests/data/service-families.jsonl").lines();
         for line in lines {
             let case: Value = serde_json::from_str(line).unwrap();

@@ -121,7 +121,7 @@ fn measured(current: Option<&Value>, member: &str) -> String {
     )
 }
 
-/// A quantity; one that is missing shows as the reference's absent pointers do.
+/// A quantity; one that is missing shows as kube-apiserver's absent pointers do.
 fn quantity(metric: &Value, pointer: &str) -> String {
     present(metric, pointer).map_or_else(|| "<nil>".to_owned(), scalar)
 }

@@ -58,7 +58,7 @@ fn node(object: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 fn status(node: &Value) -> String {
-    // Of several conditions of a type, the reference looks at the last one.
+    // Of several conditions of a type, kube-apiserver looks at the last one.
     let ready = list(node, "/status/conditions")
         .iter()
         .rfind(|condition| string(condition, "/type") == "Ready");

@@ -1,5 +1,5 @@
 //! Reading objects. What is absent, null or of another type is the zero value of what was asked
-//! for, as it is for the reference's decoded objects.
+//! for, as it is for kube-apiserver's decoded objects.
 
 use api::time::Timestamp;
 use serde_json::{Map, Value};

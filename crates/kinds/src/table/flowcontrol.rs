@@ -1,4 +1,4 @@
-//! Group `flowcontrol.apiserver.k8s.io` (spec: validation 11).
+//! Group `flowcontrol.apiserver.k8s.io`.
 
 use api::time::Timestamp;
 use serde_json::Value;

@@ -87,7 +87,7 @@ pub(super) static NETWORK_POLICY: Table = Table::new(
     },
 );
 
-/// The reference's rows have an age, for which there is no column.
+/// kube-apiserver's rows have an age, for which there is no column.
 pub(super) static IP_ADDRESS: Table = Table::new(
     &[
         Column::NAME,

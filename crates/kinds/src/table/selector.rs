@@ -45,7 +45,7 @@ pub(super) fn cell(selector: Option<&Value>) -> Value {
     }
 }
 
-/// The selector as the reference dumps its data structure.
+/// The selector as kube-apiserver dumps its data structure.
 pub(super) fn dump(selector: &Value) -> String {
     let mut labels: Vec<_> = map(selector, "/matchLabels")
         .into_iter()

@@ -127,7 +127,7 @@ fn conflict(port: &Value, other: &Value) -> Option<&'static str> {
     }
 }
 
-/// A port as the reference's program prints it.
+/// A port as kube-apiserver's program prints it.
 fn shown(port: &Value) -> String {
     format!(
         "{{Name:{} HostPort:{} ContainerPort:{} Protocol:{} HostIP:{}}}",

@@ -1,5 +1,5 @@
 //! What clients are told of objects that are right all the same: fields and annotations that do
-//! nothing any more, and such as hardly mean what they say. Texts and order are the reference's.
+//! nothing any more, and such as hardly mean what they say. Texts and order are kube-apiserver's.
 
 mod address;
 mod certificate;

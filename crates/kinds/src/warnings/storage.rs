@@ -71,7 +71,7 @@ pub(super) fn of_claim_spec(spec: &Value, path: &Path, warnings: &mut Warnings) 
     }
 }
 
-/// Those of a set; changed ones are told of under another name, as the reference does.
+/// Those of a set; changed ones are told of under another name, as kube-apiserver does.
 pub(super) fn of_claim_templates(spec: &Value, is_new: bool, warnings: &mut Warnings) {
     let path = Path::new("spec").child("volumeClaimTemplates");
     for (index, claim) in spec.items("volumeClaimTemplates").iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Makes `data/types.jsonl` and `data/resources.jsonl` from recorded documents of the reference:
+//! Makes `data/types.jsonl` and `data/resources.jsonl` from recorded documents of kube-apiserver:
 //!
 //! ```text
 //! cargo run -p openapi --example compact_reference -- \

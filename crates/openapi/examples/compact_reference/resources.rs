@@ -8,7 +8,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{Reference, Result, list, referred, text};
 
-/// Versions under which the reference stores objects.
+/// Versions under which kube-apiserver stores objects.
 const STORED_VERSIONS: [&str; 7] =
     ["v1", "v2", "v1beta1", "v1beta2", "v1beta3", "v1alpha1", "v1alpha3"];
 
@@ -153,7 +153,7 @@ impl<'a> GroupVersion<'a> {
         Ok(found.ok_or_else(|| format!("no type for {wanted}"))?.0.clone())
     }
 
-    /// The group and version whose hash it is: any of the reference's groups.
+    /// The group and version whose hash it is: any of kube-apiserver's groups.
     fn storage(&self, hash: &str, kind: &str) -> Result<(String, &'static str)> {
         let groups = list(self.reference.aggregated.get("apis").unwrap_or(&Value::Null), "items");
         let names = groups.iter().filter_map(|group| group.pointer("/metadata/name")?.as_str());

@@ -102,7 +102,7 @@ impl Type<'_> {
             add_list(&mut field, schema);
         }
         if schema.get("$ref").is_some() {
-            // Anything beside the reference, such as a description, would have made it an allOf.
+            // Anything beside kube-apiserver, such as a description, would have made it an allOf.
             field.insert("undescribed".to_owned(), json!(true));
         }
         Ok(Value::Object(field))

@@ -192,7 +192,7 @@ fn types_described_in_rust_have_the_recorded_order_and_presence() {
 }
 
 #[test]
-fn values_of_the_wrong_type_are_named_as_the_reference_names_them() {
+fn values_of_the_wrong_type_are_named_as_kube_apiserver_names_them() {
     let cases = [
         (
             "PersistentVolume",

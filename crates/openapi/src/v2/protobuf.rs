@@ -1,5 +1,4 @@
-//! The protobuf form of the document, the only one that client-go asks for (spec: apimachinery
-//! 1.7). Numbers are those of the messages in package `openapi.v2`.
+//! The protobuf form of the document, the only one that client-go asks for. Numbers are those of the messages in package `openapi.v2`.
 
 use serde_json::Value;
 

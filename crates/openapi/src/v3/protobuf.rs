@@ -1,4 +1,4 @@
-//! The protobuf form of a document (spec: apimachinery 1.6). Numbers are those of the messages in
+//! The protobuf form of a document. Numbers are those of the messages in
 //! package `openapi.v3`; `e2e/clients/specs` reads both forms with that package and compares them.
 
 use serde_json::Value;

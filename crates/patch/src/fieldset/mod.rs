@@ -1,4 +1,4 @@
-//! Sets of fields of an object, and their notation in `managedFields` (spec: apimachinery 2.10).
+//! Sets of fields of an object, and their notation in `managedFields`.
 
 mod element;
 mod fields_v1;

@@ -13,7 +13,7 @@ const MOVED_VALUES_MAX: usize = 50_000_000;
 /// into themselves get twice as deep each time, and the stack has to hold them.
 const LEVELS_MAX: usize = 127;
 
-/// Why an operation does not apply, in the reference's words. Clients that patch are not told; those
+/// Why an operation does not apply, in kube-apiserver's words. Clients that patch are not told; those
 /// are for whose objects an admission policy patches.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Failure {
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn what_does_not_apply_is_said_in_the_references_words() {
+    fn what_does_not_apply_is_said_in_kube_apiservers_words() {
         let target = json!({"a": [1], "o": {}});
         for (op, path, from, expected) in [
             (

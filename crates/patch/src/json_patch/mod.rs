@@ -1,4 +1,4 @@
-//! JSON patches (RFC 6902), with the reference's limits and leniences (spec: apimachinery 2.9).
+//! JSON patches (RFC 6902), with kube-apiserver's limits and leniences.
 //!
 //! The code is this crate's own because what `copy` may add up to has a bound, indices may be
 //! negative, and members of the objects a patch reaches come out sorted.

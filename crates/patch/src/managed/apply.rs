@@ -120,7 +120,7 @@ fn group_version_kind(group_version: &str, kind: &str) -> String {
     format!("{group}/{version}, Kind={kind}")
 }
 
-/// An object that nobody keeps the books of gets a first manager before anything else.
+/// An object without managedFields gets a first manager before anything else.
 fn check_untracked(
     endpoint: &Endpoint<'_>,
     type_def: &TypeDef,
@@ -167,7 +167,7 @@ struct Application<'a> {
 }
 
 impl Application<'_> {
-    /// Objects that nobody keeps the books of start with one manager for everything that is there.
+    /// Objects without managedFields start with one manager for everything that is there.
     fn with_untracked_fields(&self, mut entries: Entries) -> Entries {
         if entries.0.is_empty() {
             let writer = Writer { manager: BEFORE_FIRST_APPLY, now: self.writer.now };

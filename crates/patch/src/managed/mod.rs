@@ -1,7 +1,6 @@
-//! Who manages which field: the bookkeeping of `metadata.managedFields` and server-side apply
-//! (spec: apimachinery 2.10, 2.11).
+//! Who manages which field: the bookkeeping of `metadata.managedFields` and server-side apply.
 //!
-//! [`update`] keeps the books for every write that is not an apply, [`apply`] is server-side apply
+//! [`update`] updates managedFields for every write that is not an apply, [`apply`] is server-side apply
 //! itself. Objects carry their `apiVersion` and `kind`. Neither enforces what the endpoint resets:
 //! the caller still takes the reset fields of the result from the live object, as it does for other
 //! writes.

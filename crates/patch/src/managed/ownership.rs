@@ -13,7 +13,7 @@ use serde_json::Value;
 /// Conflicts are listed until their paths have so many bytes.
 const CONFLICT_BYTES_MAX: usize = 4 << 20;
 
-/// Fields that no manager owns (spec: apimachinery 2.10).
+/// Fields that no manager owns.
 pub(super) fn never_owned() -> FieldSet {
     let of_metadata = [
         "name",
@@ -89,7 +89,7 @@ impl Entries {
         conflicts
     }
 
-    /// Keeps the books of an update from one object to another. Gives false, and keeps the entries as
+    /// Updates the managedFields of an update from one object to another. Gives false, and keeps the entries as
     /// they are, if something in the objects cannot be told apart: the write itself is refused
     /// elsewhere if it has to be.
     pub(super) fn track_update(

@@ -6,7 +6,7 @@ use super::metadata::{managed_fields, with_managed_fields, without_managed_field
 use super::ownership::{base_of_update, is_new, stripped};
 use super::{Endpoint, Writer};
 
-/// Keeps the books of a create, update or patch: gives back the new object with its
+/// Updates the managedFields of a create, update or patch: gives back the new object with its
 /// `managedFields`.
 ///
 /// `live` is the stored object, `None` on create; `new` is what the request makes of it, decoded

@@ -8,7 +8,7 @@ use crate::PatchError;
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Lookup<'s> {
     Struct(&'s TypeDef),
-    /// Raw JSON, which the reference holds in a struct without such members.
+    /// Raw JSON, which kube-apiserver holds in a struct without such members.
     Raw,
     /// Not a struct; its name in errors.
     Other(&'static str),

@@ -1,5 +1,5 @@
 //! Strategic merge patches: merge patches that know from the schema which lists to merge and by
-//! which key, and that carry directives (spec: apimachinery 2.9).
+//! which key, and that carry directives.
 
 mod directive;
 mod list;
@@ -23,8 +23,8 @@ use crate::{PatchError, Patched};
 /// # Errors
 ///
 /// [`PatchError::BadRequest`] for a patch or directive of the wrong form,
-/// [`PatchError::Unprocessable`] for lists of lists, [`PatchError::Internal`] for what the
-/// reference does not expect either: unknown directives, missing merge keys, mixed lists.
+/// [`PatchError::Unprocessable`] for lists of lists, [`PatchError::Internal`] for what
+/// kube-apiserver does not expect either: unknown directives, missing merge keys, mixed lists.
 pub fn strategic(type_def: &TypeDef, target: Value, patch: Tree) -> Result<Patched, PatchError> {
     let mut problems = Vec::new();
     note_duplicates(&patch, "", &mut problems);

@@ -1,4 +1,4 @@
-//! What the reference does with a document that was merged as maps, by a strategic patch or an apply:
+//! What kube-apiserver does with a document that was merged as maps, by a strategic patch or an apply:
 //! it puts maps back into structs. That takes some values that JSON does not, and refuses others in
 //! words of its own.
 
@@ -17,7 +17,7 @@ use crate::go_text;
 ///
 /// # Errors
 ///
-/// What does not fit, in the reference's words.
+/// What does not fit, in kube-apiserver's words.
 pub fn restore(type_def: &TypeDef, document: &mut Value) -> Result<(), String> {
     let Value::Object(members) = document else {
         return Err(format!("cannot restore struct from: {}", kind(document)));
@@ -78,7 +78,7 @@ fn put_back(shape: &Shape, value: &mut Value) -> Result<(), String> {
     }
 }
 
-/// What a value is in a map of the reference. Whole numbers that need more than 64 bits with a sign
+/// What a value is in a map of kube-apiserver. Whole numbers that need more than 64 bits with a sign
 /// were read as floating-point numbers.
 fn kind(value: &Value) -> &'static str {
     match value {
@@ -191,9 +191,9 @@ mod tests {
         }
     }
 
-    /// As the reference answered to strategic patches.
+    /// As kube-apiserver answered to strategic patches.
     #[test]
-    fn values_are_taken_and_refused_as_the_reference_does() {
+    fn values_are_taken_and_refused_as_kube_apiserver_does() {
         const FORMAT: &str = "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
         let string = Shape::String(&[]);
         let map = Shape::Map(Box::new(Shape::String(&[])));

@@ -1,5 +1,5 @@
 //! Objects seen through their type: which fields they have, what differs between two of them,
-//! merging one into another, and taking fields out (spec: apimachinery 2.11).
+//! merging one into another, and taking fields out.
 //!
 //! Values need not be in canonical form: what a client applies is taken as it was written.
 

@@ -98,7 +98,7 @@ impl Validator {
             }
             self.path.pop();
             if declared.is_none() {
-                // The reference looks no further in this map.
+                // kube-apiserver looks no further in this map.
                 return;
             }
         }
@@ -153,7 +153,7 @@ impl Validator {
     }
 }
 
-/// A value as the reference shows the box it keeps it in.
+/// A value as kube-apiserver shows the box it keeps it in.
 fn pointer(value: &Value) -> String {
     format!("&{{{}}}", go_text::plain(value))
 }

@@ -1,4 +1,4 @@
-//! Writes to objects from outside: those that the reference was recorded at, and random ones.
+//! Writes to objects from outside: those that kube-apiserver was recorded at, and random ones.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "tests and their helpers")]
 

@@ -1,4 +1,4 @@
-//! Replays what the reference server answered: each step's object and `managedFields`, and each
+//! Replays what kube-apiserver server answered: each step's object and `managedFields`, and each
 //! refusal that this crate words.
 
 use super::server::{GROUP_VERSION, Kind, Refusal, Server, Target, Write};

@@ -18,7 +18,7 @@ fn refused_raw(text: &str) -> String {
 }
 
 #[test]
-fn what_is_no_envelope_is_refused_in_the_words_of_the_reference() {
+fn what_is_no_envelope_is_refused_in_the_words_of_kube_apiserver() {
     assert_eq!(refused(""), "empty data");
     assert_eq!(refused("'k8s' 00"), "empty body");
     let prefix =
@@ -53,7 +53,7 @@ fn a_kind_without_a_type_is_refused() {
 }
 
 #[test]
-fn broken_wire_formats_are_refused_in_the_words_of_the_reference() {
+fn broken_wire_formats_are_refused_in_the_words_of_kube_apiserver() {
     assert_eq!(refused_raw("08 01"), "proto: wrong wireType = 0 for field ObjectMeta");
     assert_eq!(
         refused_raw("12 02 12 00"),

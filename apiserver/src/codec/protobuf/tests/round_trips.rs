@@ -4,7 +4,7 @@ use serde_json::json;
 use super::super::generate::{Source, object};
 use super::*;
 
-/// The types of every kind of the reference.
+/// The types of every kind of kube-apiserver.
 fn kinds() -> Vec<Arc<TypeDef>> {
     let versions = openapi::recorded::group_versions();
     let kinds = versions.iter().flat_map(openapi::recorded::RecordedVersion::resources);
@@ -71,7 +71,7 @@ fn the_objects_that_every_server_has_are_the_same_after_writing_and_reading() {
 }
 
 #[test]
-fn an_object_as_the_reference_answered_it_is_the_same_after_writing_and_reading() {
+fn an_object_as_kube_apiserver_answered_it_is_the_same_after_writing_and_reading() {
     let (type_def, kind) = flow_schema();
     let recorded = json!({
         "kind": "FlowSchema", "apiVersion": "flowcontrol.apiserver.k8s.io/v1",

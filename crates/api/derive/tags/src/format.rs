@@ -1,4 +1,4 @@
-//! The names of the formats (spec: validation 14).
+//! The names of the formats.
 
 /// A format of text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,4 +1,4 @@
-//! Rules about tags that hold for stable types (spec: validation 15, lint).
+//! Rules about tags that hold for stable types.
 
 use crate::model::{Definition, Kind, Model, TypeId};
 use crate::syntax::Tag;
@@ -28,7 +28,7 @@ pub struct Finding {
     pub type_name: String,
     /// The JSON name of the field; `None` for the type itself.
     pub field: Option<String>,
-    /// The reference's text.
+    /// kube-apiserver's text.
     pub text: String,
 }
 

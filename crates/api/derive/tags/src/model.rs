@@ -252,7 +252,7 @@ impl<R> Model<R> {
 }
 
 impl<R> Field<R> {
-    /// The field's name in the reference's program.
+    /// The field's name in kube-apiserver's program.
     #[must_use]
     pub fn go_name(&self) -> String {
         let mut letters = self.name.chars();

@@ -1,4 +1,4 @@
-//! Reading a tag from text, as it stands in comments of the reference's types.
+//! Reading a tag from text, as it stands in comments of kube-apiserver's types.
 
 use std::str::FromStr;
 

@@ -111,7 +111,7 @@ impl Constraint {
     }
 }
 
-/// Why a tag means nothing. The texts are the reference's where it has one.
+/// Why a tag means nothing. The texts are kube-apiserver's where it has one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// There is no such tag.
@@ -213,7 +213,7 @@ impl Rule {
         }
     }
 
-    /// Whether a failure stops the other checks of the same field (spec: validation 12.3).
+    /// Whether a failure stops the other checks of the same field.
     #[must_use]
     pub fn short_circuits(&self) -> bool {
         match self {

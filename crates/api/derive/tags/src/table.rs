@@ -1,4 +1,4 @@
-//! The table of tags (spec: validation 13).
+//! The table of tags.
 
 use std::fmt;
 

@@ -36,7 +36,7 @@ impl Claims {
         self.members.contains_key(claim)
     }
 
-    /// A claim's text. `null` is an empty one, as where the reference reads it.
+    /// A claim's text. `null` is an empty one, as where kube-apiserver reads it.
     pub(super) fn text(&self, claim: &str) -> Result<&str, String> {
         match self.members.get(claim) {
             None => Err("claim not present".to_owned()),

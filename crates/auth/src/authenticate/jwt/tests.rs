@@ -141,7 +141,7 @@ fn tokens_of_others_are_not_looked_at() {
 }
 
 #[test]
-fn what_is_wrong_with_a_token_is_said_in_the_references_words() {
+fn what_is_wrong_with_a_token_is_said_in_kube_apiservers_words() {
     for (more, error) in [
         (
             json!({ "aud": "elsewhere" }),

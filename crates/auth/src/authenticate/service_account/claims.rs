@@ -1,4 +1,4 @@
-//! What is inside a token. Fields stand in the order in which the reference writes them.
+//! What is inside a token. Fields stand in the order in which kube-apiserver writes them.
 
 use serde::{Deserialize, Serialize};
 

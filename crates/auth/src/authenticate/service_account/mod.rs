@@ -1,5 +1,5 @@
 //! Tokens of service accounts: issuing, verifying, and the documents by which others can verify
-//! them (spec: apimachinery 5.3).
+//! them.
 
 mod claims;
 mod discovery;

@@ -84,7 +84,7 @@ fn part(token: &str, index: usize) -> String {
 }
 
 #[test]
-fn tokens_say_what_the_reference_says_in_its_order() {
+fn tokens_say_what_kube_apiserver_says_in_its_order() {
     let issuer = issuer();
     let token = issuer.issue(&spec(), "token-id", NOW).unwrap();
     let kid = issuer.key.public().id();

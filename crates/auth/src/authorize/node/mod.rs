@@ -1,5 +1,5 @@
 //! What kubelets may do: they read the secrets and configuration of the pods that run on their
-//! node, and write about their node and its pods (spec: apimachinery 5.7).
+//! node, and write about their node and its pods.
 
 mod edges;
 mod graph;

@@ -153,7 +153,7 @@ fn volumes_are_reached_through_their_claims() {
 }
 
 #[test]
-fn refusals_are_in_the_references_words() {
+fn refusals_are_in_kube_apiservers_words() {
     let authorizer = authorizer();
     for (question, why) in [
         ("list /secrets ns/", "No Object name found"),

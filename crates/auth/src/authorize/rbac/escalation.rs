@@ -1,4 +1,4 @@
-//! Whether somebody already has the rights that a role gives (spec: apimachinery 5.3).
+//! Whether somebody already has the rights that a role gives.
 
 use std::collections::BTreeMap;
 
@@ -26,8 +26,8 @@ const TOLD_MAX: usize = 2_000;
 #[error("the rules grant too many permissions to be compared with those currently held")]
 pub struct TooManyRights;
 
-/// What rules give that none of somebody's own rules gives, a line for each resource, as the
-/// reference writes it. Nothing if all is theirs.
+/// What rules give that none of somebody's own rules gives, a line for each resource, as
+/// kube-apiserver writes it. Nothing if all is theirs.
 ///
 /// # Errors
 /// [`TooManyRights`]

@@ -1,5 +1,4 @@
-//! Role-based access control: roles say what may be done, bindings say by whom (spec: apimachinery
-//! 5.5).
+//! Role-based access control: roles say what may be done, bindings say by whom.
 //!
 //! Policy objects are read into an [`index::RbacIndex`] whenever one changes; requests only look
 //! things up in the newest index.

@@ -24,7 +24,7 @@ pub(super) type Rule = fn(Pod<'_>) -> Option<Finding>;
 
 /// A check, and how it changed from release to release.
 pub(super) struct Check {
-    /// Its name in the reference, by which checks of one level are ordered.
+    /// Its name in kube-apiserver, by which checks of one level are ordered.
     pub(super) id: &'static str,
     /// The least strict level that it belongs to; never [`Level::Privileged`].
     pub(super) level: Level,

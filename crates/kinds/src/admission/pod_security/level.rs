@@ -70,7 +70,7 @@ impl FromStr for Version {
         if !is_plain || (minor.len() > 1 && minor.starts_with('0')) {
             return Err(NoVersion);
         }
-        // The reference's numbers have a sign.
+        // kube-apiserver's numbers have a sign.
         let number: i64 = minor.parse().map_err(|_| NoVersion)?;
         u64::try_from(number).map(Self::Minor).map_err(|_| NoVersion)
     }

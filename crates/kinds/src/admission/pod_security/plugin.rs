@@ -209,7 +209,7 @@ fn is_stricter(new: Standard, old: Standard) -> bool {
 }
 
 /// Whether a change is one of what checks look at: containers that come and go, and their images,
-/// which in the reference stand for all that may change.
+/// which in kube-apiserver stand for all that may change.
 fn is_significant(pod: &Value, old: &Value) -> bool {
     let (spec, old) = (pod.member("spec"), old.member("spec"));
     let differs = |list: &str| {

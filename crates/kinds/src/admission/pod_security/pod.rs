@@ -29,7 +29,7 @@ impl<'a> Pod<'a> {
         holder.is_object().then_some(pod)
     }
 
-    /// All containers, in the reference's order.
+    /// All containers, in kube-apiserver's order.
     pub(super) fn containers(self) -> impl Iterator<Item = &'a Value> {
         ["initContainers", "containers", "ephemeralContainers"]
             .into_iter()

@@ -1,4 +1,4 @@
-//! Whether tags may stand where they stand (spec: validation 15). Texts are the reference's.
+//! Whether tags may stand where they stand. Texts are kube-apiserver's.
 
 mod lists;
 mod shapes;
@@ -23,7 +23,7 @@ pub struct CheckError {
     pub field: Option<String>,
     /// The index of the tag among those of the field or type; `None` if it is about them all.
     pub tag: Option<usize>,
-    /// The reference's text.
+    /// kube-apiserver's text.
     pub text: String,
 }
 

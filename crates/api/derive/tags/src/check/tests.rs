@@ -1,4 +1,4 @@
-//! What the reference's generator accepts and refuses, and with which texts.
+//! What kube-apiserver's generator accepts and refuses, and with which texts.
 
 use serde_json::Value;
 

@@ -94,7 +94,7 @@ const KUBELET_SIGNERS: [&str; 2] =
 /// Checks a write of a user; others than kubelets may write what they like.
 ///
 /// # Errors
-/// [`Refusal`], in the reference's words.
+/// [`Refusal`], in kube-apiserver's words.
 pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let Some(node) = identity(user) else { return Ok(()) };
     if node.is_empty() {

@@ -22,7 +22,7 @@ const HARMLESS: [&str; 9] = [
     "secret",
 ];
 
-/// All others, in the order in which the reference looks for them.
+/// All others, in the order in which kube-apiserver looks for them.
 const OTHERS: [&str; 21] = [
     "hostPath",
     "gcePersistentDisk",
