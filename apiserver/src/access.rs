@@ -26,8 +26,8 @@ use serde_json::{Value, json};
 use crate::authentication::{AuthenticationConfig, Issuers, Reload};
 use crate::authorization_config;
 use crate::catalog::Catalog;
+use crate::config::{Config, IssuerFlags};
 use crate::objects::Stores;
-use crate::options::{Config, IssuerFlags};
 use crate::pki::{self, Pki};
 
 /// The service account that the kubeconfig has a token of.

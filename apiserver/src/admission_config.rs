@@ -13,9 +13,9 @@ use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_label, dns_subdomain};
 
 use crate::codec::json;
+use crate::config::Config;
 use crate::config_file::{self, Expected};
 use crate::handlers::Admission;
-use crate::options::Config;
 
 const POD_SECURITY: &str = "PodSecurity";
 const FILE: Expected =

@@ -9,9 +9,9 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::connection::Shutdown;
-use crate::options::ShutdownFlags;
-use crate::reply::Failure;
+use crate::config::ShutdownFlags;
+use crate::response::Failure;
+use crate::transport::Shutdown;
 
 /// When clients are told to try again, in seconds: elsewhere, or here.
 const ELSEWHERE_SECONDS: u64 = 5;

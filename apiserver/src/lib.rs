@@ -18,7 +18,7 @@
 #![doc = include_str!("test_server/example.rs")]
 //! ```
 //!
-//! The public modules are the parts of the server. To follow a request, start at [`serve`].
+//! The public modules are the parts of the server. To follow a request, start at [`filters`].
 
 pub mod access;
 mod access_log;
@@ -30,16 +30,21 @@ pub mod catalog;
 pub mod cli;
 pub mod codec;
 pub mod commands;
+mod compat;
+pub mod config;
 mod config_file;
-pub mod connection;
 mod controllers;
 mod crypto;
 pub mod descriptors;
 pub mod draining;
 pub mod dynamic;
 pub mod envtest;
+mod exit;
+pub mod filters;
 pub mod flow_control;
+mod flow_state;
 mod handlers;
+mod health;
 mod https;
 mod load;
 pub mod logging;
@@ -53,16 +58,20 @@ pub mod options;
 mod os;
 mod output_file;
 pub mod pki;
-pub mod reply;
 pub mod request;
 pub mod resources;
+pub mod response;
 mod secure_serving;
 pub mod selector;
-pub mod serve;
 pub mod server;
 mod shell;
+mod state;
 mod test_server;
+pub mod transport;
 pub mod webhook;
 
-pub use load::{Location, ManifestError, ManifestFault, ManifestSource};
+#[doc(hidden)]
+pub use compat::*;
+pub use config::ManifestSource;
+pub use load::{Location, ManifestError, ManifestFault};
 pub use test_server::{Error, TestServer, TestServerBuilder};

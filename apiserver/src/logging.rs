@@ -7,7 +7,7 @@ use std::time::Duration;
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 
-use crate::options::LoggingFormat;
+use crate::config::LoggingFormat;
 use crate::os;
 
 /// How long a line waits for a reader that is behind.

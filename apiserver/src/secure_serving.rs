@@ -4,10 +4,10 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::connection::{Authorities, Listener, Reloader, Tls, TlsError};
+use crate::config::Config;
 use crate::crypto;
-use crate::options::Config;
 use crate::pki::Pki;
+use crate::transport::{Authorities, Listener, Reloader, Tls, TlsError};
 
 /// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);

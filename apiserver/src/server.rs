@@ -8,111 +8,38 @@ use auth::authenticate::TokenAuthenticator;
 use storage::fault::Faults;
 use storage::{Backend, Change, Key};
 use tokio::runtime::Handle;
-use tokio_util::sync::CancellationToken;
-use validation::flowcontrol::{Context, Gates};
+use validation::flowcontrol::Gates;
 
 use crate::access::{Access, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
-use crate::catalog::{Catalog, Served};
-use crate::connection::{ConnectionInfo, Listener, Shutdown, Workers};
+use crate::catalog::Catalog;
+use crate::config::{Config, OBJECTS};
 use crate::controllers;
 use crate::draining::Draining;
 use crate::dynamic::DynamicAdmission;
+use crate::filters::Service;
 use crate::flow_control::FlowControl;
+use crate::handlers::QuotaLocks;
 use crate::handlers::allocation::ServiceNetwork;
-use crate::handlers::{Admission, QuotaLocks};
+use crate::health::Health;
 use crate::load::{Loader, ManifestError, Plan};
-use crate::metrics::{About, Counting, Metrics, ValidationObserver};
-use crate::nonresource::{AboutServer, Health, build_info};
+use crate::metrics::{About, Counting};
+use crate::nonresource::{AboutServer, build_info};
 use crate::object_counts::ObjectCounts;
-use crate::options::Config;
 use crate::pki::{self, Kubeconfig, Pki};
 use crate::resources::Resources;
 use crate::secure_serving;
-use crate::serve::Service;
+use crate::transport::{ConnectionInfo, Listener, Shutdown, Workers};
+
+pub use crate::state::Server;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
 const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
 
-/// The folder of the objects in the data folder.
-pub(crate) const OBJECTS: &str = "objects";
-
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
-
-/// Everything that answers requests.
-pub struct Server {
-    /// The kinds that are served, their objects and documents.
-    pub catalog: Arc<Catalog>,
-    /// Who senders are and what they may do.
-    pub access: Access,
-    /// What service accounts' tokens are signed with.
-    pub keys: TokenKeys,
-    /// What is looked at before it is stored.
-    pub admission: Admission,
-    /// Who else looks at it: webhooks and policies.
-    pub dynamic: DynamicAdmission,
-    /// Where services get their addresses and ports from.
-    pub services: ServiceNetwork,
-    /// Who may charge quotas.
-    pub quota_locks: QuotaLocks,
-    /// When they may do it.
-    pub flow_control: FlowControl,
-    /// How many objects there are.
-    pub object_counts: Arc<ObjectCounts>,
-    /// What is counted.
-    pub metrics: Arc<Metrics>,
-    /// The time.
-    pub clock: Arc<dyn Clock>,
-    /// Which rules are enforced.
-    pub gates: Gates,
-    /// Who counts what is found out about the rules.
-    pub rules_observer: ValidationObserver,
-    /// How long a request may take.
-    pub request_timeout: Duration,
-    /// How long a watch lasts at the least.
-    pub min_request_timeout: Duration,
-    /// Whether it is well.
-    pub health: Health,
-    /// The audit log, where there is one.
-    pub audit: Option<Arc<Audit>>,
-    /// What is being served, and whether the server is about to end.
-    pub draining: Draining,
-    /// Where its tasks run.
-    pub runtimes: Vec<Handle>,
-    /// The chance that a request ends its connection of many streams.
-    pub goaway_chance: f64,
-    /// Cancelled when the server stops.
-    pub stop: CancellationToken,
-    backend: Arc<dyn Backend>,
-}
-
-impl Server {
-    /// What is served now.
-    #[must_use]
-    pub fn served(&self) -> Arc<Served> {
-        self.catalog.now()
-    }
-
-    /// How the store is.
-    #[must_use]
-    pub fn storage_status(&self) -> storage::Status {
-        self.backend.status()
-    }
-
-    /// What decides about validation, and who is told about it.
-    #[must_use]
-    pub fn validation(&self) -> Context<'_> {
-        Context { gates: self.gates, observer: &self.rules_observer }
-    }
-
-    /// Forgets what was overwritten or deleted, each interval, for ever.
-    pub fn keep_compacting(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
-        storage::compact_each(interval, &self.backend)
-    }
-}
 
 /// A server that is ready to serve.
 pub struct Ready {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use api::time::{Clock, SystemClock};
-use apiserver::connection::Shutdown;
 use apiserver::options::{self, Command};
 use apiserver::server;
+use apiserver::transport::Shutdown;
 use bytes::Bytes;
 use http::{Request, StatusCode};
 use http_body_util::{BodyExt as _, Full};

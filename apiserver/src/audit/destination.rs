@@ -9,7 +9,7 @@ use std::sync::Arc;
 use api::time::Clock;
 
 use super::rotation::Rotating;
-use crate::options::{AuditLogFlags, LogPath};
+use crate::config::{AuditLogFlags, LogPath};
 
 /// What takes the lines of a log.
 pub(super) trait Output: Send {

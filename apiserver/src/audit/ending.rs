@@ -2,15 +2,8 @@
 
 use std::any::Any;
 
-use audit::{Level, Outcome};
+use audit::Outcome;
 use bytes::Bytes;
-
-use super::notes::Notes;
-use crate::codec::json;
-use crate::reply::{Failure, Reply};
-
-/// How the text of a Status begins.
-const STATUS: &[u8] = br#"{"kind":"Status","#;
 
 /// How a request ended.
 #[derive(Debug)]
@@ -27,42 +20,6 @@ pub enum Ending {
 }
 
 impl Ending {
-    const OTHER: Self = Self::Given { status: None, object: None };
-
-    /// What there is to tell of what a handler gave. No text is kept that is not told: who writes
-    /// the answer would have to copy it.
-    #[must_use]
-    pub fn of(outcome: &Result<Reply, Failure>, notes: &Notes) -> Self {
-        if !notes.tells(Level::Metadata) {
-            return Self::OTHER;
-        }
-        let tells_objects = notes.tells(Level::RequestResponse);
-        match outcome {
-            Ok(Reply::Json { text, .. }) => {
-                let is_status = text.starts_with(STATUS);
-                Self::Given {
-                    status: is_status.then(|| serde_json::from_slice(text).ok()).flatten(),
-                    object: tells_objects.then(|| text.clone()),
-                }
-            }
-            Ok(Reply::Protobuf { audited, .. }) => {
-                Self::Given { status: None, object: audited.clone() }
-            }
-            Ok(Reply::Status(status, _)) => Self::of_status(status, tells_objects),
-            // Who takes no form that there is gets a text that nobody logs.
-            Err(Failure::Status(status) | Failure::Forbidden(status)) if status.code != 406 => {
-                Self::of_status(status, tells_objects)
-            }
-            Ok(Reply::Text { .. } | Reply::Raw(_) | Reply::Handshake(_)) | Err(_) => Self::OTHER,
-        }
-    }
-
-    fn of_status(status: &api::status::Status, tells_objects: bool) -> Self {
-        let value = serde_json::to_value(status).ok();
-        let object = tells_objects.then(|| json::to_vec(status).into());
-        Self::Given { status: value, object }
-    }
-
     /// What a panic said.
     #[must_use]
     pub fn of_panic(panic: &(dyn Any + Send)) -> Self {
@@ -77,30 +34,6 @@ impl Ending {
             Self::Given { status: Some(status), .. } => Outcome::of_status_value(status, code),
             Self::Given { status: None, .. } => Outcome::of_code(code),
             Self::Panicked(why) => Outcome::of_panic(why),
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::notes::Course;
-    use super::super::notes::tests::begun;
-    use super::*;
-    use crate::codec::accept::Accepted;
-
-    #[test]
-    fn the_text_of_an_answer_is_kept_only_where_it_is_told() {
-        for (level, kept) in [
-            (Level::None, false),
-            (Level::Metadata, false),
-            (Level::Request, false),
-            (Level::RequestResponse, true),
-        ] {
-            let notes = begun(level, Course::Usual { streams: false });
-            let text = Bytes::from(b"{}".to_vec());
-            let reply = Reply::Json { code: 200, text: text.clone(), accepted: Accepted::JSON };
-            let Ending::Given { object, .. } = Ending::of(&Ok(reply), &notes) else { panic!() };
-            assert_eq!(object, kept.then_some(text), "{level:?}");
         }
     }
 }

@@ -14,26 +14,27 @@ mod sink;
 mod trail;
 mod writer;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::time::{Clock, MicroTime};
 use audit::{Facts, ObjectRef, Policy, source_addresses};
 use auth::User;
 use auth::request_info::RequestInfo;
+use http::request::Parts as Head;
 use http::{HeaderMap, HeaderName, header};
 use tokio::time::Instant;
 
+use crate::config::AuditFlags;
 use crate::metrics::AuditMetrics;
-use crate::options::AuditFlags;
-use crate::reply::Failure;
-use crate::request::{Received, header_text};
+use crate::transport::header_text;
 
+pub use crate::config::Rotation;
 pub use audit::Level;
 pub use ending::Ending;
 pub use notes::Notes;
 pub use parts::{Part, Parts};
 pub use policy_file::from_text as policy_from_text;
-pub use rotation::Rotation;
 pub use trail::{Next, Trail};
 
 use notes::Course;
@@ -41,6 +42,19 @@ use sink::Sink;
 
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const REAL_IP: HeaderName = HeaderName::from_static("x-real-ip");
+
+/// The parts of a request that its audit events describe.
+pub(crate) struct Audited<'a> {
+    pub(crate) notes: &'a Notes,
+    pub(crate) audit_id: &'a str,
+    pub(crate) head: &'a Head,
+    pub(crate) info: &'a RequestInfo,
+    pub(crate) peer: IpAddr,
+    pub(crate) received: Instant,
+}
+
+/// The `RequestReceived` event could not be written in mode `blocking-strict`.
+pub(crate) struct NotStored;
 
 /// The audit log, where there is one.
 pub struct Audit {
@@ -73,20 +87,14 @@ impl Audit {
         Ok(Some(Arc::new(Self { policy, sink, metrics, clock })))
     }
 
-    /// Notes who asks for what, and tells of it.
-    ///
-    /// # Errors
-    ///
-    /// 500, if nothing may be done that is not told, and this cannot be.
+    /// Starts auditing an authenticated request and logs its `RequestReceived` event.
     pub(crate) async fn begin(
         &self,
-        received: &Received,
-        info: &RequestInfo,
+        request: Audited<'_>,
         user: &Arc<User>,
-    ) -> Result<(), Failure> {
-        let course = Course::Usual { streams: info.is_long_running() };
-        let notes = &received.record.audit;
-        self.note(received, info, Some(user), course);
+    ) -> Result<(), NotStored> {
+        self.note(&request, Some(user), Course::Usual { streams: request.info.is_long_running() });
+        let notes = request.notes;
         let Some(event) = notes.event(audit::Stage::RequestReceived, None) else { return Ok(()) };
         self.metrics.event();
         if self.sink.tell(event).await {
@@ -94,45 +102,33 @@ impl Audit {
         }
         self.metrics.rejected();
         notes.end();
-        let uri = validation::text::go_quote(&received.parts.uri.to_string());
-        let text = format!("Internal Server Error: {uri}: failed to store audit event\n");
-        Err(Failure::Text { code: 500, text })
+        Err(NotStored)
     }
 
-    /// Notes a request that is refused before it is known who asks; it is told of when it is
-    /// answered.
-    pub(crate) fn begin_refused(&self, received: &Received, info: &RequestInfo) {
-        self.note(received, info, None, Course::Refused);
+    /// Starts auditing a request that is rejected before its user is known. Its only event is
+    /// logged with the response.
+    pub(crate) fn begin_rejected(&self, request: &Audited<'_>) {
+        self.note(request, None, Course::Refused);
     }
 
-    fn note(
-        &self,
-        received: &Received,
-        info: &RequestInfo,
-        user: Option<&Arc<User>>,
-        course: Course,
-    ) {
-        let plan = self.policy.plan(user.map(Arc::as_ref), info);
+    fn note(&self, request: &Audited<'_>, user: Option<&Arc<User>>, course: Course) {
+        let plan = self.policy.plan(user.map(Arc::as_ref), request.info);
         self.metrics.level(plan.level);
-        let subject = || (self.facts(received, info, user), ObjectRef::of_request(info));
-        received.record.audit.begin(plan, course, subject);
+        let subject = || (self.facts(request, user), ObjectRef::of_request(request.info));
+        request.notes.begin(plan, course, subject);
     }
 
-    fn facts(&self, received: &Received, info: &RequestInfo, user: Option<&Arc<User>>) -> Facts {
-        let Received { record, parts, connection, at, .. } = received;
-        let text = |name: &HeaderName| header_text(&parts.headers, name);
-        let passed = Instant::now().saturating_duration_since(*at);
+    fn facts(&self, request: &Audited<'_>, user: Option<&Arc<User>>) -> Facts {
+        let Audited { audit_id, head, info, peer, received, .. } = *request;
+        let text = |name: &HeaderName| header_text(&head.headers, name);
+        let passed = Instant::now().saturating_duration_since(received);
         Facts {
-            audit_id: record.audit_id.clone(),
-            request_uri: parts.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
+            audit_id: audit_id.to_owned(),
+            request_uri: head.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
             verb: info.verb.clone(),
             user: user.cloned(),
-            source_ips: source_addresses(
-                text(&FORWARDED_FOR),
-                text(&REAL_IP),
-                connection.peer.ip(),
-            ),
-            user_agent: Facts::told_user_agent(&lossy(&parts.headers, &header::USER_AGENT)),
+            source_ips: source_addresses(text(&FORWARDED_FOR), text(&REAL_IP), peer),
+            user_agent: Facts::told_user_agent(&lossy(&head.headers, &header::USER_AGENT)),
             received: MicroTime::from_system_time(self.clock.now() - passed),
         }
     }
@@ -151,4 +147,10 @@ impl Audit {
 fn lossy(headers: &HeaderMap, name: &HeaderName) -> String {
     let value = headers.get(name).map(|value| value.as_bytes()).unwrap_or_default();
     String::from_utf8_lossy(value).into_owned()
+}
+
+/// The audit context of an ordinary request that is logged at `level`.
+#[cfg(test)]
+pub(crate) fn begun_at(level: Level) -> Notes {
+    notes::tests::begun(level, Course::Usual { streams: false })
 }

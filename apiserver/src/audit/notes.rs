@@ -130,7 +130,7 @@ impl Notes {
         }
     }
 
-    /// Notes the object that the request is answered with, where it is not a [`crate::reply::Reply`]
+    /// Notes the object that the request is answered with, where it is not a [`crate::response::Reply`]
     /// of JSON: JSON.
     pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {

@@ -1,5 +1,6 @@
 //! A log file that is put aside when it is large enough, and older ones that are deleted.
 
+use crate::config::Rotation;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -17,19 +18,6 @@ use super::destination::{Output, file};
 /// The time in the names of files that were put aside, in UTC.
 const NAMED: &str = "%Y-%m-%dT%H-%M-%S.%3f";
 const COMPRESSED: &str = ".gz";
-
-/// When files are put aside, and for how long they are kept.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rotation {
-    /// How large a file gets.
-    pub bytes_max: u64,
-    /// How many older files are kept; any number, if 0.
-    pub backups_max: usize,
-    /// How many days older files are kept; for ever, if 0.
-    pub age_days_max: i64,
-    /// Whether older files are compressed.
-    pub compress: bool,
-}
 
 /// A file with others that were put aside next to it.
 pub(super) struct Rotating {

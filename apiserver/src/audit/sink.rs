@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::destination::Output;
 use super::writer::Writer;
+use crate::config::{AuditLogFlags, AuditMode};
 use crate::metrics::AuditMetrics;
-use crate::options::{AuditLogFlags, AuditMode};
 
 /// Events that wait to be written, where requests wait for them.
 const WAITING_MAX: usize = 1024;
@@ -160,7 +160,7 @@ mod tests {
     use super::super::notes::Course;
     use super::super::notes::tests::begun;
     use super::*;
-    use crate::options::BatchFlags;
+    use crate::config::BatchFlags;
 
     /// A log that takes a line when it is told to, and can fail.
     struct Gate(blocking::Receiver<bool>, mpsc::Sender<String>);

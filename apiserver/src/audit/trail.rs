@@ -120,8 +120,8 @@ mod tests {
     use super::super::notes::tests::begun;
     use super::super::sink::Sink;
     use super::*;
+    use crate::config::AuditLogFlags;
     use crate::metrics::AuditMetrics;
-    use crate::options::AuditLogFlags;
 
     struct Lines(Arc<Mutex<Vec<Value>>>);
 

@@ -9,8 +9,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::destination::Output;
 use super::sink::Waiting;
+use crate::config::{AuditFormat, AuditLogFlags, AuditMode, BatchFlags};
 use crate::metrics::AuditMetrics;
-use crate::options::{AuditFormat, AuditLogFlags, AuditMode, BatchFlags};
 
 /// How many events are written at once, where requests wait for them.
 const AT_ONCE_MAX: usize = 256;

@@ -8,11 +8,13 @@ use std::process::ExitCode;
 use tokio::runtime::Builder;
 
 use crate::commands::Subcommand;
-use crate::connection::Shutdown;
-use crate::connection::signals::shutdown_on_signal;
+use crate::config::Config;
 use crate::envtest::{Etcd, Parent};
-use crate::options::{self, Command, Config, Exit, Invocation};
+use crate::exit::Exit;
+use crate::options::{self, Command, Invocation};
 use crate::server;
+use crate::transport::Shutdown;
+use crate::transport::signals::shutdown_on_signal;
 
 /// For controllers and the feed of the watch cache; connections have other threads.
 const OWN_THREADS: usize = 2;

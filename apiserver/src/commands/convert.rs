@@ -12,9 +12,10 @@ use super::inputs::{self, Inputs};
 use super::{Findings, output};
 use crate::codec::body::set_type_meta;
 use crate::codec::{json, yaml};
+use crate::exit::Exit;
 use crate::manifests::documents::{Document, Text};
 use crate::manifests::objects::{self, Object};
-use crate::options::{Exit, RuntimeConfig};
+use crate::options::RuntimeConfig;
 use crate::resources::Resources;
 
 pub(super) const NAME: &str = "convert";

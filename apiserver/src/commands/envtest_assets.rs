@@ -9,7 +9,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command};
 
 use super::Findings;
 use crate::envtest::Persona;
-use crate::options::Exit;
+use crate::exit::Exit;
 use crate::shell;
 
 pub(super) const NAME: &str = "envtest-assets";

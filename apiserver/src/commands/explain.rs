@@ -6,7 +6,8 @@ use clap::{Arg, ArgMatches, Command};
 use validation::rules::{DescribedRule, describe};
 
 use super::Findings;
-use crate::options::{Exit, RuntimeConfig};
+use crate::exit::Exit;
+use crate::options::RuntimeConfig;
 use crate::resources::{Resource, Resources};
 
 pub(super) const NAME: &str = "explain-validation";

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, ValueHint, value_parser};
 
+use crate::exit::Exit;
 use crate::manifests::files;
-use crate::options::Exit;
 
 /// Files and directories.
 #[derive(Debug, Clone, PartialEq, Eq)]

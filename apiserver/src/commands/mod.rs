@@ -16,7 +16,7 @@ use std::io::Read;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use validation::text::go_quote;
 
-use crate::options::Exit;
+use crate::exit::Exit;
 
 /// A subcommand that was asked for, understood.
 #[derive(Debug, Clone, PartialEq, Eq)]

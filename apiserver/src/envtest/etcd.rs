@@ -8,8 +8,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use tokio::net::TcpListener;
 
-use crate::connection::Shutdown;
-use crate::options::Exit;
+use crate::exit::Exit;
+use crate::transport::Shutdown;
 
 /// Where etcd listens if no flag says so.
 const CLIENT_URL: &str = "http://localhost:2379";
@@ -48,7 +48,7 @@ impl Etcd {
             match flag.split_once('=').unwrap_or((flag, "")) {
                 ("help" | "h", _) => return Err(Exit::Success(HELP.to_owned())),
                 ("version", _) => {
-                    let version = crate::options::VERSION;
+                    let version = crate::config::VERSION;
                     return Err(Exit::Success(format!("etcd stand-in of apiserver {version}\n")));
                 }
                 ("listen-client-urls", "") => urls = arguments.next().unwrap_or_default(),

@@ -6,6 +6,7 @@ use super::action::Action;
 use super::components;
 use super::part::Part;
 use super::review::Review;
+use crate::metrics::Target;
 use crate::resources::{Resource, Resources};
 
 /// Where a path leads.
@@ -34,10 +35,16 @@ pub(crate) enum Place {
     Components { name: String },
 }
 
-impl Place {
-    /// Whether the subresource is one that there is not.
-    pub(crate) fn is_made_up(&self) -> bool {
-        matches!(self, Self::Stored { kind: Kind::Unknown, .. })
+impl Route {
+    /// The kind of route, for the labels of request metrics.
+    pub(crate) fn metrics_target(&self) -> Target {
+        match self {
+            Self::Objects(Place::Stored { kind: Kind::Unknown, .. }) => Target::UnknownSubresource,
+            Self::Objects(_) => Target::Resource,
+            Self::UnknownInGroup => Target::UnknownResource,
+            Self::GroupVersion { .. } | Self::Group(_) => Target::Discovery,
+            Self::Other => Target::NonResource,
+        }
     }
 }
 

@@ -14,10 +14,10 @@ use validation::text::go_quote;
 use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
 use crate::catalog::Catalog;
-use crate::connection::{Arriving, Connection as _, ConnectionInfo};
+use crate::filters::Service;
 use crate::objects::metadata;
 use crate::options::{Controller, Controllers};
-use crate::serve::Service;
+use crate::transport::{Arriving, Connection as _, ConnectionInfo};
 
 const FIELD_MANAGER: &str = "apiserver-load";
 

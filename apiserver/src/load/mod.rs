@@ -16,17 +16,8 @@ use validation::text::go_quote;
 pub(crate) use apply::Loader;
 pub(crate) use order::Plan;
 
+use crate::config::ManifestSource;
 use crate::objects::metadata;
-
-/// Where manifests come from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum ManifestSource {
-    /// A file, a directory of `.yaml`, `.yml` and `.json` files, or `-` for standard input.
-    Path(PathBuf),
-    /// YAML or JSON documents.
-    Text(String),
-}
 
 /// A manifest that cannot be read or that the server rejects.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

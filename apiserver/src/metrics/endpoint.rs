@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use auth::request_info::RequestInfo;
 
 use super::families::{Labels, labels};
-use crate::handlers::Route;
 use crate::request::query::Query;
 
 /// Who serves: there is only this one.
@@ -22,6 +21,19 @@ const DOCUMENTS: [&str; 9] = [
     "/version",
     "/.well-known/openid-configuration",
 ];
+
+/// The kind of route that a request took. It decides which parts of the path may become labels.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Target {
+    Resource,
+    /// A subresource that a served resource does not have.
+    UnknownSubresource,
+    /// A resource that a served group does not have.
+    UnknownResource,
+    /// The document of a group or of a group version.
+    Discovery,
+    NonResource,
+}
 
 /// What a request counts as. There are only so many: nothing in it is a client's free choice.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,7 +52,7 @@ pub struct Endpoint {
 impl Endpoint {
     /// What a request counts as that leads there. Resources that are not served have no names
     /// here.
-    pub(crate) fn of(info: &RequestInfo, query: &Query, is_apply: bool, route: &Route) -> Self {
+    pub(crate) fn of(info: &RequestInfo, query: &Query, is_apply: bool, target: Target) -> Self {
         let mut endpoint = Self {
             verb: canonical_verb(info, is_apply),
             dry_run: dry_run(query),
@@ -51,18 +63,18 @@ impl Endpoint {
             subresource: String::new(),
             served: true,
         };
-        match route {
-            Route::Objects(place) => {
+        match target {
+            Target::Resource | Target::UnknownSubresource => {
                 endpoint.group.clone_from(&info.api_group);
                 endpoint.version.clone_from(&info.api_version);
                 endpoint.resource.clone_from(&info.resource);
-                if !place.is_made_up() {
+                if target == Target::Resource {
                     endpoint.subresource.clone_from(&info.subresource);
                 }
             }
-            Route::Group(_) | Route::GroupVersion { .. } => {}
-            Route::UnknownInGroup => endpoint.served = false,
-            Route::Other => {
+            Target::Discovery => {}
+            Target::UnknownResource => endpoint.served = false,
+            Target::NonResource => {
                 let path = info.path.strip_suffix('/').unwrap_or(&info.path);
                 let known = DOCUMENTS.iter().find(|known| path == **known);
                 endpoint.served = known.is_some() || ["", "/api", "/apis"].contains(&path);
@@ -197,7 +209,7 @@ mod tests {
         let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
         let route =
             route(&Resources::built_in(&crate::options::RuntimeConfig::default()), &info.path);
-        let endpoint = Endpoint::of(&info, &Query::parse(query), false, &route);
+        let endpoint = Endpoint::of(&info, &Query::parse(query), false, route.metrics_target());
         let values: Vec<_> = endpoint
             .labels([endpoint.dry_run()])
             .into_iter()

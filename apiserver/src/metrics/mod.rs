@@ -36,6 +36,7 @@ use self::ratios::Ratios;
 
 pub use audit::AuditMetrics;
 pub use endpoint::Endpoint;
+pub(crate) use endpoint::Target;
 pub use flow_control::FlowControlObserver;
 pub use requests::{Answer, Filter, RequestMetrics, Watching};
 pub use validation::ValidationObserver;

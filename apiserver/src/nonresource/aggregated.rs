@@ -6,9 +6,9 @@ use serde_json::{Value, json};
 
 use super::plain;
 use crate::objects::{ObjectEntry, ObjectStore};
-use crate::reply::{Failure, Reply};
 use crate::request::Authorized;
-use crate::server::Server;
+use crate::response::{Failure, Reply};
+use crate::state::Server;
 
 const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
 

@@ -3,8 +3,6 @@
 mod aggregated;
 mod documents;
 mod file;
-mod health;
-mod indicators;
 mod openapi;
 
 use std::sync::Arc;
@@ -16,13 +14,15 @@ use serde_json::Value;
 use crate::codec::accept::{self, Accepted};
 use crate::codec::json;
 use crate::handlers::check_accept;
-use crate::reply::{self, Failure, Reply};
+use crate::health::{self, Probed};
 use crate::request::Authorized;
-use crate::server::Server;
+use crate::response::{self, Failure, Reply};
+use crate::state::Server;
 
+#[doc(hidden)]
+pub use crate::health::Health;
 pub(crate) use documents::build_info;
 pub use documents::{AboutServer, Documents};
-pub use health::Health;
 
 const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
 
@@ -84,7 +84,8 @@ pub(crate) async fn serve(
             }
             match health::Endpoint::find(path) {
                 Some((endpoint, check)) => {
-                    Ok(server.health.answer(server, &request, endpoint, check))
+                    let probed = Probed { storage: &*server.backend, draining: &server.draining };
+                    Ok(server.health.answer(probed, &request, endpoint, check))
                 }
                 None => aggregated::answer(server, &request, path)
                     .unwrap_or_else(|| Ok(Reply::not_found())),
@@ -97,7 +98,7 @@ pub(crate) async fn serve(
 /// sees in a header whether the server was started again.
 fn metrics(server: &Server, request: &Authorized, text: String) -> Reply {
     let content_type = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
-    let mut response = reply::scraped(&request.record, content_type, text.into());
+    let mut response = response::scraped(&request.record, content_type, text.into());
     let started = format!("{:.0}", server.metrics.start_seconds());
     documents::insert(response.headers_mut(), PROCESS_START_TIME, &started);
     Reply::Raw(Box::new(response))

@@ -1,11 +1,10 @@
 //! The flags about the audit log, and what they mean.
 
-use std::path::PathBuf;
-use std::time::Duration;
-
 use super::flags::{AUDIT, Flag, Kind, flag};
 use super::reader::Reader;
-use crate::audit::Rotation;
+use crate::config::{
+    AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, LogPath, Rotation,
+};
 
 const MEGABYTE: u64 = 1024 * 1024;
 const VERSION: &str = "audit.k8s.io/v1";
@@ -121,93 +120,6 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         "How many bytes a batch may have; a file takes them in any number",
     ),
 ];
-
-/// The audit log that is asked for.
-#[derive(Debug, Clone, PartialEq, Default)]
-pub struct AuditFlags {
-    /// The file with the policy.
-    pub policy_file: Option<PathBuf>,
-    /// The log, if there is to be one.
-    pub log: Option<AuditLogFlags>,
-}
-
-/// How the log is written.
-#[derive(Debug, Clone, PartialEq)]
-pub struct AuditLogFlags {
-    /// Where to.
-    pub path: LogPath,
-    /// In which form.
-    pub format: AuditFormat,
-    /// Who waits for it.
-    pub mode: AuditMode,
-    /// When files are put aside; never, if it is absent.
-    pub rotation: Option<Rotation>,
-    /// How many bytes an event may have; any number, if it is absent.
-    pub event_bytes_max: Option<usize>,
-}
-
-impl AuditLogFlags {
-    /// A log on standard output.
-    #[cfg(test)]
-    pub(crate) fn to_stdout() -> Self {
-        Self {
-            path: LogPath::StandardOutput,
-            format: AuditFormat::Json,
-            mode: AuditMode::Blocking,
-            rotation: None,
-            event_bytes_max: None,
-        }
-    }
-}
-
-/// Where a log is written to.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LogPath {
-    /// To standard output.
-    StandardOutput,
-    /// To a file.
-    File(PathBuf),
-}
-
-/// How events are written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AuditFormat {
-    /// As JSON.
-    Json,
-    /// As text.
-    Legacy,
-}
-
-/// Who waits for events to be written.
-#[derive(Debug, Clone, PartialEq)]
-pub enum AuditMode {
-    /// Nobody.
-    Batch(BatchFlags),
-    /// The request.
-    Blocking,
-    /// The request, which is refused if it cannot be told of.
-    BlockingStrict,
-}
-
-/// How events are gathered.
-#[derive(Debug, Clone, PartialEq)]
-pub struct BatchFlags {
-    /// How many wait before more are lost.
-    pub buffer_size: usize,
-    /// How many are written together.
-    pub max_size: usize,
-    /// How long a batch may wait until it is full.
-    pub max_wait: Duration,
-    /// So many batches a second, and so many at once after a pause.
-    pub throttle: Option<(f64, u32)>,
-}
-
-#[cfg(test)]
-impl Default for BatchFlags {
-    fn default() -> Self {
-        Self { buffer_size: 10_000, max_size: 1, max_wait: Duration::ZERO, throttle: None }
-    }
-}
 
 /// The audit log that the flags ask for. What they say of a log that nobody asks for is not looked
 /// at, as in kube-apiserver.

@@ -7,7 +7,7 @@ use auth::authenticate::jwt::SigningAlgorithm;
 
 use super::flags::{AUTHENTICATION, AUTHORIZATION, Flag, Kind, flag};
 use super::reader::Reader;
-use crate::authentication::OidcFlags;
+use crate::config::{FrontProxyFlags, IssuerFlags, OidcFlags};
 
 /// See the table in `flags`.
 pub(super) static IDENTITY_FLAGS: &[Flag] = &[
@@ -134,26 +134,6 @@ const OIDC: [&str; 9] = [
     "oidc-signing-algs",
     "oidc-ca-file",
 ];
-
-/// Where issuers come from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum IssuerFlags {
-    /// There are none.
-    None,
-    /// `--oidc-*`
-    Oidc(Box<OidcFlags>),
-    /// `--authentication-config`
-    File(PathBuf),
-}
-
-/// Proxies that name users in headers.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct FrontProxyFlags {
-    /// Who signs their certificates.
-    pub client_ca_file: PathBuf,
-    /// Which of them are trusted with what.
-    pub proxy: FrontProxy,
-}
 
 pub(super) fn issuers(reader: &mut Reader<'_>) -> IssuerFlags {
     let given = OIDC.into_iter().any(|name| !reader.given(name).is_empty());

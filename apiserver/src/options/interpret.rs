@@ -16,9 +16,9 @@ use super::{
     AdmissionPlugins, Config, Controllers, FeatureGates, RuntimeConfig, audit_flags,
     identity_flags, life_flags, serving_flags,
 };
+use crate::config::ManifestSource;
 use crate::envtest::Persona;
 use crate::handlers::Admission;
-use crate::load::ManifestSource;
 
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";

@@ -1,9 +1,8 @@
 //! The flags about how the server ends and what it says, and what they mean.
 
-use std::time::Duration;
-
 use super::flags::{Flag, GENERIC, Kind, OUTPUT, flag};
 use super::reader::Reader;
+use crate::config::{LoggingFormat, ShutdownFlags};
 
 /// See the table in `flags`.
 pub(super) static LIFE_FLAGS: &[Flag] = &[
@@ -30,27 +29,6 @@ pub(super) static LIFE_FLAGS: &[Flag] = &[
     ),
     flag(OUTPUT, "logging-format", Kind::Text, "text", "How logs are written: text or json"),
 ];
-
-/// How the server ends.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct ShutdownFlags {
-    /// How long it goes on as ever, but for `/readyz`.
-    pub delay: Duration,
-    /// Whether it goes on listening, and sends new requests elsewhere.
-    pub send_retry_after: bool,
-    /// How long watches may go on after that.
-    pub watch_grace: Duration,
-}
-
-/// How logs are written.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum LoggingFormat {
-    /// As text.
-    #[default]
-    Text,
-    /// As JSON, an object a line.
-    Json,
-}
 
 pub(super) fn shutdown(reader: &mut Reader<'_>) -> ShutdownFlags {
     ShutdownFlags {

@@ -5,11 +5,8 @@
 
 mod admission;
 mod audit_flags;
-mod config;
 mod controllers;
 pub mod duration;
-mod exit;
-mod feature_gates;
 mod flags;
 mod identity_flags;
 mod interpret;
@@ -31,17 +28,15 @@ use crate::commands::Subcommand;
 use crate::envtest::{Etcd, Persona};
 
 pub use admission::AdmissionPlugins;
-pub use audit_flags::{AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, LogPath};
-pub use config::Config;
 pub use controllers::{Controller, Controllers};
-pub use exit::Exit;
-pub use feature_gates::FeatureGates;
-pub use identity_flags::{FrontProxyFlags, IssuerFlags};
-pub use life_flags::{LoggingFormat, ShutdownFlags};
 pub use runtime_config::RuntimeConfig;
 
-/// This program's own version.
-pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+#[doc(hidden)]
+pub use crate::config::{
+    AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
+    FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
+};
+pub use crate::exit::Exit;
 
 /// What the program was asked to do.
 #[derive(Debug, Clone, PartialEq)]
@@ -145,7 +140,10 @@ fn run(before: &ArgMatches, matches: &ArgMatches) -> Result<Run, Exit> {
 /// Reads the flags of a temporary server; the error has a message for each that is wrong.
 pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Config, Vec<String>> {
     let matches = parser::server_flags().no_binary_name(true).try_get_matches_from(flags);
-    interpret::interpret(&matches.map_err(|error| vec![exit::describe(&error)])?, Mode::Temporary)
+    interpret::interpret(
+        &matches.map_err(|error| vec![crate::exit::describe(&error)])?,
+        Mode::Temporary,
+    )
 }
 
 #[cfg(test)]

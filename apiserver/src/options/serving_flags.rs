@@ -2,7 +2,8 @@
 
 use super::flags::{Flag, Kind, SERVING, flag};
 use super::reader::Reader;
-use crate::connection::{Bounds, CipherSuites, MinVersion, Protocol, limits};
+use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};
+use crate::transport::limits;
 
 /// See the table in `flags`.
 pub(super) static SERVING_FLAGS: &[Flag] = &[

@@ -324,7 +324,7 @@ fn connections_are_bounded_and_encrypted_as_flags_say() {
     assert_eq!(config.connections.streams_max, 100);
     assert_eq!(config.connections.connections_max, 20);
     assert_eq!(config.connections.connections_per_address_max, 10);
-    assert_eq!(config.tls_protocol.min_version, crate::connection::MinVersion::Tls13);
+    assert_eq!(config.tls_protocol.min_version, crate::config::MinVersion::Tls13);
     let text = failure(&["--tls-min-version=X", "--tls-cipher-suites=Y"]);
     assert!(text.contains("unknown tls version \"X\""), "{text}");
     assert!(text.contains("Cipher suite Y not supported or doesn't exist"), "{text}");

@@ -4,14 +4,7 @@ use std::net::IpAddr;
 
 use validation::text::go_quote;
 
-/// `true`, `false` and their short forms.
-pub(super) fn boolean(text: &str) -> Result<bool, String> {
-    match text {
-        "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
-        "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),
-        other => Err(format!("strconv.ParseBool: parsing {}: invalid syntax", go_quote(other))),
-    }
-}
+pub(super) use crate::config::parse_bool as boolean;
 
 pub(super) fn float(text: &str) -> Result<f64, String> {
     let quoted = go_quote(text);

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use super::Subject;
-use crate::options::Config;
+use crate::config::Config;
 
 /// What clients inside a cluster call the server.
 const SERVICE_NAMES: [&str; 4] = [

@@ -10,7 +10,7 @@ use super::{
     Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, Error, Identity, Kubeconfig, Pair,
     PemFile, Subject, certificates, inspect, names,
 };
-use crate::options::Config;
+use crate::config::Config;
 
 /// The name of the serving certificate's files, without their endings.
 const SERVING: &str = "apiserver";

@@ -16,14 +16,18 @@ use patch::managed::manager_from_user_agent;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::audit::Audited;
 use crate::codec::accept::{Accepted, Offer, negotiate};
-use crate::connection::{Arriving, ConnectionInfo};
-use crate::flow_control::Seats;
+use crate::flow_state::Seats;
+use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
 use query::Query;
 
 pub use body::{BODY_BYTES_MAX, RequestBody, read_body};
-pub use record::{Record, Turn};
+pub use record::Record;
+
+pub use crate::flow_state::Turn;
+pub use crate::transport::header_text;
 
 /// A request as it came in.
 pub struct Received {
@@ -48,6 +52,18 @@ impl Received {
         let record = Arc::new(Record::new(&parts, &query, at));
         let body = RequestBody::new(body, Arc::clone(&record));
         Self { record, connection, parts: Box::new(parts), query, body, at }
+    }
+
+    /// The request as the audit log sees it.
+    pub(crate) fn audited<'a>(&'a self, info: &'a RequestInfo) -> Audited<'a> {
+        Audited {
+            notes: &self.record.audit,
+            audit_id: &self.record.audit_id,
+            head: &self.parts,
+            info,
+            peer: self.connection.peer.ip(),
+            received: self.at,
+        }
     }
 }
 
@@ -122,12 +138,6 @@ impl Authorized {
     pub fn remaining(&self) -> Option<Duration> {
         self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()))
     }
-}
-
-/// A header as text; empty if it is absent or no text.
-#[must_use]
-pub fn header_text<'a>(headers: &'a HeaderMap, name: &header::HeaderName) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 /// All `Accept` headers in one.

@@ -1,10 +1,7 @@
 //! What is noted about a request while it is served.
 
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
-use apf::controller::Classification;
-use apf::estimate::WorkEstimate;
 use auth::User;
 use http::request::Parts;
 use parking_lot::Mutex;
@@ -14,27 +11,13 @@ use uuid::Uuid;
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
 use crate::codec::accept::{self, Accepted};
-use crate::flow_control::Seats;
+use crate::flow_state::{AUDIT_ID, Seats, Turn};
 use crate::metrics::{Endpoint, Watching};
-use crate::reply::{AUDIT_ID, ClassifiedHeaders};
 use crate::request::query::Query;
 
 /// How many bytes the texts of all warnings may have; beyond that each is cut.
 const WARNINGS_BYTES_MAX: usize = 4096;
 const CUT_WARNING_BYTES: usize = 256;
-
-/// How a request got its turn, or why not yet.
-#[derive(Debug)]
-pub struct Turn {
-    /// How it was classified.
-    pub classification: Classification,
-    /// What its answer begins with, which tells of that.
-    pub headers: Arc<ClassifiedHeaders>,
-    /// How much work it was taken for.
-    pub work: WorkEstimate,
-    /// How long it waited for seats.
-    pub waited: Duration,
-}
 
 /// What is noted about a request.
 #[derive(Debug)]

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use super::{Error, TestServer};
-use crate::load::ManifestSource;
-use crate::options::{self, Config};
+use crate::config::{Config, ManifestSource};
+use crate::options;
 
 /// Configures a [`TestServer`].
 ///

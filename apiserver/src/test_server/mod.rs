@@ -14,8 +14,8 @@ pub use builder::TestServerBuilder;
 use thread::ServerThread;
 use users::Users;
 
+use crate::config::Config;
 use crate::load::ManifestError;
-use crate::options::Config;
 use crate::pki::{Identity, Kubeconfig};
 use crate::server::StartError;
 

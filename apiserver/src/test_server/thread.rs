@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::Error;
 use super::users::Users;
-use crate::connection::{Shutdown, Workers};
-use crate::options::Config;
+use crate::config::Config;
 use crate::pki::Kubeconfig;
 use crate::server::{self, Setup};
+use crate::transport::{Shutdown, Workers};
 
 /// Few, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;

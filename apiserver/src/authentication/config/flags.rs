@@ -1,36 +1,10 @@
 //! `--oidc-*`: one issuer, in short.
 
-use std::path::PathBuf;
-
-use auth::authenticate::jwt::SigningAlgorithm;
-
 use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, Issuer, JwtAuthenticator,
     PrefixedClaimOrExpression,
 };
-
-/// The flags, as they were given.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct OidcFlags {
-    /// `--oidc-issuer-url`
-    pub issuer_url: String,
-    /// `--oidc-client-id`: the audience.
-    pub client_id: String,
-    /// `--oidc-username-claim`
-    pub username_claim: String,
-    /// `--oidc-username-prefix`.
-    pub username_prefix: String,
-    /// `--oidc-groups-claim`
-    pub groups_claim: String,
-    /// `--oidc-groups-prefix`
-    pub groups_prefix: String,
-    /// `--oidc-required-claim`, as name and value.
-    pub required_claims: Vec<(String, String)>,
-    /// `--oidc-signing-algs`
-    pub signing_algorithms: Vec<SigningAlgorithm>,
-    /// `--oidc-ca-file`
-    pub ca_file: Option<PathBuf>,
-}
+use crate::config::OidcFlags;
 
 impl OidcFlags {
     /// What comes in front of names: `-` means nothing; left out, it is the issuer, unless names

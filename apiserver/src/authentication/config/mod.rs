@@ -16,8 +16,8 @@ use custom::authentication::Subject;
 
 use crate::config_file::{self, ConfigFileError};
 
+pub use crate::config::OidcFlags;
 use expressions::Expressions;
-pub use flags::OidcFlags;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
 };

@@ -10,9 +10,9 @@ use clap::{Arg, ArgMatches, Command};
 use storage::sled::tools::{self, Checked, Contents};
 
 use super::{Findings, with_help};
+use crate::config::OBJECTS;
+use crate::exit::Exit;
 use crate::manifests::files::STDIN;
-use crate::options::Exit;
-use crate::server::OBJECTS;
 
 pub(super) const NAME: &str = "storage";
 

@@ -15,7 +15,8 @@ use validation::flowcontrol::Gates;
 
 use super::inputs::{self, Inputs};
 use super::{Findings, output};
-use crate::options::{Exit, FeatureGates};
+use crate::config::FeatureGates;
+use crate::exit::Exit;
 use schemas::Schemas;
 use validator::Validator;
 

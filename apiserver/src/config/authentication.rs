@@ -1,0 +1,49 @@
+//! The settings of OIDC issuers and front proxies.
+
+use std::path::PathBuf;
+
+use auth::authenticate::FrontProxy;
+use auth::authenticate::jwt::SigningAlgorithm;
+
+/// Where issuers come from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum IssuerFlags {
+    /// There are none.
+    None,
+    /// `--oidc-*`
+    Oidc(Box<OidcFlags>),
+    /// `--authentication-config`
+    File(PathBuf),
+}
+
+/// The `--oidc-*` flags, as they were given.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct OidcFlags {
+    /// `--oidc-issuer-url`
+    pub issuer_url: String,
+    /// `--oidc-client-id`: the audience.
+    pub client_id: String,
+    /// `--oidc-username-claim`
+    pub username_claim: String,
+    /// `--oidc-username-prefix`.
+    pub username_prefix: String,
+    /// `--oidc-groups-claim`
+    pub groups_claim: String,
+    /// `--oidc-groups-prefix`
+    pub groups_prefix: String,
+    /// `--oidc-required-claim`, as name and value.
+    pub required_claims: Vec<(String, String)>,
+    /// `--oidc-signing-algs`
+    pub signing_algorithms: Vec<SigningAlgorithm>,
+    /// `--oidc-ca-file`
+    pub ca_file: Option<PathBuf>,
+}
+
+/// Proxies that name users in headers.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FrontProxyFlags {
+    /// Who signs their certificates.
+    pub client_ca_file: PathBuf,
+    /// Which of them are trusted with what.
+    pub proxy: FrontProxy,
+}

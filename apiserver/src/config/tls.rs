@@ -1,0 +1,134 @@
+//! Which versions of TLS are spoken, and with which ciphers.
+
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::version::{TLS12, TLS13};
+use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
+
+/// The suites that kube-apiserver knows and that are not safe enough to be spoken here. Naming them
+/// is no mistake, and has no effect.
+const UNSPOKEN: [&str; 16] = [
+    "TLS_ECDHE_ECDSA_WITH_3DES_EDE_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_ECDSA_WITH_RC4_128_SHA",
+    "TLS_ECDHE_RSA_WITH_3DES_EDE_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_ECDHE_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_ECDHE_RSA_WITH_RC4_128_SHA",
+    "TLS_RSA_WITH_3DES_EDE_CBC_SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA",
+    "TLS_RSA_WITH_AES_128_CBC_SHA256",
+    "TLS_RSA_WITH_AES_128_GCM_SHA256",
+    "TLS_RSA_WITH_AES_256_CBC_SHA",
+    "TLS_RSA_WITH_AES_256_GCM_SHA384",
+];
+
+/// The oldest version of TLS that is spoken.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub enum MinVersion {
+    /// 1.2
+    #[default]
+    Tls12,
+    /// 1.3
+    Tls13,
+}
+
+/// The cipher suites of TLS 1.2 that are spoken; the default is all that are safe. Those of TLS 1.3
+/// are all safe, and always spoken.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct CipherSuites(Option<Vec<String>>);
+
+/// How TLS is spoken.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Protocol {
+    /// The oldest version.
+    pub min_version: MinVersion,
+    /// The cipher suites of TLS 1.2.
+    pub cipher_suites: CipherSuites,
+}
+
+impl CipherSuites {
+    /// The suites of these names; all, if there is no name.
+    ///
+    /// # Errors
+    ///
+    /// A name that is no suite's.
+    pub fn named<'a>(names: &[&'a str]) -> Result<Self, &'a str> {
+        let spoken: Vec<_> = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(name).collect();
+        // kube-apiserver's older names of two of them.
+        let modern = |given: &str| match given.strip_suffix("_CHACHA20_POLY1305") {
+            Some(_) => format!("{given}_SHA256"),
+            None => given.to_owned(),
+        };
+        let is_known = |given: &str| spoken.contains(&modern(given)) || UNSPOKEN.contains(&given);
+        match names.iter().find(|given| !is_known(given)) {
+            Some(unknown) => Err(unknown),
+            None if names.is_empty() => Ok(Self(None)),
+            None => Ok(Self(Some(names.iter().map(|given| modern(given)).collect()))),
+        }
+    }
+
+    fn has(&self, suite: &SupportedCipherSuite) -> bool {
+        let Self(Some(names)) = self else { return true };
+        suite.tls13().is_some() || names.contains(&name(suite))
+    }
+}
+
+impl Protocol {
+    pub(crate) fn versions(&self) -> &'static [&'static SupportedProtocolVersion] {
+        // Newest first.
+        static VERSIONS: [&SupportedProtocolVersion; 2] = [&TLS13, &TLS12];
+        match self.min_version {
+            MinVersion::Tls12 => &VERSIONS,
+            MinVersion::Tls13 => &VERSIONS[..1],
+        }
+    }
+
+    /// Narrows a provider to these cipher suites.
+    pub(crate) fn restrict(&self, mut provider: CryptoProvider) -> CryptoProvider {
+        provider.cipher_suites.retain(|suite| self.cipher_suites.has(suite));
+        // What kube-apiserver chooses, and the quickest.
+        provider.cipher_suites.sort_by_key(|suite| !name(suite).contains("AES_128"));
+        provider
+    }
+}
+
+/// A suite's name as IANA has it.
+fn name(suite: &SupportedCipherSuite) -> String {
+    let name = format!("{:?}", suite.suite());
+    match name.strip_prefix("TLS13_") {
+        Some(rest) => format!("TLS_{rest}"),
+        None => name,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn spoken(names: &[&str]) -> Vec<String> {
+        let cipher_suites = CipherSuites::named(names).unwrap();
+        let protocol = Protocol { cipher_suites, ..Protocol::default() };
+        let suites = protocol.restrict(crate::crypto::provider()).cipher_suites;
+        suites.iter().filter(|suite| suite.tls13().is_none()).map(name).collect()
+    }
+
+    #[test]
+    fn suites_of_tls_1_2_are_chosen_by_name() {
+        assert_eq!(spoken(&[]).len(), 6);
+        let one = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
+        assert_eq!(spoken(&[one, "TLS_RSA_WITH_AES_128_CBC_SHA"]), [one]);
+        assert_eq!(
+            spoken(&["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "TLS_AES_128_GCM_SHA256"]),
+            ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"]
+        );
+        assert_eq!(spoken(&["TLS_RSA_WITH_AES_128_CBC_SHA"]), [""; 0]);
+    }
+
+    #[test]
+    fn names_of_no_suite_are_mistakes() {
+        assert_eq!(CipherSuites::named(&["TLS_AES_128_GCM_SHA256", "X"]), Err("X"));
+    }
+}

@@ -1,0 +1,64 @@
+//! The state that API Priority and Fairness keeps on a request and on its connection.
+//! [`crate::flow_control`] fills it in.
+
+mod headers;
+mod last_request;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::controller::Classification;
+use apf::estimate::WorkEstimate;
+use apf::max_in_flight::Permit;
+use parking_lot::Mutex;
+use tokio_util::task::AbortOnDropHandle;
+
+pub use self::headers::ClassifiedHeaders;
+pub(crate) use self::headers::{AUDIT_ID, NOT_CACHED};
+pub use self::last_request::LastRequest;
+
+/// How a request got its turn, or why not yet.
+#[derive(Debug)]
+pub struct Turn {
+    /// How it was classified.
+    pub classification: Classification,
+    /// What its answer begins with, which tells of that.
+    pub headers: Arc<ClassifiedHeaders>,
+    /// How much work it was taken for.
+    pub work: WorkEstimate,
+    /// How long it waited for seats.
+    pub waited: Duration,
+}
+
+/// What a request holds while it is served; dropping it lets the next one in.
+#[derive(Debug, Default)]
+pub enum Seats {
+    /// Nothing: the request is not limited.
+    #[default]
+    Unlimited,
+    /// Seats of a priority level.
+    Level(apf::gate::Seats),
+    /// A place among the requests in flight, without Priority and Fairness.
+    InFlight(Permit),
+}
+
+/// Seats that are held while a client takes its answer. They are free when this is dropped, and at
+/// a deadline: who takes nothing is never heard of again.
+pub(crate) struct Sending {
+    _seats: Arc<Mutex<Seats>>,
+    _deadline: AbortOnDropHandle<()>,
+}
+
+impl Seats {
+    pub(crate) fn sending_until(self, deadline: tokio::time::Instant) -> Sending {
+        let seats = Arc::new(Mutex::new(self));
+        let held = Arc::downgrade(&seats);
+        let free = tokio::spawn(async move {
+            tokio::time::sleep_until(deadline).await;
+            if let Some(seats) = held.upgrade() {
+                *seats.lock() = Self::Unlimited;
+            }
+        });
+        Sending { _seats: seats, _deadline: AbortOnDropHandle::new(free) }
+    }
+}

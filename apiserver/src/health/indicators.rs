@@ -1,0 +1,113 @@
+//! `/metrics/slis`: what health checks found when somebody asked for them.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use parking_lot::Mutex;
+
+use super::Endpoint;
+
+/// What a check found so far.
+#[derive(Debug, Clone, Copy, Default)]
+struct Findings {
+    passed: u64,
+    failed: u64,
+    passed_last: bool,
+}
+
+/// What all checks found. There are only so many: names of checks are the server's own.
+#[derive(Debug, Default)]
+pub(crate) struct Indicators(Mutex<BTreeMap<(&'static str, &'static str), Findings>>);
+
+impl Indicators {
+    /// Notes what a check found for somebody who asked an endpoint for all its checks.
+    pub(crate) fn note(&self, check: &'static str, endpoint: Endpoint, passed: bool) {
+        let mut all = self.0.lock();
+        let findings = all.entry((check, endpoint.name())).or_default();
+        findings.passed += u64::from(passed);
+        findings.failed += u64::from(!passed);
+        findings.passed_last = passed;
+    }
+
+    /// All of it in the text format of metrics, with when the server started, in seconds since 1970.
+    pub(crate) fn text(&self, start_seconds: f64) -> String {
+        let all = self.0.lock().clone();
+        let (mut last, mut total) = (String::new(), Vec::new());
+        for ((check, endpoint), found) in &all {
+            let passed = u8::from(found.passed_last);
+            // Writing to a text does not fail.
+            let _written = writeln!(
+                last,
+                "kubernetes_healthcheck{{name=\"{check}\",type=\"{endpoint}\"}} {passed}"
+            );
+            for (status, count) in [("error", found.failed), ("success", found.passed)] {
+                if count > 0 {
+                    total.push(format!(
+                        "kubernetes_healthchecks_total{{name=\"{check}\",status=\"{status}\",\
+                         type=\"{endpoint}\"}} {count}\n"
+                    ));
+                }
+            }
+        }
+        // In the order of all labels, as kube-apiserver has it.
+        total.sort_unstable();
+        let mut text = String::new();
+        for (name, about, kind, lines) in [
+            (
+                "kubernetes_healthcheck",
+                "[STABLE] Whether a health check passed the last time",
+                "gauge",
+                last,
+            ),
+            (
+                "kubernetes_healthchecks_total",
+                "[STABLE] Number of results of health checks",
+                "counter",
+                total.concat(),
+            ),
+            (
+                "process_start_time_seconds",
+                "[ALPHA] When the process started, in seconds since 1970",
+                "gauge",
+                format!("process_start_time_seconds {start_seconds}\n"),
+            ),
+        ] {
+            if !lines.is_empty() {
+                let _written = write!(text, "# HELP {name} {about}\n# TYPE {name} {kind}\n{lines}");
+            }
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_last_result_and_the_number_of_each_are_told() {
+        let indicators = Indicators::default();
+        indicators.note("etcd", Endpoint::Livez, false);
+        indicators.note("etcd", Endpoint::Livez, true);
+        indicators.note("etcd", Endpoint::Livez, true);
+        indicators.note("ping", Endpoint::Readyz, true);
+        let text = indicators.text(7.0);
+        let lines: Vec<_> = text.lines().filter(|line| !line.starts_with('#')).collect();
+        assert_eq!(
+            lines,
+            [
+                r#"kubernetes_healthcheck{name="etcd",type="livez"} 1"#,
+                r#"kubernetes_healthcheck{name="ping",type="readyz"} 1"#,
+                r#"kubernetes_healthchecks_total{name="etcd",status="error",type="livez"} 1"#,
+                r#"kubernetes_healthchecks_total{name="etcd",status="success",type="livez"} 2"#,
+                r#"kubernetes_healthchecks_total{name="ping",status="success",type="readyz"} 1"#,
+                "process_start_time_seconds 7",
+            ]
+        );
+    }
+
+    #[test]
+    fn families_without_results_are_left_out() {
+        assert!(!Indicators::default().text(7.0).contains("healthcheck"));
+    }
+}

@@ -1,0 +1,372 @@
+//! Answers: the only place that knows about responses.
+
+mod audited;
+mod headers;
+
+use std::io::Write as _;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use api::status::{GroupResource, Status};
+use auth::authorize::Forbidden;
+use axum::body::Body;
+use bytes::{Bytes, BytesMut};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use http::header::{
+    CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
+};
+use http::{Response, StatusCode};
+use hyper::body::{Frame, SizeHint};
+use serde_json::Value;
+
+use self::headers::{insert_audit_id, insert_classification, insert_usual};
+use crate::codec::accept::Accepted;
+use crate::codec::{MediaType, json, protobuf, yaml};
+use crate::long_work;
+use crate::request::Record;
+
+/// Bodies from this size on are compressed for clients that take it.
+const GZIP_BYTES_MIN: usize = 128 * 1024;
+
+/// The Status of a request whose time is up, as it is written where nobody knows its kind.
+const TIMED_OUT: &str = concat!(
+    r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the "#,
+    r#"allotted timeout","reason":"Timeout","details":{},"code":504}"#,
+    "\n"
+);
+
+/// What a request is answered with.
+#[derive(Debug)]
+pub enum Reply {
+    /// JSON text of an object or a document, still to be brought into the accepted form.
+    Json {
+        /// The HTTP status code.
+        code: u16,
+        /// The text, without a newline at the end.
+        text: Bytes,
+        /// The form.
+        accepted: Accepted,
+    },
+    /// An object or a list in protobuf.
+    Protobuf {
+        /// The HTTP status code.
+        code: u16,
+        /// The envelope.
+        body: Bytes,
+        /// The same as JSON text, where the audit log tells it.
+        audited: Option<Bytes>,
+    },
+    /// A Status that is no failure.
+    Status(Box<Status>, Accepted),
+    /// Plain text.
+    Text {
+        /// The HTTP status code.
+        code: u16,
+        /// The text.
+        text: String,
+        /// The content type.
+        content_type: &'static str,
+        /// Whether browsers are told not to guess the type.
+        nosniff: bool,
+    },
+    /// A response that is made elsewhere, such as a stream.
+    Raw(Box<Response<Body>>),
+    /// The answer to a handshake of another protocol, to which nothing is added.
+    Handshake(Box<Response<Body>>),
+}
+
+impl Reply {
+    /// Plain text with the type that plain texts have.
+    #[must_use]
+    pub fn text(code: u16, text: impl Into<String>) -> Self {
+        let content_type = "text/plain; charset=utf-8";
+        Self::Text { code, text: text.into(), content_type, nosniff: true }
+    }
+
+    /// A document that is always JSON.
+    #[must_use]
+    pub fn document(value: &Value, accepted: Accepted) -> Self {
+        Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
+    }
+
+    /// The answer to paths that nobody knows.
+    #[must_use]
+    pub fn not_found() -> Self {
+        Self::text(404, "404 page not found\n")
+    }
+}
+
+/// How a request ends without a handler's answer.
+#[derive(Debug)]
+pub enum Failure {
+    /// With a Status.
+    Status(Box<Status>),
+    /// With a Status that browsers are told not to guess about.
+    Forbidden(Box<Status>),
+    /// With plain text.
+    Text {
+        /// The HTTP status code.
+        code: u16,
+        /// The text.
+        text: String,
+    },
+    /// Because nobody knows what it is about: with plain text, before anything is said about
+    /// caches.
+    Undetermined {
+        /// The text.
+        text: String,
+    },
+    /// Because its time is up. kube-apiserver says so outside of everything that knows of forms and
+    /// seats.
+    TimedOut,
+    /// Because its path is none. kube-apiserver never sees such requests; its library answers them.
+    Malformed,
+    /// Because the server is about to end, and another one may answer.
+    Elsewhere {
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+    /// With a Status, because the server is about to end.
+    Again {
+        /// The Status.
+        status: Box<Status>,
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+    /// Because there are no seats.
+    TooManyRequests {
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+}
+
+impl From<Forbidden> for Failure {
+    fn from(refused: Forbidden) -> Self {
+        let resource = GroupResource { group: &refused.group, resource: &refused.resource };
+        Self::Forbidden(Box::new(Status::forbidden(resource, &refused.name, &refused.cause)))
+    }
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        Self::Status(Box::new(status))
+    }
+}
+
+/// Writes the answer of a request.
+#[must_use]
+pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body> {
+    let mut response = match outcome {
+        Ok(Reply::Handshake(response)) => return *response,
+        Ok(reply) => render(record, reply),
+        Err(Failure::Status(status)) => render_failure(record, &status),
+        Err(Failure::Forbidden(status)) => nosniff(render_failure(record, &status)),
+        Err(Failure::Text { code, text }) => render(record, Reply::text(code, text)),
+        Err(Failure::Undetermined { text }) => {
+            let mut response = render(record, Reply::text(500, text));
+            insert_audit_id(response.headers_mut(), record);
+            return response;
+        }
+        Err(Failure::TimedOut) => {
+            let mut response = Response::new(Body::from(TIMED_OUT));
+            *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+            let headers = response.headers_mut();
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+            insert_usual(headers, record);
+            return response;
+        }
+        Err(Failure::Malformed) => {
+            let text = "400 Bad Request".to_owned();
+            let content_type = "text/plain; charset=utf-8";
+            return render(record, Reply::Text { code: 400, text, content_type, nosniff: false });
+        }
+        Err(Failure::Elsewhere { retry_after_seconds }) => {
+            let text = "The apiserver is shutting down, please try again later.\n";
+            again_after(render(record, Reply::text(429, text)), retry_after_seconds)
+        }
+        Err(Failure::Again { status, retry_after_seconds }) => {
+            again_after(nosniff(render_failure(record, &status)), retry_after_seconds)
+        }
+        Err(Failure::TooManyRequests { retry_after_seconds }) => {
+            let text = "Too many requests, please try again later.\n";
+            again_after(render(record, Reply::text(429, text)), retry_after_seconds)
+        }
+    };
+    let headers = response.headers_mut();
+    insert_usual(headers, record);
+    for warning in record.warnings() {
+        if let Ok(value) = HeaderValue::from_str(&warning) {
+            headers.append(WARNING, value);
+        }
+    }
+    response
+}
+
+/// The answer of a request whose handler panicked.
+#[must_use]
+pub fn write_panic(record: &Record) -> Response<Body> {
+    let text = "This request caused apiserver to panic. Look in the logs for details.\n";
+    write(record, Ok(Reply::text(500, text)))
+}
+
+fn render(record: &Record, reply: Reply) -> Response<Body> {
+    match reply {
+        Reply::Json { code, text, accepted } => {
+            long_work::run(text.len() >= long_work::LONG_BYTES_MIN, || {
+                let (content_type, body) = in_form(record, text, accepted);
+                compressed(record, code, content_type, body)
+            })
+        }
+        Reply::Protobuf { code, body, .. } => {
+            long_work::run(body.len() >= long_work::LONG_BYTES_MIN, || {
+                compressed(record, code, MediaType::Protobuf.name(), body)
+            })
+        }
+        Reply::Status(status, accepted) => {
+            let text = json::to_vec(&status).into();
+            let (content_type, body) = in_form(record, text, accepted);
+            compressed(record, 200, content_type, body)
+        }
+        Reply::Text { code, text, content_type, nosniff: quiet } => {
+            let response = compressed(record, code, content_type, text.into());
+            if quiet { nosniff(response) } else { response }
+        }
+        Reply::Raw(mut response) => {
+            insert_classification(response.headers_mut(), record);
+            *response
+        }
+        Reply::Handshake(response) => *response,
+    }
+}
+
+fn render_failure(record: &Record, status: &Status) -> Response<Body> {
+    let text = json::to_vec(status).into();
+    let (content_type, body) = in_form(record, text, record.accepted_for_errors());
+    let response = compressed(record, status.code, content_type, body);
+    match status.retry_after_seconds() {
+        Some(seconds) => again_after(response, seconds.into()),
+        None => response,
+    }
+}
+
+/// JSON text in the accepted form, with its content type.
+pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'static str, Bytes) {
+    match accepted.media_type {
+        MediaType::Yaml => {
+            let value = serde_json::from_slice(&text).unwrap_or_default();
+            (MediaType::Yaml.name(), yaml::to_vec(&value).into())
+        }
+        MediaType::Protobuf => {
+            match protobuf::known::write_text(&text) {
+                Some(bytes) => (MediaType::Protobuf.name(), bytes.into()),
+                // Documents that have no such form.
+                None => in_form(record, text, Accepted { media_type: MediaType::Json, ..accepted }),
+            }
+        }
+        MediaType::Json => {
+            // Only text in one line ends with the end of that line.
+            if accepted.pretty || record.pretty() {
+                let value: Value = serde_json::from_slice(&text).unwrap_or_default();
+                return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
+            }
+            // Lists are large, and nobody else holds them: the end of line joins them in place.
+            // What is stored is copied, once.
+            let mut out = text.try_into_mut().unwrap_or_else(|shared| {
+                let mut copy = BytesMut::with_capacity(shared.len() + 1);
+                copy.extend_from_slice(&shared);
+                copy
+            });
+            out.extend_from_slice(b"\n");
+            (MediaType::Json.name(), out.freeze())
+        }
+    }
+}
+
+/// A response that is compressed if it is large and the client takes it.
+#[must_use]
+pub fn compressed(
+    record: &Record,
+    code: u16,
+    content_type: &'static str,
+    body: Bytes,
+) -> Response<Body> {
+    let compressed = (body.len() > GZIP_BYTES_MIN && record.accepts_gzip()).then(|| gzip(&body));
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() =
+        StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let headers = response.headers_mut();
+    *headers = headers::first(record, content_type);
+    let body = match compressed.flatten() {
+        Some(compressed) => {
+            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+            headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
+            compressed
+        }
+        None => body,
+    };
+    *response.body_mut() = Body::from(body);
+    response
+}
+
+/// A response that is compressed however small it is, as those are that are asked for again and
+/// again.
+#[must_use]
+pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
+    let compressed = record.accepts_gzip().then(|| gzip(&body)).flatten();
+    let gzipped = compressed.is_some();
+    let mut response = Response::new(Body::from(compressed.unwrap_or(body)));
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    if gzipped {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    response
+}
+
+fn gzip(body: &[u8]) -> Option<Bytes> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), Compression::fast());
+    encoder.write_all(body).ok()?;
+    encoder.finish().ok().map(Bytes::from)
+}
+
+/// A body that keeps something until it was sent, or nobody wants it any more.
+pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Body {
+    Body::new(Guarded { body, _guard: guard })
+}
+
+struct Guarded<G> {
+    body: Body,
+    _guard: G,
+}
+
+impl<G: Unpin> hyper::body::Body for Guarded<G> {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// A response that says when to try again.
+fn again_after(mut response: Response<Body>, seconds: u64) -> Response<Body> {
+    response.headers_mut().insert(RETRY_AFTER, seconds.into());
+    response
+}
+
+fn nosniff(mut response: Response<Body>) -> Response<Body> {
+    response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}

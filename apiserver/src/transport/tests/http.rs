@@ -1,0 +1,168 @@
+use super::*;
+use crate::config::{MinVersion, Protocol};
+
+#[tokio::test]
+async fn http_1_requests_are_answered_one_after_the_other() {
+    let made = make();
+    let server = Running::start(made.tls());
+    for protocol in ["http/1.1", ""] {
+        let mut stream = made.connect(&server, protocol).await;
+        for _ in 0..2 {
+            send_get(&mut stream, "/").await;
+            let answer = read_until(&mut stream, "HTTP/1 anonymous").await;
+            assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{answer}");
+            assert!(answer.contains("\r\ndate: ") && !answer.contains("\r\nserver: "), "{answer}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn http_2_requests_share_a_connection() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let stream = made.connect(&server, "h2").await;
+    let (client, connection) = h2::client::handshake(stream).await.unwrap();
+    let driver = tokio::spawn(connection);
+    let mut client = client.ready().await.unwrap();
+    let (waiting, _) = client.send_request(h2_get("/wait"), true).unwrap();
+    let (answered, _) = client.send_request(h2_get("/"), true).unwrap();
+    assert_eq!(read_body(answered).await, "HTTP/2 anonymous");
+    assert_eq!(client.current_max_send_streams(), 250);
+    drop(waiting);
+    driver.abort();
+}
+
+#[tokio::test]
+async fn a_request_may_end_its_connection() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let mut stream = made.connect(&server, "http/1.1").await;
+    send_get(&mut stream, "/close").await;
+    let answer = read_to_end(&mut stream).await;
+    assert!(answer.contains("\r\nconnection: close\r\n"), "{answer}");
+    assert!(answer.ends_with("HTTP/1 anonymous"), "{answer}");
+
+    let stream = made.connect(&server, "h2").await;
+    let (client, connection) = h2::client::handshake(stream).await.unwrap();
+    let driver = tokio::spawn(connection);
+    let mut client = client.ready().await.unwrap();
+    let (answered, _) = client.send_request(h2_get("/close"), true).unwrap();
+    assert_eq!(read_body(answered).await, "HTTP/2 anonymous");
+    // GOAWAY without an error: the connection ends although the client would go on.
+    driver.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn plain_http_is_told_to_use_https() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let mut stream = server.socket().await;
+    send_get(&mut stream, "/").await;
+    assert_eq!(
+        read_to_end(&mut stream).await,
+        "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
+    );
+}
+
+#[tokio::test]
+async fn garbage_closes_the_connection_and_nothing_else() {
+    let made = make();
+    let server = Running::start(made.tls());
+    for garbage in [&b"\x00\x01\x02\x03\x04\x05\x06\x07"[..], b"SSH-2.0-client\r\n", &[22, 3, 1]] {
+        let mut stream = server.socket().await;
+        stream.write_all(garbage).await.unwrap();
+        stream.shutdown().await.unwrap();
+        read_to_end(&mut stream).await;
+    }
+    let mut stream = made.connect(&server, "http/1.1").await;
+    stream.write_all(b"\x00\x01 garbage inside TLS\r\n\r\n").await.unwrap();
+    assert!(read_to_end(&mut stream).await.starts_with("HTTP/1.1 400 Bad Request\r\n"));
+    let mut stream = made.connect(&server, "http/1.1").await;
+    send_get(&mut stream, "/").await;
+    read_until(&mut stream, "HTTP/1 anonymous").await;
+}
+
+#[tokio::test]
+async fn a_head_that_is_too_long_is_refused() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let (mut reader, mut writer) = tokio::io::split(made.connect(&server, "http/1.1").await);
+    let head = format!("GET / HTTP/1.1\r\nHost: localhost\r\nX: {}", "x".repeat(300 * 1024));
+    // The server may close before it has read all of it.
+    let sent = tokio::spawn(async move { drop(writer.write_all(head.as_bytes()).await) });
+    let answer = read_to_end(&mut reader).await;
+    assert!(answer.starts_with("HTTP/1.1 431 "), "{answer}");
+    sent.await.unwrap();
+}
+
+#[tokio::test]
+async fn as_many_headers_as_somebody_in_many_groups_needs_are_taken() {
+    let made = make();
+    let server = Running::start(made.tls());
+    for (headers, expected) in [(900, "HTTP/1.1 200 "), (2_000, "HTTP/1.1 431 ")] {
+        let mut stream = made.connect(&server, "http/1.1").await;
+        let groups = "Impersonate-Group: g\r\n".repeat(headers);
+        let head = format!("GET /close HTTP/1.1\r\nHost: localhost\r\n{groups}\r\n");
+        stream.write_all(head.as_bytes()).await.unwrap();
+        let answer = read_to_end(&mut stream).await;
+        assert!(answer.starts_with(expected), "{headers}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn a_request_names_one_host() {
+    let made = make();
+    let server = Running::start(made.tls());
+    for (head, expected) in [
+        ("GET /close HTTP/1.1\r\nHost: a\r\n", "HTTP/1.1 200 "),
+        ("GET /close HTTP/1.1\r\nHost: a\r\nHost: b\r\n", "HTTP/1.1 400 "),
+        ("GET /close HTTP/1.1\r\n", "HTTP/1.1 400 "),
+        ("GET /close HTTP/1.0\r\n", "HTTP/1.0 200 "),
+    ] {
+        let mut stream = made.connect(&server, "http/1.1").await;
+        stream.write_all(format!("{head}\r\n").as_bytes()).await.unwrap();
+        let answer = read_to_end(&mut stream).await;
+        assert!(answer.starts_with(expected), "{head}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn the_streams_of_a_connection_and_the_version_of_tls_are_as_the_flags_say() {
+    let made = make();
+    let protocol = Protocol { min_version: MinVersion::Tls13, ..Protocol::default() };
+    let tls = Tls::speaking(
+        &protocol,
+        &file("server.crt", &made.server.certificate),
+        &file("server.key", &made.server.key),
+        Authorities::default(),
+    );
+    let anywhere = SocketAddr::from(([127, 0, 0, 1], 0));
+    let listener = Listener::bind(anywhere, tls.unwrap()).unwrap();
+    let server = Running::run(listener.with_bounds(Bounds { streams_max: 7, ..Bounds::default() }));
+    let stream = made.connect(&server, "h2").await;
+    assert_eq!(stream.get_ref().1.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
+    let (client, connection) = h2::client::handshake(stream).await.unwrap();
+    let driver = tokio::spawn(connection);
+    let mut client = client.ready().await.unwrap();
+    let (answered, _) = client.send_request(h2_get("/"), true).unwrap();
+    read_body(answered).await;
+    assert_eq!(client.current_max_send_streams(), 7);
+    driver.abort();
+
+    let old = made.connector_of(&[&rustls::version::TLS12], "http/1.1", None);
+    let localhost = ServerName::try_from("localhost").unwrap();
+    assert!(old.connect(localhost, server.socket().await).await.is_err());
+}
+
+#[tokio::test]
+async fn what_proves_who_somebody_is_is_not_shown_when_headers_are() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let mut stream = made.connect(&server, "http/1.1").await;
+    let headers = "Authorization: Bearer abc\r\nSec-WebSocket-Protocol: def\r\nX: y";
+    let request = format!("GET /close HTTP/1.1\r\nHost: a\r\n{headers}\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let answer = read_to_end(&mut stream).await;
+    assert!(answer.contains("Sensitive") && answer.contains("\"y\""), "{answer}");
+    assert!(!answer.contains("abc") && !answer.contains("def"), "{answer}");
+}

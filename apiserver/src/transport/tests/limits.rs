@@ -1,0 +1,202 @@
+//! Time limits, in virtual time: the clock jumps to whatever is awaited when nothing else is left.
+
+use std::time::Duration;
+
+use tokio::io::DuplexStream;
+use tokio::time::Instant;
+
+use super::*;
+use crate::transport::limits::{
+    ANSWER_STALL_MAX, HANDSHAKE_MAX, HEAD_MAX, IDLE_MAX, PING_INTERVAL, PING_TIMEOUT, STREAMS_MAX,
+    UNREAD_MAX, WRITE_STALL_MAX,
+};
+use crate::transport::serve::serve;
+
+/// Serves one end of a pipe.
+pub(super) fn serve_pipe(made: &Made) -> (DuplexStream, Shutdown, JoinHandle<()>) {
+    let (ours, theirs) = tokio::io::duplex(64 * 1024);
+    let (tls, shutdown) = (made.tls(), Shutdown::default());
+    let told = shutdown.clone();
+    let peer = SocketAddr::from(([192, 0, 2, 1], 1));
+    let deadline = Instant::now() + HANDSHAKE_MAX;
+    let served = tokio::spawn(async move {
+        serve(theirs, peer, deadline, &tls, Echo::new(), &told, STREAMS_MAX).await;
+    });
+    (ours, shutdown, served)
+}
+
+/// What the connection took to end, in whole seconds.
+async fn seconds(since: Instant, served: JoinHandle<()>) -> Duration {
+    served.await.unwrap();
+    Duration::from_secs(since.elapsed().as_secs())
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_handshake_that_never_comes_is_given_up() {
+    let made = make();
+    let start = Instant::now();
+    let (_stream, _shutdown, served) = serve_pipe(&made);
+    assert_eq!(seconds(start, served).await, HANDSHAKE_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_asks_for_nothing_is_closed() {
+    let made = make();
+    for protocol in ["http/1.1", "h2"] {
+        let start = Instant::now();
+        let (stream, _shutdown, served) = serve_pipe(&made);
+        let _stream = shake_hands(&made.connector(protocol, None), stream).await;
+        assert_eq!(seconds(start, served).await, HEAD_MAX, "{protocol}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn half_a_head_is_closed() {
+    let made = make();
+    for (is_first, expected) in [(true, HEAD_MAX), (false, IDLE_MAX)] {
+        let (stream, _shutdown, served) = serve_pipe(&made);
+        let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+        if !is_first {
+            send_get(&mut stream, "/").await;
+            read_until(&mut stream, "HTTP/1 anonymous").await;
+        }
+        let start = Instant::now();
+        stream.write_all(b"GET / HTTP/1.1\r\nHost: ").await.unwrap();
+        assert_eq!(seconds(start, served).await, expected);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_that_nobody_wants_is_waited_for_for_a_while() {
+    let made = make();
+    let (stream, _shutdown, served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let head = b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n";
+    stream.write_all(head).await.unwrap();
+    tokio::time::sleep(UNREAD_MAX / 2).await;
+    stream.write_all(b"{}").await.unwrap();
+    let answer = read_until(&mut stream, "HTTP/1 anonymous").await;
+    assert!(!answer.contains("connection: close"), "{answer}");
+    let start = Instant::now();
+    stream.write_all(head).await.unwrap();
+    let answer = read_until(&mut stream, "HTTP/1 anonymous").await;
+    assert!(answer.contains("connection: close"), "{answer}");
+    assert_eq!(seconds(start, served).await, UNREAD_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_http_2_connection_is_found_out() {
+    let made = make();
+    let (stream, _shutdown, served) = serve_pipe(&made);
+    let stream = shake_hands(&made.connector("h2", None), stream).await;
+    let (client, mut connection) = h2::client::handshake(stream).await.unwrap();
+    let answered = async {
+        let mut client = client.ready().await.unwrap();
+        let (answered, _) = client.send_request(h2_get("/"), true).unwrap();
+        read_body(answered).await;
+        client
+    };
+    let _client = tokio::select! {
+        client = answered => client,
+        ended = &mut connection => panic!("{ended:?}"),
+    };
+    // From here on nobody drives the connection, so nobody answers pings; the pipe stays open.
+    let start = Instant::now();
+    assert_eq!(seconds(start, served).await, PING_INTERVAL + PING_TIMEOUT);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_running_request_is_not_cut_off() {
+    let made = make();
+    let (stream, shutdown, served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    send_get(&mut stream, "/wait").await;
+    tokio::time::sleep(HEAD_MAX * 10).await;
+    assert!(!served.is_finished());
+    shutdown.immediate.cancel();
+    served.await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_idle_connection_ends_at_once_when_the_server_stops() {
+    let made = make();
+    for (protocol, begun) in [("http/1.1", true), ("http/1.1", false), ("h2", false)] {
+        let (stream, shutdown, served) = serve_pipe(&made);
+        let mut stream = shake_hands(&made.connector(protocol, None), stream).await;
+        if begun {
+            send_get(&mut stream, "/").await;
+            read_until(&mut stream, "HTTP/1 anonymous").await;
+        }
+        let start = Instant::now();
+        shutdown.graceful.cancel();
+        assert_eq!(seconds(start, served).await, Duration::ZERO, "{protocol}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_nothing_is_closed() {
+    let made = make();
+    let (stream, _shutdown, served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    let start = Instant::now();
+    send_get(&mut stream, "/large").await;
+    assert_eq!(seconds(start, served).await, WRITE_STALL_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_that_reads_slowly_gets_all_of_it() {
+    let made = make();
+    let (stream, _shutdown, _served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    send_get(&mut stream, "/large").await;
+    let head = read_until(&mut stream, "\r\n\r\n").await;
+    assert!(head.contains(&format!("content-length: {LARGE_BYTES}\r\n")), "{head}");
+    let mut left = LARGE_BYTES;
+    let mut buffer = vec![0; 512 * 1024];
+    while left > 0 {
+        let part = left.min(buffer.len());
+        stream.read_exact(&mut buffer[..part]).await.unwrap();
+        left -= part;
+        tokio::time::sleep(WRITE_STALL_MAX / 2).await;
+    }
+}
+
+/// An HTTP/2 client that takes so much of an answer, beside one that it takes whole.
+async fn take_some(bytes: u32) -> (Duration, String) {
+    let made = make();
+    let (stream, _shutdown, served) = serve_pipe(&made);
+    let stream = shake_hands(&made.connector("h2", None), stream).await;
+    let mut builder = h2::client::Builder::new();
+    builder.initial_window_size(bytes);
+    let (client, connection) = builder.handshake::<_, bytes::Bytes>(stream).await.unwrap();
+    let driver = tokio::spawn(connection);
+    let mut client = client.ready().await.unwrap();
+    let (small, _) = client.send_request(h2_get("/"), true).unwrap();
+    let small = read_body(small).await;
+    let start = Instant::now();
+    let (large, _) = client.send_request(h2_get("/large"), true).unwrap();
+    // Pings are answered all the time: it is no dead connection.
+    let _large = large.await.unwrap();
+    let took = seconds(start, served).await;
+    driver.abort();
+    (took, small)
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_answer_of_which_nobody_takes_anything_ends_the_connection() {
+    for bytes in [100, 100_000] {
+        assert_eq!(take_some(bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn a_burst_of_connections_waits_to_be_accepted() {
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), make().tls()).unwrap();
+    let address = listener.local_address().unwrap();
+    let allowed = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
+    // Those that were closed keep their places.
+    for _ in 0..allowed.trim().parse::<u32>().unwrap().min(500) {
+        std::net::TcpStream::connect_timeout(&address, HANDSHAKE_MAX).unwrap();
+    }
+}

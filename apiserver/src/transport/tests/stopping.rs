@@ -1,0 +1,68 @@
+use std::time::Duration;
+
+use super::*;
+use crate::transport::limits::DRAIN_MAX;
+
+#[tokio::test]
+async fn a_stopped_server_ends_idle_connections_and_closes_its_port() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let _silent = server.socket().await;
+    let mut idle = made.connect(&server, "http/1.1").await;
+    send_get(&mut idle, "/").await;
+    read_until(&mut idle, "HTTP/1 anonymous").await;
+    server.shutdown.graceful.cancel();
+    server.ended.await.unwrap();
+    assert_eq!(read_to_end(&mut idle).await, "");
+    assert!(TcpStream::connect(server.address).await.is_err());
+}
+
+#[tokio::test]
+async fn a_busy_connection_gets_a_moment_and_no_more() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let mut busy = made.connect(&server, "http/1.1").await;
+    send_get(&mut busy, "/wait").await;
+    server.is_waiting().await;
+    tokio::time::pause();
+    let start = tokio::time::Instant::now();
+    server.shutdown.graceful.cancel();
+    server.ended.await.unwrap();
+    let took = start.elapsed();
+    assert!(took >= DRAIN_MAX && took < DRAIN_MAX + Duration::from_millis(10), "{took:?}");
+    tokio::time::resume();
+    assert_eq!(read_to_end(&mut busy).await, "");
+}
+
+#[tokio::test]
+async fn a_server_that_is_told_twice_waits_for_nobody() {
+    let made = make();
+    let server = Running::start(made.tls());
+    let mut busy = made.connect(&server, "http/1.1").await;
+    send_get(&mut busy, "/wait").await;
+    server.is_waiting().await;
+    tokio::time::pause();
+    let start = tokio::time::Instant::now();
+    server.shutdown.graceful.cancel();
+    server.shutdown.immediate.cancel();
+    server.ended.await.unwrap();
+    assert!(start.elapsed() < DRAIN_MAX);
+}
+
+#[tokio::test]
+async fn a_full_server_closes_what_is_too_much_until_one_leaves() {
+    let made = make();
+    let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
+    let listener = listener.with_bounds(Bounds { connections_max: 1, ..Bounds::default() });
+    let places = listener.places.clone();
+    let server = Running::run(listener);
+    let first = made.connect(&server, "http/1.1").await;
+    assert_eq!(read_to_end(&mut server.socket().await).await, "");
+    drop(first);
+    while places.taken() > 0 {
+        tokio::task::yield_now().await;
+    }
+    let _second = made.connect(&server, "http/1.1").await;
+    server.shutdown.graceful.cancel();
+    server.ended.await.unwrap();
+}

@@ -1,0 +1,59 @@
+//! Many streams on one HTTP/2 connection, in virtual time.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use h2::client::SendRequest;
+
+use super::limits::serve_pipe;
+use super::*;
+use crate::transport::limits::STREAMS_MAX;
+
+async fn connect(made: &Made) -> SendRequest<Bytes> {
+    let stream = shake_hands(&made.connector("h2", None), serve_pipe(made).0).await;
+    let mut builder = h2::client::Builder::new();
+    builder.max_concurrent_reset_streams(1_000);
+    let (client, connection) = builder.handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    client
+}
+
+/// Sends a request with a body of that size. Dropping the result cancels it.
+async fn post(client: &SendRequest<Bytes>, path: &str, bytes: usize) -> h2::client::ResponseFuture {
+    let request = Request::post(format!("https://localhost{path}")).body(()).unwrap();
+    let mut client = client.clone().ready().await.unwrap();
+    let (response, mut body) = client.send_request(request, false).unwrap();
+    body.send_data(vec![0; bytes].into(), true).unwrap();
+    response
+}
+
+/// Lets both ends do all that they can.
+async fn settle() {
+    tokio::time::sleep(Duration::from_secs(1)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_unread_bodies_of_all_other_streams_do_not_starve_the_last() {
+    let client = connect(&make()).await;
+    let mut queued = Vec::new();
+    for _ in 1..STREAMS_MAX {
+        queued.push(post(&client, "/wait", 300_000).await);
+    }
+    settle().await;
+    let read = read_body(post(&client, "/read", 2_000_000).await);
+    assert_eq!(tokio::time::timeout(Duration::from_secs(10), read).await.unwrap(), "2000000");
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read() {
+    let client = connect(&make()).await;
+    for _ in 0..20 {
+        let mut rejected = Vec::new();
+        for _ in 0..200 {
+            rejected.push(post(&client, "/", 40_000).await);
+        }
+        for response in rejected {
+            assert_eq!(response.await.unwrap().status(), StatusCode::OK);
+        }
+    }
+}

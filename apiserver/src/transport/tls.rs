@@ -1,0 +1,261 @@
+//! TLS: what the server shows, and what it makes of clients' certificates.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use auth::authenticate::Holder;
+use rustls::client::danger::HandshakeSignatureValid;
+use rustls::crypto::CryptoProvider;
+use rustls::server::ServerConfig;
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{DigitallySignedStruct, DistinguishedName, InconsistentKeys, SignatureScheme};
+use rustls_pki_types::{CertificateDer, UnixTime};
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio_rustls::server::TlsStream;
+use tokio_rustls::{Accept, TlsAcceptor};
+
+use super::ClientCertificate;
+use crate::config::Protocol;
+use crate::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
+
+/// TLS cannot be set up.
+#[derive(Debug, thiserror::Error)]
+pub enum TlsError {
+    /// A file does not hold what it should.
+    #[error("{}: {why}", path.display())]
+    Content {
+        /// The file.
+        path: PathBuf,
+        /// What is wrong.
+        why: String,
+    },
+    /// Certificate and key do not fit together, or cannot be used at all.
+    #[error("{}: cannot serve with this certificate: {source}", path.display())]
+    Unusable {
+        /// The certificate's file.
+        path: PathBuf,
+        /// Why.
+        source: rustls::Error,
+    },
+}
+
+/// Who signs the certificates of clients; nobody, where there is no file.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Authorities<'a> {
+    /// Of those who show who they are.
+    pub clients: Option<&'a PemFile>,
+    /// Of proxies that say who others are.
+    pub front_proxies: Option<&'a PemFile>,
+}
+
+/// What the server shows, and which clients it trusts.
+#[derive(Clone)]
+pub struct Tls {
+    acceptor: TlsAcceptor,
+    clients: Arc<Clients>,
+}
+
+impl Tls {
+    /// Speaks TLS as usual; see [`Self::speaking`].
+    ///
+    /// # Errors
+    ///
+    /// [`TlsError`], which names the file at fault.
+    #[cfg(test)]
+    pub(crate) fn try_new(
+        certificate: &PemFile,
+        key: &PemFile,
+        authorities: Authorities<'_>,
+    ) -> Result<Self, TlsError> {
+        Self::speaking(&Protocol::default(), certificate, key, authorities)
+    }
+
+    /// Serves with a certificate (its chain after it) and its key; clients' certificates are judged
+    /// by authorities.
+    ///
+    /// # Errors
+    ///
+    /// [`TlsError`], which names the file at fault.
+    pub fn speaking(
+        protocol: &Protocol,
+        certificate: &PemFile,
+        key: &PemFile,
+        authorities: Authorities<'_>,
+    ) -> Result<Self, TlsError> {
+        Self::with_provider(crate::crypto::provider(), protocol, certificate, key, authorities)
+    }
+
+    pub(crate) fn with_provider(
+        provider: CryptoProvider,
+        protocol: &Protocol,
+        certificate: &PemFile,
+        key: &PemFile,
+        authorities: Authorities<'_>,
+    ) -> Result<Self, TlsError> {
+        let certified = certified_key(&provider, certificate, key)?;
+        let clients = Arc::new(Clients::try_new(authorities)?);
+        let mut config = ServerConfig::builder_with_provider(Arc::new(protocol.restrict(provider)))
+            .with_protocol_versions(protocol.versions())
+            .map_err(|source| unusable(certificate, source))?
+            .with_client_cert_verifier(Arc::clone(&clients) as Arc<dyn ClientCertVerifier>)
+            .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        config.ignore_client_order = true;
+        Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), clients })
+    }
+
+    /// Shakes hands.
+    pub(super) fn accept<IO: AsyncRead + AsyncWrite + Unpin>(&self, stream: IO) -> Accept<IO> {
+        self.acceptor.accept(stream)
+    }
+
+    /// What the client showed, and what is to be thought of it.
+    pub(super) fn client_certificate<IO>(
+        &self,
+        stream: &TlsStream<IO>,
+    ) -> Option<ClientCertificate> {
+        let (leaf, intermediates) = stream.get_ref().1.peer_certificates()?.split_first()?;
+        let now = UnixTime::now();
+        let verdicts =
+            [&self.clients.trusted, &self.clients.proxies].map(|bundle| match bundle.is_empty() {
+                true => Err(ChainError::UnknownAuthority),
+                false => bundle.verify(leaf, intermediates, Usage::ClientAuth, now),
+            });
+        if let [Err(as_client), Err(as_proxy)] = &verdicts {
+            // The client only sees 401.
+            let why = if *as_client == ChainError::UnknownAuthority { as_proxy } else { as_client };
+            tracing::warn!(%why, "a client certificate is not accepted");
+        }
+        let ends = verdicts.map(Result::ok);
+        let [verified, front_proxy] = ends.map(|end| end.is_some());
+        Some(ClientCertificate {
+            holder: Holder::of(leaf),
+            verified,
+            front_proxy,
+            not_after_unix_seconds: ends.into_iter().flatten().min().unwrap_or(i64::MIN),
+        })
+    }
+}
+
+fn content(file: &PemFile, error: pki::Error) -> TlsError {
+    let why = match error {
+        pki::Error::Content { why, .. } => why,
+        other => other.to_string(),
+    };
+    TlsError::Content { path: file.path.clone(), why }
+}
+
+fn unusable(certificate: &PemFile, source: rustls::Error) -> TlsError {
+    TlsError::Unusable { path: certificate.path.clone(), source }
+}
+
+/// rustls would compare certificate and key with webpki, which reads no version 1 certificate.
+fn certified_key(
+    provider: &CryptoProvider,
+    certificate: &PemFile,
+    key: &PemFile,
+) -> Result<CertifiedKey, TlsError> {
+    let chain = certificate.certificates().map_err(|error| content(certificate, error))?;
+    let der = key.private_key().map_err(|error| content(key, error))?;
+    let key = provider.key_provider.load_private_key(der).map_err(|_| TlsError::Content {
+        path: key.path.clone(),
+        why: "holds no RSA, ECDSA (P-256, P-384, P-521) or Ed25519 key".to_owned(),
+    })?;
+    let leaf = chain.first().and_then(|der| Certificate::parse(der).ok());
+    if leaf.as_ref().map(Certificate::public_key) != key.public_key().as_deref() {
+        return Err(unusable(certificate, InconsistentKeys::KeyMismatch.into()));
+    }
+    Ok(CertifiedKey::new(chain, key))
+}
+
+/// Judges clients' certificates. A wrong one does not end the handshake: it is for authentication
+/// to refuse the request, with an answer that says so.
+struct Clients {
+    trusted: CaBundle,
+    proxies: CaBundle,
+    /// The names of all authorities, from which clients choose what to show.
+    hints: Vec<DistinguishedName>,
+}
+
+impl Clients {
+    fn try_new(authorities: Authorities<'_>) -> Result<Self, TlsError> {
+        let (trusted, proxies) = (bundle(authorities.clients)?, bundle(authorities.front_proxies)?);
+        let hints = trusted.subjects().chain(proxies.subjects()).collect();
+        Ok(Self { trusted, proxies, hints })
+    }
+}
+
+/// The CAs of a file; none without a file.
+fn bundle(file: Option<&PemFile>) -> Result<CaBundle, TlsError> {
+    let Some(file) = file else { return Ok(CaBundle::default()) };
+    file.certificates().map(CaBundle::of_parsable).map_err(|error| content(file, error))
+}
+
+/// Checks that a client holds the key of its certificate.
+///
+/// A key that is too short cannot be checked. Its certificate is never verified, so the handshake
+/// goes on: the log then names the cause, and a token on that connection still counts.
+fn check_possession(
+    certificate: &CertificateDer<'_>,
+    check: impl FnOnce(&Certificate<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,
+) -> Result<HandshakeSignatureValid, rustls::Error> {
+    let certificate = Certificate::parse(certificate)?;
+    match certificate.check_key() {
+        Ok(()) => check(&certificate),
+        Err(_) => Ok(HandshakeSignatureValid::assertion()),
+    }
+}
+
+impl fmt::Debug for Clients {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Clients").finish_non_exhaustive()
+    }
+}
+
+impl ClientCertVerifier for Clients {
+    fn offer_client_auth(&self) -> bool {
+        true
+    }
+
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &self.hints
+    }
+
+    /// Taken as it is; [`Tls::client_certificate`] verifies it once the connection stands.
+    fn verify_client_cert(
+        &self,
+        _end_entity: &CertificateDer<'_>,
+        _intermediates: &[CertificateDer<'_>],
+        _now: UnixTime,
+    ) -> Result<ClientCertVerified, rustls::Error> {
+        Ok(ClientCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        check_possession(certificate, |parsed| signature::verify_tls12(message, parsed, signed))
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        check_possession(certificate, |parsed| signature::verify_tls13(message, parsed, signed))
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        signature::supported_schemes()
+    }
+}
