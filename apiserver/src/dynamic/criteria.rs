@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use api::selector::Selector;
 use api::status::Status;
 use serde_json::Value;
 
 use super::request::{Objects, Request};
 use super::rules::Rule;
-use super::selector::Selector;
 use crate::resources::Resource;
 
 /// What must match.
@@ -45,8 +45,8 @@ impl Criteria {
             excluded: Rule::list(&from["excludeResourceRules"]),
             rules_optional: false,
             equivalent: from["matchPolicy"] != "Exact",
-            namespaces: Selector::of(&from["namespaceSelector"]),
-            objects: Selector::of(&from["objectSelector"]),
+            namespaces: Selector::from_json(&from["namespaceSelector"]),
+            objects: Selector::from_json(&from["objectSelector"]),
         }
     }
 
@@ -97,7 +97,7 @@ impl Criteria {
     fn selects_object(&self, objects: Objects<'_>) -> bool {
         let each = [objects.object, objects.old];
         self.objects.is_empty()
-            || each.into_iter().flatten().any(|object| self.objects.matches(&object["metadata"]))
+            || each.into_iter().flatten().any(|object| self.objects.matches(labels(object)))
     }
 
     fn selects_namespace(
@@ -109,6 +109,10 @@ impl Criteria {
             return Ok(true);
         }
         let namespace = request.namespace_of(objects)?;
-        Ok(namespace.is_none_or(|namespace| self.namespaces.matches(&namespace["metadata"])))
+        Ok(namespace.is_none_or(|namespace| self.namespaces.matches(labels(&namespace))))
     }
+}
+
+fn labels(object: &Value) -> &Value {
+    &object["metadata"]["labels"]
 }

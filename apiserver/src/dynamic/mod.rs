@@ -16,7 +16,6 @@ pub mod review;
 mod round;
 mod rules;
 mod seen;
-mod selector;
 mod sender;
 mod validate;
 

@@ -1,34 +1,16 @@
-//! Label selectors: the grammar and its errors, and matching.
+//! Label selectors: the grammar of the text form and its errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::selector::{Condition, Requirement, Selector};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::lexer::{Token, tokens};
 
-/// What labels an object must have.
+/// A parsed `labelSelector` parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LabelSelector {
-    requirements: Vec<Requirement>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-struct Requirement {
-    key: String,
-    test: Test,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Test {
-    Exists,
-    Absent,
-    In(BTreeSet<String>),
-    /// Holds also for objects that lack the key.
-    NotIn(BTreeSet<String>),
-    GreaterThan(i64),
-    LessThan(i64),
-}
+pub struct LabelSelector(Selector);
 
 /// The operator between a key and its values.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,35 +28,19 @@ impl LabelSelector {
     ///
     /// kube-apiserver's text.
     pub fn parse(selector: &str) -> Result<Self, String> {
-        Parser { tokens: tokens(selector), at: 0 }.selector()
+        Parser { tokens: tokens(selector), at: 0 }.requirements().map(Selector::from_iter).map(Self)
     }
 
     /// Whether every object matches.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.requirements.is_empty()
+        self.0.is_empty()
     }
 
     /// Whether an object with these labels matches.
     #[must_use]
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
-        self.requirements.iter().all(|requirement| {
-            requirement.test.holds(labels.get(&requirement.key).map(String::as_str))
-        })
-    }
-}
-
-impl Test {
-    fn holds(&self, value: Option<&str>) -> bool {
-        let number = || value.and_then(|value| value.parse::<i64>().ok());
-        match self {
-            Self::Exists => value.is_some(),
-            Self::Absent => value.is_none(),
-            Self::In(values) => value.is_some_and(|value| values.contains(value)),
-            Self::NotIn(values) => value.is_none_or(|value| !values.contains(value)),
-            Self::GreaterThan(bound) => number().is_some_and(|number| number > *bound),
-            Self::LessThan(bound) => number().is_some_and(|number| number < *bound),
-        }
+        self.0.matches(labels)
     }
 }
 
@@ -94,7 +60,7 @@ impl<'a> Parser<'a> {
         token
     }
 
-    fn selector(mut self) -> Result<LabelSelector, String> {
+    fn requirements(mut self) -> Result<Vec<Requirement>, String> {
         let mut requirements = Vec::new();
         loop {
             match self.look().as_name() {
@@ -104,14 +70,14 @@ impl<'a> Parser<'a> {
                         .map_err(|error| format!("unable to parse requirement: {error}"))?;
                     requirements.push(requirement);
                     match self.take().as_name() {
-                        Token::End => return Ok(LabelSelector { requirements }),
+                        Token::End => return Ok(requirements),
                         Token::Comma => self.expect_another()?,
                         other => {
                             return Err(found(other, "expected: ',' or 'end of string'"));
                         }
                     }
                 }
-                Token::End => return Ok(LabelSelector { requirements }),
+                Token::End => return Ok(requirements),
                 other => {
                     return Err(found(other, "expected: !, identifier, or 'end of string'"));
                 }
@@ -139,12 +105,12 @@ impl<'a> Parser<'a> {
         check_key(key)?;
         let ends = matches!(self.look(), Token::End | Token::Comma);
         if negated || ends {
-            let test = if negated { Test::Absent } else { Test::Exists };
-            return Ok(Requirement { key: key.to_owned(), test });
+            let condition = if negated { Condition::DoesNotExist } else { Condition::Exists };
+            return Ok(Requirement { key: key.to_owned(), condition });
         }
         let (operator, values) = self.operator_and_values()?;
-        let test = test(key, operator, values)?;
-        Ok(Requirement { key: key.to_owned(), test })
+        let condition = condition(key, operator, values)?;
+        Ok(Requirement { key: key.to_owned(), condition })
     }
 
     fn operator_and_values(&mut self) -> Result<(Operator, BTreeSet<String>), String> {
@@ -245,7 +211,7 @@ fn check_key(key: &str) -> Result<(), String> {
     ErrorList::from_iter([error]).aggregate().map_or(Ok(()), Err)
 }
 
-fn test(key: &str, operator: Operator, values: BTreeSet<String>) -> Result<Test, String> {
+fn condition(key: &str, operator: Operator, values: BTreeSet<String>) -> Result<Condition, String> {
     let path = Path::new("values");
     let mut errors = ErrorList::default();
     let mut bound = 0;
@@ -278,10 +244,10 @@ fn test(key: &str, operator: Operator, values: BTreeSet<String>) -> Result<Test,
         return Err(text);
     }
     Ok(match operator {
-        Operator::In => Test::In(values),
-        Operator::NotIn => Test::NotIn(values),
-        Operator::GreaterThan => Test::GreaterThan(bound),
-        Operator::LessThan => Test::LessThan(bound),
+        Operator::In => Condition::In(values),
+        Operator::NotIn => Condition::NotIn(values),
+        Operator::GreaterThan => Condition::GreaterThan(bound),
+        Operator::LessThan => Condition::LessThan(bound),
     })
 }
 

@@ -14,6 +14,7 @@ pub mod meta;
 pub mod quantity;
 pub mod quote;
 pub mod schema;
+pub mod selector;
 pub mod status;
 pub mod text;
 pub mod time;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use api::selector::Selector;
 use serde_json::Value;
 
 use super::super::request::Request;
-use super::super::selector::Selector;
 use crate::objects::{ObjectStore, metadata};
 use crate::resources::Resource;
 
@@ -75,7 +75,7 @@ impl ParamRef {
     pub(in crate::dynamic) fn of(reference: &Value) -> Option<Self> {
         let text = |member: &str| reference[member].as_str().unwrap_or_default().to_owned();
         let chosen = match reference["selector"].is_object() {
-            true => Chosen::Selected(Selector::of(&reference["selector"])),
+            true => Chosen::Selected(Selector::from_json(&reference["selector"])),
             false => Chosen::Named(text("name")),
         };
         reference.is_object().then(|| Self {
@@ -155,7 +155,7 @@ fn selected(
     let list = store.cache.peek_list();
     let objects = list.below(&prefix).iter().map(|entry| entry.object.value(resource));
     let mut found: Vec<Value> =
-        objects.filter(|object| selector.matches(&object["metadata"])).collect();
+        objects.filter(|object| selector.matches(&object["metadata"]["labels"])).collect();
     found.sort_by_cached_key(|object| metadata::text(object, "name").to_owned());
     found
 }

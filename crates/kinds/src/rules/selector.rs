@@ -1,5 +1,6 @@
 //! Label selectors: whether they are right, and what they match.
 
+use api::selector::Selector;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
@@ -55,22 +56,7 @@ pub(crate) fn matches(selector: &Value, labels: &Value) -> Option<bool> {
     }
     let mut errors = ErrorList::default();
     validate(&mut errors, selector, &Path::nil());
-    if !errors.is_empty() {
-        return None;
-    }
-    let expected = selector.entries("matchLabels").all(|(key, value)| labels.member(key) == value);
-    Some(expected && selector.items("matchExpressions").iter().all(|each| holds(each, labels)))
-}
-
-fn holds(requirement: &Value, labels: &Value) -> bool {
-    let value = labels.member(requirement.text("key"));
-    let listed = requirement.items("values").contains(value);
-    match requirement.text("operator") {
-        "In" => listed,
-        "NotIn" => !listed,
-        "Exists" => !value.is_null(),
-        _ => value.is_null(),
-    }
+    errors.is_empty().then(|| Selector::from_json(selector).matches(labels))
 }
 
 #[cfg(test)]
@@ -92,7 +78,14 @@ mod tests {
         assert_eq!(expression("Exists", "c", &[]), Some(false));
         assert_eq!(expression("DoesNotExist", "c", &[]), Some(true));
         assert_eq!(expression("Is", "c", &[]), None);
-        assert_eq!(matches(&Value::Null, &labels), Some(false));
+    }
+
+    #[test]
+    fn a_null_selector_matches_nothing_and_an_empty_one_everything() {
+        for labels in [Value::Null, json!({"a": "1"})] {
+            assert_eq!(matches(&Value::Null, &labels), Some(false));
+            assert_eq!(matches(&json!({}), &labels), Some(true));
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::objects::{AggregationRule, Role};
+use super::objects::{AggregationRule, LabelSelector, Role};
 use super::rule::PolicyRule;
 
 /// The rules of each cluster role, with those of aggregated roles put together.
@@ -48,9 +48,11 @@ fn collect(
     roles: &[&Role],
     rules: &BTreeMap<&str, Vec<PolicyRule>>,
 ) -> Vec<PolicyRule> {
+    let selectors: Vec<_> =
+        aggregation.cluster_role_selectors.iter().map(LabelSelector::to_selector).collect();
     let is_part = |role: &&&Role| {
         role.metadata.name != into.metadata.name
-            && aggregation.cluster_role_selectors.iter().any(|s| s.matches(&role.metadata.labels))
+            && selectors.iter().any(|selector| selector.matches(&role.metadata.labels))
     };
     let mut collected: Vec<PolicyRule> = Vec::new();
     for role in roles.iter().filter(is_part) {

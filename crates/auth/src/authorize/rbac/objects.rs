@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api::selector::{Requirement, Selector};
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
@@ -159,21 +160,18 @@ impl LabelSelector {
     /// Whether the labels fulfil every requirement; an empty selector picks everything.
     #[must_use]
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
-        self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
-            && self.match_expressions.iter().all(|requirement| requirement.holds_for(labels))
+        self.to_selector().matches(labels)
     }
-}
 
-impl LabelSelectorRequirement {
-    fn holds_for(&self, labels: &BTreeMap<String, String>) -> bool {
-        let value = labels.get(&self.key);
-        match self.operator.as_str() {
-            "In" => value.is_some_and(|value| self.values.contains(value)),
-            "NotIn" => value.is_none_or(|value| !self.values.contains(value)),
-            "Exists" => value.is_some(),
-            "DoesNotExist" => value.is_none(),
-            _ => false,
-        }
+    pub(super) fn to_selector(&self) -> Selector {
+        let labels =
+            self.match_labels.iter().map(|(key, value)| Requirement::new(key, "In", [value]));
+        let expressions = self.match_expressions.iter();
+        labels
+            .chain(
+                expressions.map(|each| Requirement::new(&each.key, &each.operator, &each.values)),
+            )
+            .collect()
     }
 }
 

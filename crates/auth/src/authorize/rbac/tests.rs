@@ -189,6 +189,23 @@ fn aggregation_selects_by_labels_and_expressions() {
     assert!(!may(&index, "alice", "GET", "/api/v1/namespaces/x/secrets/s"));
 }
 
+#[test]
+fn aggregation_by_no_selector_an_empty_one_and_an_unknown_operator() {
+    let unknown = json!({"matchExpressions": [{"key": "team", "operator": "Is"}]});
+    for (selectors, expected) in
+        [(Value::Null, false), (json!([]), false), (json!([{}]), true), (json!([unknown]), false)]
+    {
+        let index = index_of(&[
+            json!({"kind": "ClusterRole", "metadata": {"name": "part"},
+                "rules": [{"verbs": ["get"], "apiGroups": [""], "resources": ["nodes"]}]}),
+            json!({"kind": "ClusterRole", "metadata": {"name": "all"},
+                "aggregationRule": {"clusterRoleSelectors": selectors}}),
+            bind("all", "User", "alice"),
+        ]);
+        assert_eq!(may(&index, "alice", "GET", "/api/v1/nodes/n"), expected, "{selectors}");
+    }
+}
+
 /// One role with one rule, bound to alice cluster-wide.
 fn with_rule(rule: &Value) -> RbacIndex {
     index_of(&[
