@@ -1,6 +1,6 @@
 //! The options of a list as far as they matter here.
 
-use std::borrow::Cow;
+use api::query::{is_true, pairs};
 
 /// The options of a list or watch.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -34,9 +34,7 @@ impl ListQuery {
     pub fn decode(query: &str) -> Result<Self, UndecodableQuery> {
         let mut decoded = Self::default();
         let mut seen = 0_u32;
-        for pair in query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')) {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let (Some(key), Some(value)) = (unescape(key), unescape(value)) else { continue };
+        for (key, value) in pairs(query) {
             let Some(position) = OPTIONS.iter().position(|option| *option == key) else { continue };
             if seen & 1 << position == 0 {
                 seen |= 1 << position;
@@ -56,9 +54,7 @@ impl ListQuery {
             "resourceVersionMatch" => self.resource_version_match = value,
             "continue" => self.continues = !value.is_empty(),
             "fieldSelector" | "labelSelector" => self.selects |= !value.is_empty(),
-            "sendInitialEvents" => {
-                self.send_initial_events = value != "0" && !value.eq_ignore_ascii_case("false");
-            }
+            "sendInitialEvents" => self.send_initial_events = is_true(&value),
             _ => {}
         }
         Ok(())
@@ -81,23 +77,3 @@ const OPTIONS: [&str; 8] = [
     "labelSelector",
     "sendInitialEvents",
 ];
-
-/// Undoes percent escapes and plus signs; `None` if an escape is broken.
-fn unescape(text: &str) -> Option<Cow<'_, str>> {
-    if !text.contains(['%', '+']) {
-        return Some(Cow::Borrowed(text));
-    }
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
-            b'%' => {
-                let mut digit = || char::from(rest.next()?).to_digit(16);
-                u8::try_from(digit()? * 16 + digit()?).ok()?
-            }
-            other => other,
-        });
-    }
-    Some(Cow::Owned(String::from_utf8_lossy(&bytes).into_owned()))
-}

@@ -1,6 +1,6 @@
 //! The query of a URL, read as kube-apiserver reads it.
 
-use auth::percent::query_pairs;
+use api::query;
 
 /// A query's names and values, decoded, in order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -12,7 +12,7 @@ impl Query {
     /// Reads a raw query; pairs that do not decode are left out.
     #[must_use]
     pub fn parse(raw: &str) -> Self {
-        let pairs = query_pairs(raw).map(|(name, value)| (name.into_owned(), value.into_owned()));
+        let pairs = query::pairs(raw).map(|(name, value)| (name.into_owned(), value.into_owned()));
         Self { pairs: pairs.collect() }
     }
 
@@ -36,7 +36,7 @@ impl Query {
     /// A flag: absent is `None`; `false` and `0` are false; anything else, also nothing, is true.
     #[must_use]
     pub fn flag(&self, name: &str) -> Option<bool> {
-        self.first(name).map(|value| !(value.eq_ignore_ascii_case("false") || value == "0"))
+        self.first(name).map(query::is_true)
     }
 
     /// A whole number; `None` if there is none of that name.

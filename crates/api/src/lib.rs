@@ -12,6 +12,7 @@ pub mod decode;
 pub mod flowcontrol;
 pub mod meta;
 pub mod quantity;
+pub mod query;
 pub mod quote;
 pub mod schema;
 pub mod selector;

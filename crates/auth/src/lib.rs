@@ -9,8 +9,13 @@ pub mod authenticate;
 pub mod authorize;
 pub mod impersonate;
 pub mod pem;
-pub mod percent;
 pub mod request_info;
 pub mod user;
 
 pub use user::User;
+
+/// The former path of [`api::query`].
+#[doc(hidden)]
+pub mod percent {
+    pub use api::query::{BadEscape, decode_path, pairs as query_pairs};
+}

@@ -1,8 +1,8 @@
 //! Whom a request wants to act as.
 
+use api::query::decode_path;
 use http::{HeaderMap, HeaderName};
 
-use crate::percent::decode_path;
 use crate::user::User;
 
 const USER: &str = "impersonate-user";

@@ -4,7 +4,7 @@ mod query;
 #[cfg(test)]
 mod tests;
 
-use crate::percent::{BadEscape, decode_path};
+use api::query::{BadEscape, decode_path, first};
 use query::ListQuery;
 
 /// What a request asks for. Texts that the request does not have are empty.
@@ -174,8 +174,8 @@ impl RequestInfo {
 
     fn take_selectors(&mut self, query: &str) {
         if matches!(self.verb.as_str(), "list" | "watch" | "deletecollection") {
-            self.field_selector = query::first(query, "fieldSelector").unwrap_or_default();
-            self.label_selector = query::first(query, "labelSelector").unwrap_or_default();
+            self.field_selector = first(query, "fieldSelector").unwrap_or_default().into_owned();
+            self.label_selector = first(query, "labelSelector").unwrap_or_default().into_owned();
         }
     }
 }

@@ -3,7 +3,7 @@
 //! The whole of the query is decoded elsewhere, with errors; here a query that would not decode
 //! only loses its name.
 
-use crate::percent::query_pairs;
+use api::query::{first, is_true};
 
 /// What a query says about a request for a collection.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -19,17 +19,8 @@ impl ListQuery {
     }
 }
 
-/// The first value of a parameter.
-pub(super) fn first(query: &str, key: &str) -> Option<String> {
-    query_pairs(query).find(|(found, _)| found == key).map(|(_, value)| value.into_owned())
-}
-
 fn is_watch(query: &str) -> bool {
-    first(query, "watch").is_some_and(|value| !is_false(&value))
-}
-
-fn is_false(value: &str) -> bool {
-    value == "0" || value.eq_ignore_ascii_case("false")
+    first(query, "watch").is_some_and(|value| is_true(&value))
 }
 
 fn required_name(query: &str) -> Option<String> {

@@ -1,4 +1,6 @@
-//! Percent-encoding in paths, queries and header keys.
+//! Query strings, and percent-encoding in paths and header keys, as Go's `net/url` reads them.
+//!
+//! Results borrow from the input unless it contains an escape.
 
 use std::borrow::Cow;
 
@@ -24,11 +26,24 @@ pub fn decode_path(text: &str) -> Result<Cow<'_, str>, BadEscape> {
 
 /// The parameters of a query string in their order. As in kube-apiserver, pairs that contain a `;`
 /// or a bad escape are dropped, and the others kept.
-pub fn query_pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
+pub fn pairs(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)> {
     query.split('&').filter(|pair| !pair.is_empty() && !pair.contains(';')).filter_map(|pair| {
         let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
         Some((decode(key, Plus::Space).ok()?, decode(value, Plus::Space).ok()?))
     })
+}
+
+/// The first value of the parameter `name`.
+#[must_use]
+pub fn first<'q>(query: &'q str, name: &str) -> Option<Cow<'q, str>> {
+    pairs(query).find(|(key, _)| key == name).map(|(_, value)| value)
+}
+
+/// Reads the value of a boolean parameter: everything but `false` and `0` is true, even the empty
+/// string.
+#[must_use]
+pub fn is_true(value: &str) -> bool {
+    value != "0" && !value.eq_ignore_ascii_case("false")
 }
 
 fn decode(text: &str, plus: Plus) -> Result<Cow<'_, str>, BadEscape> {
@@ -82,9 +97,16 @@ mod tests {
     }
 
     #[test]
+    fn the_first_value_counts_and_is_borrowed_unless_escaped() {
+        assert!(matches!(first("a=%zz&a=1&a=2", "a"), Some(Cow::Borrowed("1"))));
+        assert_eq!(first("%61=%31", "a").as_deref(), Some("1"));
+        assert_eq!(first("a=1", "b"), None);
+    }
+
+    #[test]
     fn bad_pairs_of_a_query_are_dropped() {
-        let pairs: Vec<_> = query_pairs("a=1+2&b=%zz&c;d=1&&e&=f").collect();
+        let found: Vec<_> = pairs("a=1+2&b=%zz&c;d=1&&e&=f").collect();
         let expected = [("a", "1 2"), ("e", ""), ("", "f")];
-        assert_eq!(pairs, expected.map(|(k, v)| (Cow::from(k), Cow::from(v))));
+        assert_eq!(found, expected.map(|(k, v)| (Cow::from(k), Cow::from(v))));
     }
 }
