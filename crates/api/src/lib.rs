@@ -11,6 +11,7 @@ extern crate self as api;
 pub mod decode;
 pub mod flowcontrol;
 pub mod meta;
+pub mod protobuf;
 pub mod quantity;
 pub mod query;
 pub mod quote;

@@ -1,14 +1,7 @@
 //! Writes members of JSON documents as fields of protobuf messages.
 
+use api::protobuf::{put_bytes, put_double, put_integer};
 use serde_json::{Map, Value};
-
-/// How a field's value is framed.
-#[derive(Clone, Copy)]
-enum WireType {
-    Varint = 0,
-    Double = 1,
-    Bytes = 2,
-}
 
 /// A message being written. Members that are not there are not written.
 #[derive(Default)]
@@ -34,22 +27,19 @@ impl Message {
     /// Written also where it is false, as one of several choices has to be.
     pub(crate) fn boolean(&mut self, number: u32, value: Option<&Value>) {
         if let Some(&Value::Bool(value)) = value {
-            self.key(number, WireType::Varint);
-            self.varint(value.into());
+            put_integer(&mut self.0, number, value.into());
         }
     }
 
     pub(crate) fn integer(&mut self, number: u32, value: Option<&Value>) {
         if let Some(value) = value.and_then(Value::as_i64) {
-            self.key(number, WireType::Varint);
-            self.varint(value.cast_unsigned());
+            put_integer(&mut self.0, number, value);
         }
     }
 
     pub(crate) fn double(&mut self, number: u32, value: Option<&Value>) {
         if let Some(value) = value.and_then(Value::as_f64) {
-            self.key(number, WireType::Double);
-            self.0.extend(value.to_le_bytes());
+            put_double(&mut self.0, number, value);
         }
     }
 
@@ -105,38 +95,10 @@ impl Message {
     }
 
     fn bytes(&mut self, number: u32, bytes: &[u8]) {
-        self.key(number, WireType::Bytes);
-        self.varint(bytes.len() as u64);
-        self.0.extend_from_slice(bytes);
-    }
-
-    fn key(&mut self, number: u32, wire_type: WireType) {
-        self.varint(u64::from(number) * 8 + wire_type as u64);
-    }
-
-    fn varint(&mut self, mut number: u64) {
-        while number > 0x7f {
-            self.0.push((number % 0x80) as u8 | 0x80);
-            number /= 0x80;
-        }
-        self.0.push(number as u8);
+        put_bytes(&mut self.0, number, bytes);
     }
 }
 
 fn members(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
     value.as_object().into_iter().flat_map(Map::iter)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn numbers_take_as_many_bytes_as_they_need() {
-        let mut message = Message::default();
-        message.varint(0);
-        message.varint(127);
-        message.varint(300);
-        assert_eq!(message.0, [0, 127, 0xac, 2]);
-    }
 }
