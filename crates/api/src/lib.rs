@@ -10,6 +10,7 @@ extern crate self as api;
 
 pub mod decode;
 pub mod flowcontrol;
+pub mod json;
 pub mod meta;
 pub mod protobuf;
 pub mod quantity;

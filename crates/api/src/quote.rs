@@ -1,4 +1,4 @@
-//! How texts are quoted inside messages.
+//! Strings and floats as Go formats them in messages.
 
 use std::fmt::Write as _;
 
@@ -54,6 +54,35 @@ fn is_mark(character: char) -> bool {
         | '\u{3099}' | '\u{309a}' | '\u{fe00}'..='\u{fe0f}' | '\u{fe20}'..='\u{fe2f}')
 }
 
+/// Numbers from ten to this power are printed with an exponent.
+const GO_EXPONENT_MAX: i32 = 6;
+
+/// A float as Go's `%v` prints it.
+#[must_use]
+pub fn go_float(number: f64) -> String {
+    if number == 0.0 {
+        return if number.is_sign_negative() { "-0" } else { "0" }.to_owned();
+    }
+    if !number.is_finite() {
+        return if number.is_nan() {
+            "NaN"
+        } else if number > 0.0 {
+            "+Inf"
+        } else {
+            "-Inf"
+        }
+        .to_owned();
+    }
+    let scientific = format!("{number:e}");
+    let (digits, exponent) = scientific.split_once('e').unwrap_or((&scientific, "0"));
+    let exponent: i32 = exponent.parse().unwrap_or(0);
+    if (-4..GO_EXPONENT_MAX).contains(&exponent) {
+        return number.to_string();
+    }
+    let sign = if exponent < 0 { '-' } else { '+' };
+    format!("{digits}e{sign}{:02}", exponent.unsigned_abs())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -62,5 +91,19 @@ mod tests {
     fn quoting_is_that_of_go_source() {
         assert_eq!(go_quote("a\"\\\n\u{7}\u{7f}\u{1}é x"), r#""a\"\\\n\a\x7f\x01é x""#);
         assert_eq!(go_quote("\u{200b}\u{a0}'e\u{301}"), "\"\\u200b\\u00a0'e\u{301}\"");
+    }
+
+    #[test]
+    fn floats_are_printed_as_in_go() {
+        for (number, text) in [
+            (0.5, "0.5"),
+            (100_000.0, "100000"),
+            (1e21, "1e+21"),
+            (12_345_678_901.0, "1.2345678901e+10"),
+            (1.5e-7, "1.5e-07"),
+            (3.0, "3"),
+        ] {
+            assert_eq!(go_float(number), text);
+        }
     }
 }

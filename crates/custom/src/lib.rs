@@ -9,17 +9,13 @@
 //! Nothing here does I/O, serves HTTP or asks for the time. Whatever schemas and objects look like,
 //! nothing here panics, and what expressions may cost is bounded.
 
-pub mod admission;
-pub mod authentication;
-pub mod cel;
-mod declared;
+mod compat;
 pub mod definition;
-mod pattern;
 mod rules;
 pub mod schema;
 mod value;
 
-pub use definition::{
-    Definition, DefinitionError, Version, label_problem, validate_create, validate_update,
-};
+#[doc(hidden)]
+pub use compat::*;
+pub use definition::{Definition, DefinitionError, Version, validate_create, validate_update};
 pub use schema::{Schema, SchemaError};

@@ -2,9 +2,9 @@
 
 #![expect(clippy::unwrap_used, reason = "a panic fails the test, which is what it is for")]
 
-use custom::cel::{Program, Type, UNKNOWN, Value as CelValue, Variable};
 use custom::schema::KindName;
 use custom::{Definition, Schema, validate_create, validate_update};
+use expressions::cel::{Program, Type, UNKNOWN, Value as CelValue, Variable};
 use proptest::prelude::*;
 use proptest::sample::select;
 use serde_json::{Map, Value, json};

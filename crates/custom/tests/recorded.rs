@@ -7,9 +7,9 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use custom::cel::{self, ListType, Program, Type, Variable};
 use custom::schema::KindName;
 use custom::{Schema, validate_create};
+use expressions::cel::{self, ListType, Program, Type, Variable};
 use serde_json::{Value, json};
 use validation::field::ErrorList;
 

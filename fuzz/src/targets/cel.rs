@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use custom::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
+use expressions::cel::{EvalError, ListType, Program, Type, UNKNOWN, Value, Variable};
 
 use crate::{bounded, json, texts};
 

@@ -1,6 +1,6 @@
 //! What the operator says about issuers and anonymous requests, read and checked.
 
-mod expressions;
+mod compile;
 mod flags;
 #[cfg(test)]
 mod tests;
@@ -12,12 +12,12 @@ use std::path::Path;
 
 use auth::authenticate::Anonymous;
 use auth::authenticate::jwt::{JwtIssuer, Rule, SigningAlgorithm, Source};
-use custom::authentication::Subject;
+use expressions::authentication::Subject;
 
 use crate::config_file::{self, ConfigFileError};
 
 pub use crate::config::OidcFlags;
-use expressions::Expressions;
+use compile::Expressions;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
 };

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use custom::authentication::{Expression, Subject};
+use expressions::authentication::{Expression, Subject};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_subdomain};
 
-use super::expressions::{Compiled, Expressions};
+use super::compile::{Compiled, Expressions};
 use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, ExtraMapping, Issuer,
     JwtAuthenticator, PrefixedClaimOrExpression, UserValidationRule,

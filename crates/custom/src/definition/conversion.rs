@@ -1,10 +1,10 @@
 //! How objects get from one version to another.
 
+use expressions::format::label_problem;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
-use super::names::label_problem;
 use crate::value::Members;
 
 const STRATEGIES: [&str; 2] = ["None", "Webhook"];

@@ -1,11 +1,11 @@
 //! Defaults are values that their own schema allows and knows in full.
 
+use api::json::equal;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use crate::rules::Rules;
 use crate::schema::{Node, prune_node, validate_below, validate_embedded};
-use crate::value::equal;
 
 const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
 

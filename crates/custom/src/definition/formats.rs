@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use expressions::format::Format;
 use serde_json::Value;
 
-use crate::schema::Format;
 use crate::value::Members;
 
 /// Those in the schemas of a definition.

@@ -25,9 +25,10 @@ use validation::text;
 
 pub(crate) use field_path::resolve as resolve_field_path;
 pub use formats::unrecognized_formats;
-pub use names::label_problem;
 pub use validate::{validate_create, validate_update};
 
+#[doc(hidden)]
+pub use crate::compat::label_problem;
 use crate::schema::{Schema, SchemaError};
 use crate::value::cut;
 use json_path::JsonPath;

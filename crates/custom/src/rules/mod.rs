@@ -7,7 +7,8 @@ mod types;
 
 use std::collections::BTreeMap;
 
-use crate::cel::{Program, Type, Variable};
+use expressions::cel::{Program, Type, Variable};
+
 use crate::schema::{Node, RuleText, SchemaError};
 
 /// The rules of a schema, compiled.
@@ -102,12 +103,6 @@ pub(crate) fn check(node: &Node, is_object: bool) -> Result<Vec<Checked>, String
         Err(problem) => Checked { problem: Some(problem), ..Checked::default() },
     };
     Ok(node.rules.iter().map(checked).collect())
-}
-
-/// The type of a schema's values, in tests of expressions.
-#[cfg(test)]
-pub(crate) fn type_of(node: &Node) -> Option<Type> {
-    types::of(node, false).map(|(value_type, _)| value_type)
 }
 
 impl Rules {

@@ -1,10 +1,10 @@
 //! Checking objects against rules.
 
+use expressions::cel::{EvalError, Value};
 use serde_json::Value as Json;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{OLD_SELF, Place, Rule, Rules};
-use crate::cel::{EvalError, Value};
 use crate::schema::{ListKind, Node, Old, is_unchanged, shown};
 
 /// What one evaluation, and all for one object, may cost.

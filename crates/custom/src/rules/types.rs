@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use crate::cel::{FieldType, ListType, MapType, ObjectType, Type, escaped};
+use expressions::cel::{FieldType, ListType, MapType, ObjectType, Type, escaped};
+
 use crate::schema::{Kind, ListKind, Node};
 
 /// The most bytes that a request has: what bounds values of which nothing else is said.

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use api::json::equal;
 use serde_json::Value;
 
 use super::lists::canonical;
 use super::node::{ListKind, Node};
-use crate::value::equal;
 
 /// Below this every whole number is a floating-point number of its own.
 const EXACT_MAX: f64 = 9_007_199_254_740_992.0;

@@ -1,9 +1,9 @@
 //! Filling in what was left out.
 
+use api::json::min_size;
 use serde_json::{Map, Value};
 
 use super::node::Node;
-use crate::value::bytes;
 
 /// As much as the store takes of one object: what is not filled in completely is refused there.
 const ADDED_BYTES_MAX: usize = 8 << 20;
@@ -72,7 +72,7 @@ impl Filler {
 
     fn default(&mut self, name: &str, node: &Node) -> Option<Value> {
         let default = node.default.as_ref().filter(|_| self.added_bytes < ADDED_BYTES_MAX)?;
-        self.added_bytes += name.len() + bytes(default);
+        self.added_bytes += name.len() + min_size(default);
         Some(default.clone())
     }
 }

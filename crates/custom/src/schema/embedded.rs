@@ -3,6 +3,7 @@
 use api::decode::{Tree, decode};
 use api::meta::ObjectMeta;
 use api::schema::Described;
+use expressions::format::label_problem;
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
@@ -10,7 +11,6 @@ use validation::object_meta::{self, Metadata, NameRule};
 
 use super::lists::{shown, sorted};
 use super::node::Node;
-use crate::definition::label_problem;
 
 const METADATA: &str = "metadata";
 

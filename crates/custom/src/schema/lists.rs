@@ -95,7 +95,7 @@ pub(crate) fn shown(value: &Value) -> Shown {
         Value::String(text) => text.into(),
         Value::Number(number) => match (number.as_i64(), number.as_f64()) {
             (Some(whole), _) => whole.into(),
-            (None, Some(float)) => Shown::plain(crate::value::go_float(float)),
+            (None, Some(float)) => Shown::plain(api::quote::go_float(float)),
             (None, None) => Shown::json(value),
         },
         Value::Bool(flag) => (*flag).into(),

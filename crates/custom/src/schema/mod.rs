@@ -3,7 +3,6 @@
 mod correlate;
 mod defaults;
 mod embedded;
-mod format;
 mod lists;
 mod node;
 mod openapi;
@@ -21,15 +20,12 @@ use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
 
 pub(crate) use correlate::{Old, is_unchanged};
 pub(crate) use embedded::validate as validate_embedded;
-pub(crate) use format::{Format, go_duration, parse_duration};
 pub(crate) use lists::shown;
 pub(crate) use node::{Kind, ListKind, Node, RuleText};
 pub(crate) use prune::prune as prune_node;
 pub(crate) use validate::validate_below;
 
 use crate::rules::Rules;
-#[cfg(test)]
-pub(crate) use crate::rules::type_of;
 
 /// Why something is no structural schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use expressions::format::Format;
+use expressions::pattern::Pattern;
 use serde_json::Value;
 
 use super::SchemaError;
-use super::format::Format;
 use crate::definition::resolve_field_path;
-use crate::pattern::Pattern;
 use crate::value::Members;
 
 /// `type`
@@ -131,7 +131,7 @@ impl Node {
         let properties = properties.map(|(name, schema)| Ok((name.clone(), Self::parse(schema)?)));
         Ok(Self {
             kind,
-            format: Format::parse(schema.text("format"), kind),
+            format: checked_format(schema.text("format"), kind),
             nullable: schema.flag("nullable"),
             default: schema.has("default").then(|| schema.member("default").clone()),
             int_or_string: schema.flag("x-kubernetes-int-or-string"),
@@ -230,5 +230,16 @@ impl RuleText {
             optional_old_self: rule.flag("optionalOldSelf"),
         };
         schema.items("x-kubernetes-validations").iter().map(parse).collect()
+    }
+}
+
+/// The format of that name, if kube-apiserver checks it for values of that type.
+fn checked_format(name: &str, kind: Option<Kind>) -> Option<Format> {
+    match (kind, name) {
+        (None | Some(Kind::String), _) => Format::of_text(name),
+        (Some(Kind::Integer), "int32" | "int64") | (Some(Kind::Number), "float" | "double") => {
+            Some(Format::of_number(name))
+        }
+        _ => None,
     }
 }

@@ -3,6 +3,7 @@
 mod numbers;
 mod result;
 
+use api::json::equal;
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown, clipped};
 use validation::text::go_quote;
@@ -10,7 +11,7 @@ use validation::text::go_quote;
 use super::correlate::{Old, is_unchanged};
 use super::lists::{shown, sorted};
 use super::node::{Additional, Kind, ListKind, Node};
-use crate::value::{cut, equal};
+use crate::value::cut;
 use result::Outcome;
 
 /// What is wrong with a value that stands at a path; with the value that it replaces, what is wrong

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use custom::admission::Conditions;
+use expressions::admission::Conditions;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
-use super::{checks, expressions, pod_spec, resources, selector};
+use super::{checks, match_conditions, pod_spec, resources, selector};
 use crate::defaults::pod::BUILT_IN_PRIORITIES;
 use crate::value::Members;
 
@@ -63,7 +63,7 @@ fn validate_webhook(errors: &mut ErrorList, webhook: &Value, path: &Path) {
     validate_versions(errors, webhook, &path.child("admissionReviewVersions"));
     let conditions = Conditions::compile(webhook.member("matchConditions"), false);
     let problems: Vec<_> = conditions.problems().collect();
-    expressions::check_conditions(errors, webhook, path, &problems);
+    match_conditions::check_conditions(errors, webhook, path, &problems);
 }
 
 /// A service that is called: by a port that can be, and a path of names.

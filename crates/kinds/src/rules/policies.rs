@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use custom::admission::{Mutations, Part, Policy, is_identifier};
-use custom::label_problem;
+use expressions::admission::{Mutations, Part, Policy, is_identifier};
+use expressions::format::label_problem;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::admission::validate_rule;
-use super::expressions::check_conditions;
+use super::match_conditions::check_conditions;
 use super::{checks, selector};
 use crate::value::Members;
 

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 
 use api::decode::kind_of;
-use custom::authentication::Seen;
+use expressions::authentication::Seen;
 use serde::Deserialize;
 use serde_json::{Map, Number, Value};
 

@@ -1,6 +1,6 @@
 //! Whom to trust, and how claims become a user.
 
-use custom::authentication::Expression;
+use expressions::authentication::Expression;
 
 use super::SigningAlgorithm;
 

@@ -1,6 +1,6 @@
 //! How verified claims become a user.
 
-use custom::authentication::{Expression, Seen};
+use expressions::authentication::{Expression, Seen};
 use validation::text::go_quote;
 
 use super::claims::Claims;

@@ -1,11 +1,12 @@
 //! The bounds of numbers.
 
+use api::quote::go_float;
 use serde_json::Number;
 use validation::field::{Error, Shown};
 
 use super::Place;
 use crate::schema::node::{Kind, Limits, Node};
-use crate::value::{cut, go_float};
+use crate::value::cut;
 
 /// How far, in relation to it, a quotient may be from a whole number.
 const EPSILON: f64 = 1e-9;

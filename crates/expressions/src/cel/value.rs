@@ -17,8 +17,8 @@ use super::eval::EvalError;
 use super::functions::Semver;
 use super::made::Made;
 use super::types::{ListType, MapType, ObjectType, Type};
+use crate::format::parse_duration;
 use crate::pattern::Pattern;
-use crate::schema::parse_duration;
 
 /// A value.
 #[derive(Debug, Clone)]

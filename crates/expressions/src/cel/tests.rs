@@ -1,31 +1,36 @@
+use std::sync::Arc;
+
 use serde_json::{Value as Json, json};
 
 use super::*;
-use crate::schema::{Node, type_of};
+use crate::declared::object;
 
-/// The type of the values of a schema.
-fn of_schema(schema: &Json) -> Type {
-    type_of(&Node::parse(schema).unwrap()).unwrap()
-}
-
-fn widget() -> Json {
-    json!({"type": "object", "properties": {
-        "n": {"type": "integer"},
-        "f": {"type": "number"},
-        "s": {"type": "string"},
-        "b": {"type": "boolean"},
-        "any": {"x-kubernetes-int-or-string": true},
-        "when": {"type": "string", "format": "date-time"},
-        "long": {"type": "string", "format": "duration"},
-        "bytes": {"type": "string", "format": "byte"},
-        "tags": {"type": "array", "items": {"type": "string"}},
-        "set": {"type": "array", "items": {"type": "integer"}, "x-kubernetes-list-type": "set"},
-        "map": {"type": "object", "additionalProperties": {"type": "integer"}},
-        "ports": {"type": "array", "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"],
-            "items": {"type": "object", "properties": {"name": {"type": "string"}, "port": {"type": "integer"}}}},
-        "a.b-c": {"type": "integer"},
-        "namespace": {"type": "integer"},
-    }})
+/// The type of [`value`], bounded like a CRD schema without limits: by the size of a request.
+fn widget() -> Type {
+    const BYTES: u64 = 3 * 1024 * 1024;
+    let text = || Type::Text(BYTES);
+    let list =
+        |item, keys| Type::List(Arc::new(ListType { item, max: BYTES / 3, keys, declared: true }));
+    let port = object("Port", [("name", text()), ("port", Type::Int)]);
+    object(
+        "Widget",
+        [
+            ("n", Type::Int),
+            ("f", Type::Double),
+            ("s", text()),
+            ("b", Type::Bool),
+            ("any", Type::Dyn(BYTES)),
+            ("when", Type::Timestamp),
+            ("long", Type::Duration),
+            ("bytes", Type::Bytes(BYTES)),
+            ("tags", list(text(), None)),
+            ("set", list(Type::Int, Some(Vec::new()))),
+            ("map", Type::map(Type::Text(0), Type::Int, BYTES / 7)),
+            ("ports", list(port, Some(vec!["name".to_owned()]))),
+            ("a.b-c", Type::Int),
+            ("namespace", Type::Int),
+        ],
+    )
 }
 
 fn value() -> Json {
@@ -36,13 +41,13 @@ fn value() -> Json {
 }
 
 fn compile(text: &str) -> Result<Program, String> {
-    let variable = Variable { name: "self".to_owned(), value_type: of_schema(&widget()) };
+    let variable = Variable { name: "self".to_owned(), value_type: widget() };
     Program::compile(text, &[variable]).map_err(|error| error.to_string())
 }
 
 /// What an expression gives, as `string` or `format` would write it.
 fn evaluated(text: &str) -> String {
-    let value_type = of_schema(&widget());
+    let value_type = widget();
     let variable = Variable { name: "self".to_owned(), value_type: value_type.clone() };
     let program = match Program::compile(text, &[variable]) {
         Ok(program) => program,
@@ -294,7 +299,7 @@ fn costs_follow_the_sizes_of_values() {
 fn what_costs_too_much_is_stopped() {
     let program = compile("[1,2,3,4,5,6,7,8].all(a, [1,2,3,4,5,6,7,8].all(b, [1,2,3,4,5,6,7,8].all(c, a + b + c > 0)))").unwrap();
     let json = value();
-    let value_type = of_schema(&widget());
+    let value_type = widget();
     let this = || vec![Value::of_json(&json, &value_type).unwrap()];
     let (value, cost) = program.evaluate(this(), 1000);
     assert!(matches!(value, Err(EvalError::TooCostly)) && cost > 1000);

@@ -9,7 +9,7 @@ use super::convert::unreadable;
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
-use crate::schema::go_duration;
+use crate::format::go_duration;
 
 const SECOND: i64 = 1_000_000_000;
 /// The first second of the year 1.

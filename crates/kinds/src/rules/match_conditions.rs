@@ -45,7 +45,7 @@ pub(super) fn check_conditions(
 
 #[cfg(test)]
 mod tests {
-    use custom::admission::Conditions;
+    use expressions::admission::Conditions;
     use serde_json::json;
 
     use super::*;

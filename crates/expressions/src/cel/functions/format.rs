@@ -6,8 +6,7 @@ use validation::format::{self as rules, Unit};
 
 use super::{Evaluated, mismatch};
 use crate::cel::value::Value;
-use crate::definition::label_problem;
-use crate::schema::Format;
+use crate::format::{Format, label_problem};
 
 const NAMES: [&str; 13] = [
     "dns1123Label",

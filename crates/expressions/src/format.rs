@@ -6,34 +6,24 @@ use std::sync::LazyLock;
 use regex::Regex;
 use validation::format::{Unit, dns_label, dns_subdomain};
 
-use super::node::Kind;
-
 /// A format that is checked.
 #[derive(Debug, Clone)]
-pub(crate) struct Format {
+pub struct Format {
     /// As it is written in the schema.
-    pub(crate) name: String,
+    pub name: String,
     check: fn(&str) -> bool,
 }
 
 impl Format {
-    /// The format of that name; `None` if it is not checked. Which ones are, depends on the type; of
-    /// text, dashes in the name do not matter.
-    pub(crate) fn parse(name: &str, kind: Option<Kind>) -> Option<Self> {
-        match kind {
-            None | Some(Kind::String) => Self::of_text(name),
-            Some(Kind::Integer) => matches!(name, "int32" | "int64").then(|| Self::of_number(name)),
-            Some(Kind::Number) => matches!(name, "float" | "double").then(|| Self::of_number(name)),
-            Some(Kind::Array | Kind::Boolean | Kind::Object) => None,
-        }
-    }
-
-    fn of_number(name: &str) -> Self {
+    /// A numeric format, such as `int32`. It accepts every string: the caller checks the range.
+    #[must_use]
+    pub fn of_number(name: &str) -> Self {
         Self { name: name.to_owned(), check: |_| true }
     }
 
-    /// The format of text of that name.
-    pub(crate) fn of_text(name: &str) -> Option<Self> {
+    /// The string format of that name, ignoring dashes; `None` if kube-apiserver does not check it.
+    #[must_use]
+    pub fn of_text(name: &str) -> Option<Self> {
         // These two are only known with their dashes.
         let plain = if name.starts_with("k8s-") { name.to_owned() } else { name.replace('-', "") };
         let check: fn(&str) -> bool = match plain.as_str() {
@@ -70,9 +60,37 @@ impl Format {
         Some(Self { name: name.to_owned(), check })
     }
 
-    pub(crate) fn holds(&self, text: &str) -> bool {
+    /// Whether the string has this format.
+    #[must_use]
+    pub fn holds(&self, text: &str) -> bool {
         (self.check)(text)
     }
+}
+
+const DNS_1035_LABEL: &str = "a DNS-1035 label must consist of lower case alphanumeric characters \
+    or '-', start with an alphabetic character, and end with an alphanumeric character \
+    (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
+const LABEL_BYTES_MAX: usize = 63;
+
+/// kube-apiserver's message for an invalid DNS-1035 label; empty if the label is valid.
+#[must_use]
+pub fn label_problem(text: &str) -> String {
+    let first: String = text.chars().take(LABEL_BYTES_MAX).collect();
+    let whole = dns_label(&first, Unit::Characters).is_empty();
+    let is_label = whole
+        && !text.ends_with('-')
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    let mut wrong = Vec::new();
+    if text.len() > LABEL_BYTES_MAX {
+        wrong.push("must be no more than 63 characters");
+    }
+    let starts_well = text.starts_with(|first: char| first.is_ascii_lowercase());
+    if !is_label || !starts_well {
+        wrong.push(DNS_1035_LABEL);
+    }
+    wrong.join(",")
 }
 
 macro_rules! expressions {
@@ -343,6 +361,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_duration_format_accepts_more_than_go() {
+        const SECOND: i64 = 1_000_000_000;
+        for (text, nanos) in [
+            ("0", Some(0)),
+            ("-1.5h", Some(-5_400 * SECOND)),
+            ("1μs", Some(1_000)),
+            ("2d", Some(172_800 * SECOND)),
+            ("1 Hour and 2 mins", Some(3_720 * SECOND)),
+            // Outside Go's syntax, signs, fractions and unknown units are skipped.
+            ("-1d", Some(86_400 * SECOND)),
+            ("1.5d", Some(432_000 * SECOND)),
+            ("1s2x", Some(SECOND)),
+            ("9999999h", Some(9_999_999_i64.wrapping_mul(3_600 * SECOND))),
+            ("", None),
+            ("5", None),
+            (".s", None),
+        ] {
+            assert_eq!(parse_duration(text), nanos, "{text}");
+        }
+    }
+
+    #[test]
     fn each_format_takes_what_it_should() {
         for (format, good, bad) in [
             ("date-time", "2024-02-29T01:02:03.5Z", "2023-02-29T01:02:03Z"),
@@ -372,7 +412,6 @@ mod tests {
             assert!(!checked.holds(bad), "{format} {bad}");
         }
         assert!(Format::of_text("int32").is_none() && Format::of_text("").is_none());
-        assert!(Format::parse("int32", Some(Kind::Integer)).is_some());
         for good in ["378282246310005", "30569309025904", "3530111333300000", "2223003122003222"] {
             assert!(is_credit_card(good), "{good}");
         }

@@ -1,10 +1,11 @@
 //! `format`: text with values in it.
 
+use api::quote::go_float;
+
 use super::{Evaluated, convert, mismatch};
 use crate::cel::effort;
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::value::Value;
-use crate::value::go_float;
 
 /// How many digits after the point may be asked for.
 const PRECISION_MAX: usize = 100;

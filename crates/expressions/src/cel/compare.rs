@@ -3,12 +3,12 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use api::json::{equal, min_size};
 use serde_json::{Map, Value as Json};
 
 use super::effort;
 use super::types::ObjectType;
 use super::value::Value;
-use crate::value::{bytes, equal};
 
 impl Value<'_> {
     /// Whether two values are the same. Numbers are compared by what they are worth; lists whose order
@@ -124,7 +124,7 @@ impl Value<'_> {
 fn same_unseen(left: &Map<String, Json>, right: &Map<String, Json>, object: &ObjectType) -> bool {
     let seen: BTreeSet<_> = object.fields.values().map(|field| &field.json_name).collect();
     let is_same = |name| match (left.get(name), right.get(name)) {
-        (Some(left), Some(right)) => effort::copy(bytes(left)).is_err() || equal(left, right),
+        (Some(left), Some(right)) => effort::copy(min_size(left)).is_err() || equal(left, right),
         _ => false,
     };
     let names = left.keys().chain(right.keys().filter(|name| !left.contains_key(*name)));

@@ -1,9 +1,10 @@
 //! From one type to another.
 
+use api::quote::go_float;
+
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
-use crate::value::go_float;
 
 pub(super) fn same<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     args.first().cloned().ok_or(EvalError::NoSuchOverload)

@@ -317,7 +317,8 @@ pub(crate) fn is_reserved(name: &str) -> bool {
 }
 
 /// The name in expressions of a member of that name; `None` if it has none.
-pub(crate) fn escaped(name: &str) -> Option<String> {
+#[must_use]
+pub fn escaped(name: &str) -> Option<String> {
     if RESERVED.contains(&name) {
         return Some(format!("__{name}__"));
     }

@@ -41,15 +41,16 @@ impl Large {
 
 /// An expression that was compiled, with its text as it was written.
 #[derive(Debug, Clone)]
-pub(crate) struct Pattern {
-    pub(crate) text: String,
+pub struct Pattern {
+    /// The source, for error messages.
+    pub text: String,
     pub(crate) regex: Arc<Regex>,
 }
 
 /// Why a text is no regular expression, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing regexp: {reason}: `{part}`")]
-pub(crate) struct PatternError {
+pub struct PatternError {
     reason: &'static str,
     part: String,
 }
@@ -61,7 +62,12 @@ impl PatternError {
 }
 
 impl Pattern {
-    pub(crate) fn compile(text: &str) -> Result<Self, PatternError> {
+    /// Compiles an RE2 expression.
+    ///
+    /// # Errors
+    ///
+    /// [`PatternError`] if it is malformed or too large.
+    pub fn compile(text: &str) -> Result<Self, PatternError> {
         match Self::compile_within(text, COMPILED_BYTES_MAX) {
             Err(error) if error.is_of_size() => LARGE.compile(text).ok_or(error),
             compiled => compiled,
@@ -79,7 +85,9 @@ impl Pattern {
         Ok(Self { text: text.to_owned(), regex: Arc::new(regex) })
     }
 
-    pub(crate) fn is_match(&self, text: &str) -> bool {
+    /// Whether the expression matches anywhere in the text.
+    #[must_use]
+    pub fn is_match(&self, text: &str) -> bool {
         self.regex.is_match(text)
     }
 }

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use custom::authentication::{Expression, Subject, Wanted};
+use expressions::authentication::{Expression, Subject, Wanted};
 
 /// All expressions that were asked for, and what came of them.
 #[derive(Debug, Default)]

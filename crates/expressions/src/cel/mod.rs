@@ -40,8 +40,8 @@ pub use cost::UNKNOWN;
 pub use eval::EvalError;
 pub use made::Dialect;
 pub(crate) use made::{JSON_PATCH, OBJECT, misplaced};
-pub(crate) use types::{AUTHORIZER, RESOURCE_CHECK, escaped, is_reserved};
-pub use types::{FieldType, ListType, MapType, ObjectType, Type};
+pub(crate) use types::{AUTHORIZER, RESOURCE_CHECK, is_reserved};
+pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
 pub use value::Value;
 

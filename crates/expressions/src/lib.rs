@@ -1,0 +1,16 @@
+//! CEL as Kubernetes uses it.
+//!
+//! [`cel`] type-checks expressions, estimates their cost and evaluates them. [`admission`] and
+//! [`authentication`] declare the variables of admission policies and of JWT authenticators.
+//! [`pattern`] and [`mod@format`] hold the regular expressions and string formats that CEL shares
+//! with CRD schemas.
+//!
+//! The crate does no I/O and reads no clock. No expression or input makes it panic, and the cost of
+//! an evaluation is bounded.
+
+pub mod admission;
+pub mod authentication;
+pub mod cel;
+mod declared;
+pub mod format;
+pub mod pattern;
