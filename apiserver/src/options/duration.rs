@@ -17,48 +17,8 @@ pub struct GoDuration {
 ///
 /// kube-apiserver's text.
 pub fn parse(text: &str) -> Result<GoDuration, String> {
-    let invalid = || format!("time: invalid duration {}", validation::text::go_quote(text));
-    let (negative, mut rest) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    if rest == "0" {
-        return Ok(GoDuration { negative: false, length: Duration::ZERO });
-    }
-    if rest.is_empty() {
-        return Err(invalid());
-    }
-    let mut nanoseconds = 0f64;
-    while !rest.is_empty() {
-        let digits = rest.find(|c: char| !(c.is_ascii_digit() || c == '.')).unwrap_or(rest.len());
-        let number: f64 = rest[..digits].parse().map_err(|_| invalid())?;
-        rest = &rest[digits..];
-        if rest.is_empty() {
-            let quoted = validation::text::go_quote(text);
-            return Err(format!("time: missing unit in duration {quoted}"));
-        }
-        let letters = rest.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(rest.len());
-        let unit = unit_nanoseconds(&rest[..letters]).ok_or_else(|| {
-            let unit = validation::text::go_quote(&rest[..letters]);
-            format!("time: unknown unit {unit} in duration {}", validation::text::go_quote(text))
-        })?;
-        nanoseconds += number * unit;
-        rest = &rest[letters..];
-    }
-    let length = Duration::try_from_secs_f64(nanoseconds / 1e9).map_err(|_| invalid())?;
-    Ok(GoDuration { negative: negative && !length.is_zero(), length })
-}
-
-fn unit_nanoseconds(unit: &str) -> Option<f64> {
-    Some(match unit {
-        "ns" => 1.0,
-        "us" | "µs" | "μs" => 1e3,
-        "ms" => 1e6,
-        "s" => 1e9,
-        "m" => 60e9,
-        "h" => 3600e9,
-        _ => return None,
-    })
+    let nanos = api::time::parse_go_duration(text).map_err(|error| error.to_string())?;
+    Ok(GoDuration { negative: nanos < 0, length: Duration::from_nanos(nanos.unsigned_abs()) })
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Points in time as they stand in objects, and where they come from.
 
+mod duration;
 mod layout;
 mod utc;
 
@@ -9,6 +10,7 @@ use std::str::FromStr;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 
+pub use duration::{DurationError, go_duration, parse_go_duration};
 pub use utc::UtcTime;
 
 /// RFC 3339 in UTC with whole seconds: `2006-01-02T15:04:05Z`.
@@ -110,37 +112,6 @@ macro_rules! as_text {
 
 as_text!(Timestamp, MicroTime);
 
-/// As Go writes durations, such as `0s`, `7.142857ms` and `1m0.5s`.
-#[must_use]
-pub fn go_duration(duration: std::time::Duration) -> String {
-    let nanos = duration.as_nanos();
-    match nanos {
-        0 => "0s".to_owned(),
-        1..1_000 => format!("{nanos}ns"),
-        1_000..1_000_000 => format!("{}µs", decimal(nanos, 3)),
-        1_000_000..1_000_000_000 => format!("{}ms", decimal(nanos, 6)),
-        _ => {
-            let (minutes, rest) = (duration.as_secs() / 60, nanos % 60_000_000_000);
-            let seconds = decimal(rest, 9);
-            match (minutes / 60, minutes % 60) {
-                (0, 0) => format!("{seconds}s"),
-                (0, minutes) => format!("{minutes}m{seconds}s"),
-                (hours, minutes) => format!("{hours}h{minutes}m{seconds}s"),
-            }
-        }
-    }
-}
-
-/// `number` with its last `places` digits behind the point, as far as they matter.
-fn decimal(number: u128, places: u32) -> String {
-    let unit = 10_u128.pow(places);
-    let digits = format!("{:0width$}", number % unit, width = places as usize);
-    match digits.trim_end_matches('0') {
-        "" => (number / unit).to_string(),
-        digits => format!("{}.{digits}", number / unit),
-    }
-}
-
 /// Wall time. Tests bring their own.
 pub trait Clock: Send + Sync + 'static {
     /// The current wall time; it may jump in either direction.
@@ -191,29 +162,5 @@ mod tests {
     fn what_is_written_reads_back_the_same() {
         let time: MicroTime = "2026-11-30T05:27:51.123456789Z".parse().unwrap();
         assert_eq!(time.to_string().parse(), Ok(time));
-    }
-
-    #[test]
-    fn durations_are_written_as_go_does() {
-        let cases: [(u64, &str); 15] = [
-            (0, "0s"),
-            (7, "7ns"),
-            (951, "951ns"),
-            (1_500, "1.5µs"),
-            (1_784, "1.784µs"),
-            (43_121, "43.121µs"),
-            (2_000_000, "2ms"),
-            (5_000_000, "5ms"),
-            (7_142_857, "7.142857ms"),
-            (2_000_000_000, "2s"),
-            (2_034_891_463, "2.034891463s"),
-            (60_500_000_000, "1m0.5s"),
-            (90_500_000_000, "1m30.5s"),
-            (60_000_000_000, "1m0s"),
-            (3_600_000_000_000, "1h0m0s"),
-        ];
-        for (nanos, text) in cases {
-            assert_eq!(go_duration(std::time::Duration::from_nanos(nanos)), text);
-        }
     }
 }

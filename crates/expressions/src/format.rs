@@ -3,6 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::LazyLock;
 
+use api::time::parse_go_duration;
 use regex::Regex;
 use validation::format::{Unit, dns_label, dns_subdomain};
 
@@ -279,50 +280,7 @@ fn is_duration(text: &str) -> bool {
 
 /// The nanoseconds of a duration.
 pub(crate) fn parse_duration(text: &str) -> Option<i64> {
-    go_duration(text).or_else(|| worded_duration(text))
-}
-
-/// Such as `-1.5h30m`.
-pub(crate) fn go_duration(text: &str) -> Option<i64> {
-    let (negative, mut rest) = match text.strip_prefix('-') {
-        Some(rest) => (true, rest),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    if rest == "0" {
-        return Some(0);
-    }
-    if rest.is_empty() {
-        return None;
-    }
-    let mut nanos = 0_f64;
-    let mut whole_nanos = 0_i64;
-    while !rest.is_empty() {
-        let number_len = rest.find(|each: char| !each.is_ascii_digit() && each != '.')?;
-        let (number, after) = rest.split_at(number_len);
-        let unit_len =
-            after.find(|each: char| each.is_ascii_digit() || each == '.').unwrap_or(after.len());
-        let (unit, after) = after.split_at(unit_len);
-        let scale = unit_nanos(unit)?;
-        match number.parse::<i64>() {
-            Ok(number) => whole_nanos = whole_nanos.checked_add(number.checked_mul(scale)?)?,
-            Err(_) => nanos += number.parse::<f64>().ok()? * scale as f64,
-        }
-        rest = after;
-    }
-    let total = whole_nanos.checked_add(nanos as i64)?;
-    Some(if negative { -total } else { total })
-}
-
-fn unit_nanos(unit: &str) -> Option<i64> {
-    Some(match unit {
-        "ns" => 1,
-        "us" | "µs" | "μs" => 1_000,
-        "ms" => 1_000_000,
-        "s" => 1_000_000_000,
-        "m" => 60_000_000_000,
-        "h" => 3_600_000_000_000,
-        _ => return None,
-    })
+    parse_go_duration(text).ok().or_else(|| worded_duration(text))
 }
 
 /// Numbers with units in words, added up; what stands between them is not looked at.

@@ -57,36 +57,13 @@ fn check_word(word: &str) -> Result<(), String> {
         return Ok(());
     }
     match word.strip_prefix("@every ") {
-        Some(duration) if is_duration(duration) => Ok(()),
+        Some(duration) if api::time::parse_go_duration(duration).is_ok() => Ok(()),
         Some(duration) => Err(format!(
             "failed to parse duration {word}: time: invalid duration {}",
             validation::text::go_quote(duration)
         )),
         None => Err(format!("unrecognized descriptor: {word}")),
     }
-}
-
-/// Numbers with units, such as `1h30m`.
-fn is_duration(text: &str) -> bool {
-    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
-    if rest == "0" {
-        return true;
-    }
-    let mut parts = 0;
-    while !rest.is_empty() {
-        let unit = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
-        let number = &rest[..rest.len() - unit.len()];
-        let known = ["ns", "us", "µs", "μs", "ms", "s", "m", "h"];
-        let Some(known) = known.into_iter().find(|known| unit.starts_with(known)) else {
-            return false;
-        };
-        if number.parse::<f64>().is_err() {
-            return false;
-        }
-        rest = &unit[known.len()..];
-        parts += 1;
-    }
-    parts > 0
 }
 
 impl Bounds {

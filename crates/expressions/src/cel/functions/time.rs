@@ -1,6 +1,6 @@
 //! Points in time and spans of it.
 
-use api::time::UtcTime;
+use api::time::{UtcTime, parse_go_duration};
 use jiff::civil::DateTime;
 use jiff::tz::{Offset, TimeZone};
 use jiff::{SignedDuration, Timestamp};
@@ -9,7 +9,6 @@ use super::convert::unreadable;
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
-use crate::format::go_duration;
 
 const SECOND: i64 = 1_000_000_000;
 /// The first second of the year 1.
@@ -18,9 +17,9 @@ const SECOND_MIN: i64 = -62_135_596_800;
 pub(in crate::cel) fn duration<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Duration(nanos)] => Ok(Value::Duration(*nanos)),
-        [Value::Text(text)] => go_duration(text)
+        [Value::Text(text)] => parse_go_duration(text)
             .map(Value::Duration)
-            .ok_or_else(|| unreadable("google.protobuf.Duration")),
+            .map_err(|_| unreadable("google.protobuf.Duration")),
         _ => mismatch(),
     }
 }
