@@ -15,6 +15,7 @@ mod service_account;
 mod tolerations;
 mod usage;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 pub use classes::{default_class, set_ingress_class, set_storage_class};
@@ -25,8 +26,6 @@ pub use service_account::{
     DEFAULT_ACCOUNT, account_name, mirror_refusal, no_such_account, set_account,
 };
 pub use tolerations::{TolerationSeconds, tolerate_node_failures};
-
-use crate::value::Members;
 
 /// Why a plugin does not let a write through.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -1,9 +1,8 @@
 //! Whether the server that an APIService names can be asked (upstream: the availability controllers of
 //! the aggregator).
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// Whether it can be asked, and why.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,10 +19,10 @@ pub(crate) mod storage;
 pub(crate) mod volume;
 pub(crate) mod workloads;
 
+use api::json::Fields;
 use serde_json::Value;
 
 use crate::registry;
-use crate::value::Members;
 pub(crate) use workloads::TEMPLATE_GENERATION;
 
 /// Fills in the defaults of a kind. What stands in the recorded types is filled in already. Filling

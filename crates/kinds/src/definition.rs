@@ -4,12 +4,11 @@
 mod condition;
 mod names;
 
+use api::json::Fields;
 use serde_json::Value;
 
 pub use condition::{Condition, is_true, set_condition};
 pub use names::{TakenNames, accepted_names};
-
-use crate::value::Members;
 
 /// Names, and what the Kubernetes project says of the group: the definition with the status that
 /// it should have, `None` if it has it already. `taken` are the names that are accepted in its

@@ -1,9 +1,9 @@
 //! Whether a PodDisruptionBudget lets a pod be evicted, and what both of them then say.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::rules::selector;
-use crate::value::Members;
 
 const DISRUPTION_TARGET: &str = "DisruptionTarget";
 const DISRUPTION_ALLOWED: &str = "DisruptionAllowed";

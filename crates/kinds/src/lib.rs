@@ -23,5 +23,4 @@ mod registry;
 pub mod rules;
 pub mod services;
 pub mod table;
-mod value;
 pub mod warnings;

@@ -1,11 +1,10 @@
 //! How objects get from one version to another.
 
+use api::json::Fields;
 use expressions::format::label_problem;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
-
-use crate::value::Members;
 
 const STRATEGIES: [&str; 2] = ["None", "Webhook"];
 /// The versions of `ConversionReview` that there are.

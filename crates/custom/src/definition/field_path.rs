@@ -1,8 +1,7 @@
 //! Paths of fields that a schema declares: `.spec.color` or `.labels['a.b']`.
 
+use api::json::Fields;
 use serde_json::Value;
-
-use crate::value::Members;
 
 /// Why a text is no path of a field, in kube-apiserver's words.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -2,10 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use expressions::format::Format;
 use serde_json::Value;
-
-use crate::value::Members;
 
 /// Those in the schemas of a definition.
 #[must_use]

@@ -1,10 +1,9 @@
 //! What a definition is called, and whether it may be in a group of Kubernetes' own.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 use validation::format::{self, Unit};
-
-use crate::value::Members;
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
 /// Groups in which the Kubernetes project decides.

@@ -1,10 +1,9 @@
 //! What things are called.
 
+use api::json::Fields;
 use expressions::format::label_problem;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
-
-use crate::value::Members;
 
 pub(super) fn label(errors: &mut ErrorList, text: &str, path: &Path) {
     let problem = label_problem(text);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::{
@@ -9,7 +10,6 @@ use super::{
     Webhook,
 };
 use crate::schema::{KindName, Schema};
-use crate::value::Members;
 
 pub(super) fn definition(definition: &Value) -> Result<Definition, DefinitionError> {
     let spec = definition.member("spec");

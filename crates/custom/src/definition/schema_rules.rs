@@ -2,13 +2,13 @@
 
 use std::cmp::Reverse;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{field_path, list_types};
 use crate::rules::{self, Checked};
 use crate::schema::{Kind, Node};
-use crate::value::Members;
 
 /// The highest estimated cost of a rule, and of all rules of a schema.
 const RULE_COST_MAX: u64 = 10_000_000;

@@ -1,8 +1,7 @@
 //! Schemas as kube-apiserver's messages show them: by its own names, with all that is not said.
 
+use api::json::Fields;
 use serde_json::{Map, Value, json};
-
-use crate::value::Members;
 
 /// The members of a schema: the name in messages, the name in schemas, and how it is shown.
 const MEMBERS: [(&str, &str, Form); 44] = [

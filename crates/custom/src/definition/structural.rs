@@ -1,11 +1,10 @@
 //! Whether a schema is structural: every value has a type, and what stands inside `allOf` and its
 //! like only narrows what stands outside.
 
+use api::json::Fields;
 use expressions::pattern::Pattern;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
-
-use crate::value::Members;
 
 /// Where a schema stands in another.
 #[derive(Clone, Copy, PartialEq, Eq)]

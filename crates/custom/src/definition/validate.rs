@@ -1,5 +1,6 @@
 //! What makes a definition invalid, in kube-apiserver's words and order.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
@@ -7,7 +8,6 @@ use validation::text::is_printable;
 
 use super::{columns, conversion, defaults, identity, names, schema_rules, shown, structural};
 use crate::schema::Node;
-use crate::value::Members;
 
 const SCOPES: [&str; 2] = ["Cluster", "Namespaced"];
 const WARNING_BYTES_MAX: usize = 256;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use expressions::format::Format;
 use expressions::pattern::Pattern;
 use serde_json::Value;
 
 use super::SchemaError;
 use crate::definition::resolve_field_path;
-use crate::value::Members;
 
 /// `type`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

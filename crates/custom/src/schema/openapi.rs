@@ -1,9 +1,9 @@
 //! The schema as clients are told of it.
 
+use api::json::Fields;
 use serde_json::{Map, Value, json};
 
 use super::KindName;
-use crate::value::Members;
 
 const OBJECT_META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta";
 const JUNCTORS: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];

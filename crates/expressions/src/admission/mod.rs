@@ -7,6 +7,7 @@ mod subject;
 mod type_check;
 mod variables;
 
+use api::json::Fields;
 use serde_json::Value as Json;
 
 pub use crate::cel::{Access, Authority, Principal, ResourceAccess, Verdict};
@@ -138,10 +139,10 @@ impl Conditions {
     pub fn compile(list: &Json, params: bool) -> Self {
         let scope = Scope::new(params);
         let compile = |condition: &Json| {
-            let text = text(condition, "expression").trim();
+            let text = condition.text("expression").trim();
             Expression::compile(text, &scope, Wanted::Bool, Dialect::Plain)
         };
-        Self(items(list).map(compile).collect())
+        Self(list.as_array().into_iter().flatten().map(compile).collect())
     }
 
     /// Whether everything holds because nothing is asked.
@@ -186,14 +187,6 @@ pub fn is_identifier(name: &str) -> bool {
     let starts_well = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
     let is_known = |each: char| each.is_ascii_alphanumeric() || each == '_';
     starts_well && name.chars().all(is_known) && !is_reserved(name)
-}
-
-fn items(list: &Json) -> impl Iterator<Item = &Json> {
-    list.as_array().into_iter().flatten()
-}
-
-fn text<'j>(object: &'j Json, member: &str) -> &'j str {
-    object[member].as_str().unwrap_or_default()
 }
 
 #[cfg(test)]

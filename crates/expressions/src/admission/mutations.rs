@@ -1,9 +1,10 @@
 //! What a MutatingAdmissionPolicy makes of an object.
 
+use api::json::Fields;
 use serde_json::{Map, Value as Json};
 
 use super::frame::Frame;
-use super::{Budget, Expression, POLICY_COST_MAX, Part, Subject, Wanted, items, text};
+use super::{Budget, Expression, POLICY_COST_MAX, Part, Subject, Wanted};
 use crate::cel::{Dialect, Value, misplaced};
 
 /// The `spec` of a policy, compiled.
@@ -42,7 +43,7 @@ impl Mutations {
         let frame = Frame::compile(spec);
         let scope = frame.variables.scope();
         let compile = |mutation: &Json| {
-            let (kind, member) = match text(mutation, "patchType") {
+            let (kind, member) = match mutation.text("patchType") {
                 "JSONPatch" => (Kind::Patch, "jsonPatch"),
                 _ => (Kind::Apply, "applyConfiguration"),
             };
@@ -50,11 +51,11 @@ impl Mutations {
                 Kind::Apply => Wanted::Object,
                 Kind::Patch => Wanted::Operations,
             };
-            let text = text(&mutation[member], "expression").trim();
+            let text = mutation[member].text("expression").trim();
             let expression = Expression::compile(text, &scope, wanted, Dialect::Mutations);
             Mutation { kind, expression }
         };
-        let list = items(&spec["mutations"]).map(compile).collect();
+        let list = spec.items("mutations").iter().map(compile).collect();
         Self { frame, list }
     }
 

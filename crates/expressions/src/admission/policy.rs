@@ -1,11 +1,12 @@
 //! What a ValidatingAdmissionPolicy says of a request.
 
+use api::json::Fields;
 use serde_json::Value as Json;
 
 use super::frame::Frame;
 use super::subject::Scope;
 use super::variables::Values;
-use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted, items, text};
+use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted};
 use crate::cel::{Dialect, Value};
 
 /// The longest message that an expression may make.
@@ -88,18 +89,18 @@ impl Policy {
         let frame = Frame::compile(spec);
         let scope = frame.variables.scope_of_some();
         let annotation = |annotation: &Json| AuditAnnotation {
-            key: text(annotation, "key").to_owned(),
+            key: annotation.text("key").to_owned(),
             value: Expression::compile(
-                text(annotation, "valueExpression").trim(),
+                annotation.text("valueExpression").trim(),
                 &scope,
                 Wanted::Note,
                 Dialect::Plain,
             ),
         };
-        let validations = items(&spec["validations"]);
+        let validations = spec.items("validations").iter();
         Self {
             validations: validations.map(|each| Validation::compile(each, &scope)).collect(),
-            annotations: items(&spec["auditAnnotations"]).map(annotation).collect(),
+            annotations: spec.items("auditAnnotations").iter().map(annotation).collect(),
             frame,
         }
     }
@@ -179,17 +180,17 @@ impl Policy {
 
 impl Validation {
     fn compile(validation: &Json, scope: &Scope) -> Self {
-        let message_expression = text(validation, "messageExpression");
+        let message_expression = validation.text("messageExpression");
         let is_blank = message_expression.trim().is_empty();
         let compile = |text: &str, scope: &Scope, wanted: Wanted| {
             Expression::compile(text, scope, wanted, Dialect::Plain)
         };
         Self {
-            expression: compile(text(validation, "expression"), scope, Wanted::Bool),
-            message: text(validation, "message").trim().to_owned(),
+            expression: compile(validation.text("expression"), scope, Wanted::Bool),
+            message: validation.text("message").trim().to_owned(),
             message_expression: (!is_blank)
                 .then(|| compile(message_expression, &scope.without_authorizer(), Wanted::Text)),
-            reason: text(validation, "reason").to_owned(),
+            reason: validation.text("reason").to_owned(),
         }
     }
 

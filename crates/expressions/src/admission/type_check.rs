@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::json::Fields;
 use api::schema::{Shape, TypeDef};
 use serde_json::Value as Json;
 
 use super::subject::Scope;
 use super::variables::Variables;
-use super::{items, text};
 use crate::cel::{Dialect, FieldType, ObjectType, Program, Type, UNKNOWN, escaped};
 use crate::declared::{list, map, text as text_type};
 
@@ -48,9 +48,9 @@ pub fn type_warnings(
         })
         .collect();
     let mut warnings = Vec::new();
-    for (index, validation) in items(&spec["validations"]).enumerate() {
+    for (index, validation) in spec.items("validations").iter().enumerate() {
         for member in ["expression", "messageExpression"] {
-            let expression = text(validation, member);
+            let expression = validation.text(member);
             if expression.is_empty() {
                 continue;
             }

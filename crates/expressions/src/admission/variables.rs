@@ -3,10 +3,11 @@
 
 use std::sync::Arc;
 
+use api::json::Fields;
 use serde_json::Value as Json;
 
 use super::subject::Scope;
-use super::{Budget, Expression, Subject, Wanted, items, text};
+use super::{Budget, Expression, Subject, Wanted};
 use crate::cel::{Computed, Dialect, Type, Value};
 
 /// The `variables` of a policy, compiled.
@@ -26,8 +27,8 @@ impl Variables {
     /// The same where more is known of what can be named beside them.
     pub(super) fn compile_over(spec: &Json, base: Scope) -> Self {
         let mut variables = Self { base, list: Vec::new(), types: Vec::new() };
-        for variable in items(&spec["variables"]) {
-            let (name, expression) = (text(variable, "name"), text(variable, "expression"));
+        for variable in spec.items("variables") {
+            let (name, expression) = (variable.text("name"), variable.text("expression"));
             let scope = variables.scope();
             let expression =
                 Expression::compile(expression, &scope, Wanted::Anything, Dialect::Plain);

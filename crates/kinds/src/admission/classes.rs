@@ -1,8 +1,7 @@
 //! DefaultStorageClass and DefaultIngressClass: the class of objects that name none.
 
+use api::json::Fields;
 use serde_json::Value;
-
-use crate::value::Members;
 
 const IS_DEFAULT: [&str; 3] = [
     "storageclass.kubernetes.io/is-default-class",

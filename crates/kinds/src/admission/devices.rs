@@ -1,10 +1,10 @@
 //! ResourceQuota: what claims of devices count.
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 
 use super::usage::Amounts;
-use crate::value::Members;
 
 /// The end of a quota's name for the devices of a class.
 const SUFFIX: &str = ".deviceclass.resource.k8s.io/devices";

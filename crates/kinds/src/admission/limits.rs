@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::{Value, json};
 
 use super::Refusal;
 use crate::defaults::pod;
-use crate::value::Members;
 
 /// The annotation that says what a pod was given.
 const ANNOTATION: &str = "kubernetes.io/limit-ranger";

@@ -1,9 +1,9 @@
 //! Priority: the class of a pod says what its number is.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::Refusal;
-use crate::value::Members;
 
 /// Gives a new pod the priority of its class; `find` knows the classes, `all` lists them.
 ///

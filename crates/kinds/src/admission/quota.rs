@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::{Map, Value};
 
@@ -9,7 +10,6 @@ use super::Refusal;
 use super::scopes;
 use super::usage::COUNTED;
 pub use super::usage::{Amounts, Counted};
-use crate::value::Members;
 
 /// What a container must say if a quota limits it.
 const SAID_BY_CONTAINERS: [&str; 6] =

@@ -1,10 +1,10 @@
 //! RuntimeClass: what the runtime of a pod costs, and where it can run.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::text::go_quote;
 
 use super::Refusal;
-use crate::value::Members;
 
 /// Completes a new pod by its RuntimeClass; `find` knows the classes.
 ///

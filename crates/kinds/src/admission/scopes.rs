@@ -1,10 +1,10 @@
 //! Which objects a quota with scopes is about. All scopes are about pods.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::usage::Counted;
 use crate::defaults::pod;
-use crate::value::Members;
 
 /// Whether a pod has ended.
 pub(super) fn has_ended(pod: &Value) -> bool {

@@ -1,9 +1,9 @@
 //! ServiceAccount: whom a pod acts as, and how it finds its token.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::Refusal;
-use crate::value::Members;
 
 /// The account of pods that name none.
 pub const DEFAULT_ACCOUNT: &str = "default";

@@ -1,8 +1,7 @@
 //! DefaultTolerationSeconds: pods stay for a while on a node that is not ready or out of reach.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// How long a pod stays on a node, in seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 
 use super::limits::sum_of_pod;
 use super::{devices, scopes};
-use crate::value::Members;
 
 /// Amounts by the names that quotas have for them.
 pub type Amounts = BTreeMap<String, Quantity>;

@@ -3,9 +3,8 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// What the annotation of a container begins with.
 pub(crate) const PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/";

@@ -1,8 +1,7 @@
 //! HorizontalPodAutoscalers, each version in its own words.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// How much of its requested CPU a pod uses on average if nothing else is aimed at, in percent.
 const CPU_PERCENT: i64 = 80;

@@ -1,9 +1,9 @@
 //! Jobs and CronJobs.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::pod_spec;
-use crate::value::Members;
 
 /// The label by which a Job finds its pods.
 pub(crate) const CONTROLLER_UID: &str = "batch.kubernetes.io/controller-uid";

@@ -1,8 +1,7 @@
 //! When conditions came to be what they are, where clients do not say so.
 
+use api::json::Fields;
 use serde_json::Value;
-
-use crate::value::Members;
 
 /// Puts back what was said when a request for a certificate was approved or denied.
 pub(super) fn keep_decisions(request: &mut Value, old: &Value) {

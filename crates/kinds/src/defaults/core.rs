@@ -1,10 +1,9 @@
 //! What is left of the core group: namespaces, nodes, secrets, limits.
 
+use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// The label that every namespace has, so that selectors can name it.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";

@@ -1,8 +1,7 @@
 //! CustomResourceDefinitions.
 
+use api::json::Fields;
 use serde_json::{Map, Value, json};
-
-use crate::value::Members;
 
 /// The members of a schema that say something when they are empty.
 const EMPTY_COUNTS: [&str; 8] = [

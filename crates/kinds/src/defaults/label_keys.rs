@@ -1,8 +1,7 @@
 //! Selectors that a pod completes with its own labels: it names their keys.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// Puts the pod's labels into the selectors of its affinities and of its topology spread constraints.
 pub(super) fn complete_selectors(pod: &mut Value) {

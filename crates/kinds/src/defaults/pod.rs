@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::{app_armor, label_keys, pod_spec};
-use crate::value::Members;
 use api::quantity::Quantity;
 
 /// The priorities that every cluster has.

@@ -1,9 +1,9 @@
 //! Pod specs, wherever they stand: in pods and in the templates of workloads.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::volume;
-use crate::value::Members;
 
 /// The tag that is meant if an image names neither tag nor digest.
 const LATEST: &str = "latest";

@@ -1,8 +1,7 @@
 //! Small kinds: networking, RBAC, admission, scheduling, devices, aggregation.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 const RBAC: &str = "rbac.authorization.k8s.io";
 

@@ -1,8 +1,7 @@
 //! Services: types, ports and families of addresses, and the endpoints behind them.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 /// How long a client is sent to the same endpoint, in seconds.
 const AFFINITY_SECONDS: i64 = 10_800;

@@ -1,9 +1,9 @@
 //! Volumes, claims, and what describes storage.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::volume;
-use crate::value::Members;
 
 /// The defaults of a claim, also where it is a template.
 pub(crate) fn fill_claim(claim: &mut Value) {

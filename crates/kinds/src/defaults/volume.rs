@@ -1,9 +1,9 @@
 //! Volumes of pods and persistent volumes.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::pod_spec;
-use crate::value::Members;
 
 /// The mode of files that are made for a volume: 0644.
 const FILE_MODE: i64 = 0o644;

@@ -1,9 +1,9 @@
 //! Kinds that make pods from a template: `apps`, and replication controllers.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::{pod_spec, storage};
-use crate::value::Members;
 
 /// Where a DaemonSet's clients find how often its template changed.
 pub(crate) const TEMPLATE_GENERATION: &str = "deprecated.daemonset.template.generation";

@@ -1,8 +1,7 @@
 //! The conditions of definitions.
 
+use api::json::Fields;
 use serde_json::{Value, json};
-
-use crate::value::Members;
 
 const APPROVAL: &str = "api-approved.kubernetes.io";
 /// Groups in which the Kubernetes project decides.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::{Condition, NAMES_ACCEPTED};
-use crate::value::Members;
 
 /// The names that are accepted in a group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -10,9 +10,8 @@ mod difference;
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
+use api::json::Fields;
 use serde_json::{Map, Value};
-
-use crate::value::Members;
 
 /// Members of a pod's spec that the program keeps in its security context.
 const OF_THE_HOST: [&str; 5] =

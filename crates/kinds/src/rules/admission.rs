@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use expressions::admission::Conditions;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -9,7 +10,6 @@ use validation::format::{self, Unit};
 
 use super::{checks, match_conditions, pod_spec, resources, selector};
 use crate::defaults::pod::BUILT_IN_PRIORITIES;
-use crate::value::Members;
 
 /// What users may ask for; more is for the system.
 const USER_PRIORITY_MAX: i64 = 1_000_000_000;

@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::{checks, resources};
-use crate::value::Members;
 
 /// Where metrics come from, and the member that says more about each.
 const SOURCES: [(&str, &str); 5] = [

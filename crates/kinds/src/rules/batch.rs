@@ -1,11 +1,11 @@
 //! Jobs, CronJobs and disruption budgets.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{checks, cron, job_policies, networking, pod_spec, selector};
 use crate::defaults::batch::{CONTROLLER_UID, JOB_NAME, OLD_LABELS};
-use crate::value::Members;
 
 /// The Jobs of a CronJob have a suffix of eleven characters after its name.
 const CRON_JOB_NAME_CHARACTERS_MAX: usize = 52;

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
@@ -9,7 +10,6 @@ use validation::format::{self, Unit};
 
 use super::cidr;
 use crate::internal;
-use crate::value::Members;
 
 pub(super) const NOT_NEGATIVE: &str = "must be greater than or equal to 0";
 pub(super) const IMMUTABLE: &str = "field is immutable";

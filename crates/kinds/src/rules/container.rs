@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{checks, env, pod_security, probe, resources, restart, volume};
-use crate::value::Members;
 
 /// What an ephemeral container must not say of itself, for nothing would come of it.
 const NOT_EPHEMERAL: [&str; 9] = [

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api::decode::{Tree, parse_json};
+use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
@@ -10,7 +11,6 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::{checks, pod_spec};
-use crate::value::Members;
 
 /// The most bytes of data in a ConfigMap or Secret.
 const DATA_BYTES_MAX: usize = 1024 * 1024;

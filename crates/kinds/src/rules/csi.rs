@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -10,7 +11,6 @@ use validation::format::{self, Unit};
 
 use super::volume_source::driver_name;
 use super::{checks, selector, storage};
-use crate::value::Members;
 
 const NODE_ID_BYTES_MAX: usize = 256;
 const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];

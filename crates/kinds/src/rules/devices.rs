@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{checks, volume_source};
-use crate::value::Members;
 
 const ALLOCATION_MODES: [&str; 2] = ["All", "ExactCount"];
 const EFFECTS: [&str; 3] = ["NoExecute", "NoSchedule", "None"];

@@ -1,11 +1,11 @@
 //! Variables of containers, and where their values come from.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{checks, volume};
-use crate::value::Members;
 
 /// The fields of a pod that variables may have as their value.
 const FIELDS: [&str; 9] = [

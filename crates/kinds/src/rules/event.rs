@@ -1,11 +1,11 @@
 //! Events, each version by its own rules.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 use validation::format;
 
 use super::checks;
-use crate::value::Members;
 
 const WORD_CHARACTERS_MAX: usize = 128;
 const NOTE_CHARACTERS_MAX: usize = 1024;

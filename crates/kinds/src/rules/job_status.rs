@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::checks;
-use crate::value::Members;
 
 /// The rules of a changed status. What was wrong before may stay so.
 pub(super) fn update(errors: &mut ErrorList, job: &Value, old: &Value) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::{checks, resources};
-use crate::value::Members;
 use api::quantity::Quantity;
 
 const TYPES: [&str; 3] = ["Pod", "Container", "PersistentVolumeClaim"];

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 use validation::format;
 
 use super::checks;
-use crate::value::Members;
 
 /// The most conditions that one list may have.
 const CONDITIONS_MAX: usize = 64;

@@ -1,10 +1,9 @@
 //! Names and the rest of metadata.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::ErrorList;
 use validation::object_meta::{self, Metadata, NameRule};
-
-use crate::value::Members;
 
 /// What a kind asks of its names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

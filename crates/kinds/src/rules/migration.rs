@@ -1,11 +1,11 @@
 //! Migrations of what is stored to another version.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 use validation::format::{self, Unit};
 
 use super::admission::dns_1035_label;
-use crate::value::Members;
 
 /// The rules of a migration: it says of which resource.
 pub(crate) fn create(migration: &Value, errors: &mut ErrorList) {

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{checks, cidr, selector};
-use crate::value::Members;
 
 const PATH_TYPES: [&str; 3] = ["Exact", "ImplementationSpecific", "Prefix"];
 const CONTROLLER_CHARACTERS_MAX: usize = 250;

@@ -1,11 +1,11 @@
 //! Pods: what may be in them, and the little that may change.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
 use super::{checks, pod_spec, scheduling_gates};
 use crate::internal;
-use crate::value::Members;
 
 const MAY_CHANGE: &str = "pod updates may not change fields other than \
     `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,\

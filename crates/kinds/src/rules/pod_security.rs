@@ -1,10 +1,10 @@
 //! What a pod's security context says for all of its containers.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{checks, volume};
-use crate::value::Members;
 
 const PROFILES: [&str; 3] = ["Localhost", "RuntimeDefault", "Unconfined"];
 const ID_RANGE: &str = "must be between 0 and 2147483647, inclusive";

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{affinity, checks, container, env, pod_security, resources, volume};
-use crate::value::Members;
 
 /// How pods may be restarted.
 const RESTART_POLICIES: [&str; 3] = ["Always", "OnFailure", "Never"];

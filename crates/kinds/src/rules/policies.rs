@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use expressions::admission::{Mutations, Part, Policy, is_identifier};
 use expressions::format::label_problem;
 use serde_json::Value;
@@ -11,7 +12,6 @@ use validation::format;
 use super::admission::validate_rule;
 use super::match_conditions::check_conditions;
 use super::{checks, selector};
-use crate::value::Members;
 
 /// What policies can change; there is nothing to change in what is deleted.
 const CHANGED_OPERATIONS: [&str; 4] = ["*", "CONNECT", "CREATE", "UPDATE"];

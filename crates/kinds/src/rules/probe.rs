@@ -1,10 +1,10 @@
 //! Probes and lifecycle hooks.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 use super::checks;
-use crate::value::Members;
 
 /// The probes and hooks of a container of a pod that takes so long to end.
 pub(super) fn validate(errors: &mut ErrorList, container: &Value, path: &Path, grace_seconds: i64) {

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{checks, env, selector, volume};
-use crate::value::Members;
 
 /// The kinds of keys that certificates of pods may have.
 const KEY_TYPES: [&str; 6] =

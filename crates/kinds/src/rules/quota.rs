@@ -1,11 +1,11 @@
 //! ResourceQuotas: what they count, and of which objects.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::{checks, resources};
-use crate::value::Members;
 
 /// What pods use, of which a quota counts what they request and how much they may use.
 const MEASURED: [&str; 3] = ["cpu", "memory", "ephemeral-storage"];

@@ -1,11 +1,11 @@
 //! Roles and their bindings.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{checks, selector};
-use crate::value::Members;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const SUBJECTS: [&str; 3] = ["ServiceAccount", "User", "Group"];

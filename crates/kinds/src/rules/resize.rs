@@ -1,11 +1,11 @@
 //! Pods whose containers get other resources while they run.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::pod_spec;
 use crate::defaults::pod::qos_class;
-use crate::value::Members;
 
 /// What may change of resources.
 const RESIZABLE: [&str; 2] = ["cpu", "memory"];

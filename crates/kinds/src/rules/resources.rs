@@ -3,12 +3,12 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::checks;
-use crate::value::Members;
 use api::quantity::Quantity;
 
 /// `limits` and `requests` of a container.

@@ -1,10 +1,10 @@
 //! ControllerRevisions: one state of something, kept.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 use super::checks;
-use crate::value::Members;
 
 /// The rules of a new revision.
 pub(crate) fn create(object: &Value, errors: &mut ErrorList) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::checks;
 use crate::internal;
-use crate::value::Members;
 
 /// The way from a pod's spec to the alternatives of which a node has to meet one.
 const TERMS: [&str; 4] = [

@@ -1,12 +1,12 @@
 //! Label selectors: whether they are right, and what they match.
 
+use api::json::Fields;
 use api::selector::Selector;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::checks;
-use crate::value::Members;
 
 /// A label selector as it stands in objects; nothing is wrong with an absent one.
 pub(super) fn validate(errors: &mut ErrorList, selector: &Value, path: &Path) {

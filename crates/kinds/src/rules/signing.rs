@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
@@ -9,7 +10,6 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{Unit, dns_label, dns_subdomain};
 
 use super::checks;
-use crate::value::Members;
 
 /// What certificates may be asked for.
 const USAGES: [&str; 23] = [

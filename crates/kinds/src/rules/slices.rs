@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::checks;
-use crate::value::Members;
 
 /// Where devices can be, of which a slice says one.
 const PLACES: [&str; 4] = ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];

@@ -1,10 +1,10 @@
 //! What controllers and signers may say through `status` and `approval`.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 use super::{checks, job_status, pod, signing};
-use crate::value::Members;
 
 /// The numbers in a status: none is negative, and some are no larger than another.
 struct Counts {

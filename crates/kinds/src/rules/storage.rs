@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
@@ -10,7 +11,6 @@ use validation::format;
 use super::volume_source::{self, Holder};
 use super::{affinity, checks, selector};
 use crate::internal;
-use crate::value::Members;
 use api::quantity::Quantity;
 
 const ACCESS_MODES: [&str; 4] =

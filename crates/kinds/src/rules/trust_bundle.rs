@@ -1,11 +1,11 @@
 //! ClusterTrustBundles: those that are for a signer are named after it.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{ErrorList, Path};
 use validation::format::{self, Unit};
 
 use super::checks;
-use crate::value::Members;
 
 /// The rules of a new ClusterTrustBundle, whose name is checked here alone.
 pub(crate) fn create(bundle: &Value, errors: &mut ErrorList) {

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 use super::checks;
 use super::volume_source::{self, Holder};
-use crate::value::Members;
 
 /// The volumes of a pod; gives back the names of those that are right.
 pub(super) fn validate<'a>(

@@ -2,13 +2,13 @@
 
 use std::cmp::Ordering;
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::{checks, projected, storage, volume};
-use crate::value::Members;
 
 /// Whose source it is: some rules are those of one of them only.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

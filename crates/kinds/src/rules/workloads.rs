@@ -1,10 +1,10 @@
 //! Kinds that make pods from a template.
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{checks, pod_spec, selector, storage};
-use crate::value::Members;
 
 const NO_MATCH: &str = "`selector` does not match template `labels`";
 

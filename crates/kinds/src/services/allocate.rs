@@ -3,12 +3,12 @@
 
 use std::net::IpAddr;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{Network, NodePorts};
 use crate::rules::service::is_headless;
-use crate::value::Members;
 
 const TAKEN_ADDRESS: &str = "provided IP is already allocated";
 const TAKEN_PORT: &str = "provided port is already allocated";

@@ -2,11 +2,11 @@
 
 use std::net::IpAddr;
 
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use crate::rules::service::{self, is_headless};
-use crate::value::Members;
 
 const SINGLE: &str = "SingleStack";
 const PREFER: &str = "PreferDualStack";

@@ -1,9 +1,9 @@
 //! ServiceCIDRs: the networks that services get addresses from besides those of the flags.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::Network;
-use crate::value::Members;
 
 /// The networks of the flags and, of the families that those have, the ones of all ServiceCIDRs from
 /// which addresses are given at the moment.

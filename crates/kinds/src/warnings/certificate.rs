@@ -1,11 +1,11 @@
 //! Secrets that are to hold a certificate and its key: whether they do.
 
+use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::Value;
 
 use super::Warnings;
-use crate::value::Members;
 
 const KEY: &str = "PRIVATE KEY";
 const CERTIFICATE: &str = "CERTIFICATE";

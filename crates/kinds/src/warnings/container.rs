@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::Path;
 use validation::text::go_quote;
 
 use super::Warnings;
-use crate::value::Members;
 
 /// The containers of a pod's spec, each with where it stands.
 pub(super) fn all<'v>(spec: &'v Value, path: &Path) -> Vec<(&'v Value, Path)> {

@@ -11,13 +11,12 @@ mod pod;
 mod service;
 mod storage;
 
+use api::json::Fields;
 use custom::definition::unrecognized_formats;
 use serde_json::Value;
 use validation::field::Path;
 use validation::format::{Unit, dns_label};
 use validation::text::go_quote;
-
-use crate::value::Members;
 
 /// What the maker of a new object is told; with an old one, whoever changed that.
 #[must_use]

@@ -1,10 +1,10 @@
 //! Ingresses, network policies and slices of endpoints.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::Path;
 
 use super::{Warnings, address};
-use crate::value::Members;
 
 const CLASS: &str = "kubernetes.io/ingress.class";
 

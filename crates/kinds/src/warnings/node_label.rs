@@ -1,11 +1,11 @@
 //! Labels of nodes that have other names by now.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::Path;
 use validation::format::label_value;
 
 use super::Warnings;
-use crate::value::Members;
 
 /// What to use instead of a label, if it is an old one.
 pub(super) fn deprecated(label: &str) -> Option<&'static str> {

@@ -1,11 +1,11 @@
 //! Files of a volume that would lie on each other.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::clipped;
 use validation::text::go_quote;
 
 use super::Warnings;
-use crate::value::Members;
 
 /// With so many of those before it a file is compared.
 const COMPARED_MAX: usize = 1_000;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::Path;
 use validation::text::go_quote;
 
 use super::{Warnings, address, container, node_label, overlap, storage};
 use crate::defaults::app_armor;
-use crate::value::Members;
 
 const NO_SELECTOR: &str = "a null labelSelector results in matching no pod";
 const SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";

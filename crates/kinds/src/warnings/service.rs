@@ -1,10 +1,10 @@
 //! Services.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::Path;
 
 use super::{Warnings, address};
-use crate::value::Members;
 
 const OLD_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 

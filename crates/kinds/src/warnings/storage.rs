@@ -1,10 +1,10 @@
 //! Volumes, claims and their classes.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::Path;
 
 use super::{Warnings, container, node_label};
-use crate::value::Members;
 
 /// Kinds of volumes that nobody mounts any more.
 const GONE: [(&str, &str); 6] = [

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::text::go_quote;
 
@@ -9,7 +10,6 @@ use super::check::{check, reasons};
 use super::level::Standard;
 use super::plugin::PodSecurity;
 use super::pod::Pod;
-use crate::value::Members;
 
 /// How many pods are looked at, at the most.
 const EXISTING_PODS_MAX: usize = 3000;

@@ -1,5 +1,6 @@
 //! PodSecurity as a whole: who is exempt, what is refused, and of what is warned.
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::field::ErrorList;
 use validation::text::go_quote;
@@ -9,7 +10,6 @@ use super::level::{Level, Standard};
 use super::pod::Pod;
 use super::policy::Policy;
 use crate::admission::Refusal;
-use crate::value::Members;
 
 /// What the operator says about the standards of pods.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

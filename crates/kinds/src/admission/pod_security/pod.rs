@@ -1,8 +1,7 @@
 //! A pod as checks look at it, and the words in which they speak of it.
 
+use api::json::Fields;
 use serde_json::Value;
-
-use crate::value::Members;
 
 /// What a pod says, or a template of pods.
 #[derive(Debug, Clone, Copy)]

@@ -1,10 +1,10 @@
 //! What the kernel lets a container do besides what everybody may.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::{Finding, about, sorted};
 use crate::admission::pod_security::pod::{Pod, containers, quoted};
-use crate::value::Members;
 
 /// What container runtimes usually give.
 const USUAL: [&str; 13] = [

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::{Finding, about};
 use crate::admission::pod_security::pod::{Pod, plural, quoted};
-use crate::value::Members;
 
 /// The kernel parameters that a pod may set, and since which release it may.
 const SYSCTLS: [(&str, u64); 14] = [

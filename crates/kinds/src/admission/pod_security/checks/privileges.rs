@@ -1,10 +1,10 @@
 //! Containers that are, or may become, more than they look.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::{Finding, about, sorted};
 use crate::admission::pod_security::pod::{Pod, quoted};
-use crate::value::Members;
 
 pub(super) fn privileged(pod: Pod<'_>) -> Option<Finding> {
     let names = pod.named(|each| each.member("securityContext").flag("privileged"));

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 use validation::text::go_quote;
 
 use super::{Finding, sorted};
 use crate::admission::pod_security::pod::{Pod, containers, plural, quoted};
 use crate::defaults::app_armor;
-use crate::value::Members;
 
 const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
 const SECCOMP_PREFIX: &str = "container.seccomp.security.alpha.kubernetes.io/";

@@ -1,10 +1,10 @@
 //! As whom containers run.
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::Finding;
 use crate::admission::pod_security::pod::{Pod, containers};
-use crate::value::Members;
 
 pub(super) fn may_be_root(pod: Pod<'_>) -> Option<Finding> {
     const REASON: &str = "runAsNonRoot != true";

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields;
 use serde_json::Value;
 
 use super::Finding;
 use super::host::uses;
 use crate::admission::pod_security::pod::{Pod, counted, plural, quoted};
-use crate::value::Members;
 
 /// The sources that harm nobody.
 const HARMLESS: [&str; 9] = [
