@@ -1,5 +1,5 @@
-//! Expressions of an `AuthenticationConfiguration`: they look at the claims of a token, or at the user
-//! that was made of them.
+//! CEL in an `AuthenticationConfiguration`: expressions over the claims of a JWT, or over the user
+//! mapped from them.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -9,18 +9,18 @@ use serde_json::{Number, Value as Json, json};
 use crate::cel::{Program, Type, Value, Variable};
 use crate::declared::{map, user_info};
 
-/// What one evaluation may cost: kube-apiserver does not count, this server does.
+/// The cost limit of one evaluation. kube-apiserver has none here.
 const COST_MAX: u64 = 1_000_000;
 
 static CLAIMS: LazyLock<Type> = LazyLock::new(|| map(Type::anything()));
 static USER: LazyLock<Type> = LazyLock::new(user_info);
 
-/// What an expression looks at.
+/// The variable that an expression can refer to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Subject {
     /// `claims`: the claims of a token.
     Claims,
-    /// `user`: the user that they became.
+    /// `user`: the user mapped from the claims.
     User,
 }
 
@@ -33,16 +33,16 @@ impl Subject {
     }
 }
 
-/// What an expression must give.
+/// The result type that an expression must have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Wanted {
-    /// Whether something holds; that has to be known beforehand.
+    /// A bool, checked at compile time.
     Condition,
-    /// Texts, which shows only when there are claims.
+    /// A string or a list of strings, checked on evaluation.
     Texts,
 }
 
-/// An expression. Clones share what it was compiled to.
+/// A compiled expression. Clones share the program.
 #[derive(Debug, Clone)]
 pub struct Expression {
     text: String,
@@ -58,7 +58,7 @@ impl PartialEq for Expression {
 
 impl Eq for Expression {}
 
-/// What expressions look at.
+/// The input of an expression: claims or a user.
 #[derive(Debug, Clone)]
 pub struct Seen {
     subject: Subject,
@@ -66,7 +66,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// The claims of a token. All of their numbers are floating-point numbers, as in kube-apiserver.
+    /// The claims of a token. All numbers become doubles, as in kube-apiserver.
     #[must_use]
     pub fn claims(mut claims: Json) -> Self {
         float(&mut claims);
@@ -104,7 +104,7 @@ impl Expression {
     ///
     /// # Errors
     ///
-    /// What is wrong with it, in kube-apiserver's words.
+    /// kube-apiserver's message for the compile error.
     pub fn compile(text: &str, subject: Subject, wanted: Wanted) -> Result<Self, String> {
         let (name, value_type) = subject.variable();
         let variable = Variable { name: name.to_owned(), value_type: value_type.clone() };
@@ -115,23 +115,23 @@ impl Expression {
         Ok(Self { text: text.to_owned(), subject, program: Arc::new(program) })
     }
 
-    /// The expression itself.
+    /// The source of the expression.
     #[must_use]
     pub fn text(&self) -> &str {
         &self.text
     }
 
-    /// Whether a member of what it looks at is named, as in `claims.email`.
+    /// Whether the expression selects this field of its variable, as in `claims.email`.
     #[must_use]
     pub fn names(&self, member: &str) -> bool {
         self.program.uses_member(0, member)
     }
 
-    /// Whether the condition holds.
+    /// Evaluates a validation rule.
     ///
     /// # Errors
     ///
-    /// Why that cannot be said.
+    /// Evaluation fails, or the result is not a bool.
     pub fn holds(&self, seen: &Seen) -> Result<bool, String> {
         match self.evaluate(seen)? {
             Value::Bool(holds) => Ok(holds),
@@ -139,11 +139,11 @@ impl Expression {
         }
     }
 
-    /// The text that it gives; `what` is what it is for.
+    /// Evaluates to one string. `what` names the mapping in the error message.
     ///
     /// # Errors
     ///
-    /// There is no value, or it is no text.
+    /// Evaluation fails, or the result is not a string.
     pub fn one_text(&self, seen: &Seen, what: &str) -> Result<String, String> {
         match self.evaluate(seen)? {
             Value::Text(text) => Ok(text.as_ref().to_owned()),
@@ -151,11 +151,11 @@ impl Expression {
         }
     }
 
-    /// The texts that it gives, without empty ones.
+    /// Evaluates to a list of strings, dropping empty ones.
     ///
     /// # Errors
     ///
-    /// There is no value, or it is neither a text nor a list of texts.
+    /// Evaluation fails, or the result is not a string, a list of strings or `null`.
     pub fn texts(&self, seen: &Seen) -> Result<Vec<String>, String> {
         let wrong = || "expression must return a string or a list of strings".to_owned();
         let texts: Vec<String> = match self.evaluate(seen)? {

@@ -1,4 +1,4 @@
-//! Types of values that are known beforehand, and whose sizes are not.
+//! Constructors for the types of built-in variables, whose sizes are unbounded.
 
 use std::sync::Arc;
 
@@ -16,20 +16,20 @@ pub(crate) fn map(value: Type) -> Type {
     Type::map(text(), value, UNKNOWN)
 }
 
-/// An object with fields by their names in JSON.
+/// An object type, from JSON field names.
 pub(crate) fn object(
     name: &'static str,
     fields: impl IntoIterator<Item = (&'static str, Type)>,
 ) -> Type {
     let fields = fields.into_iter().map(|(name, value_type)| {
-        // No name here is one that expressions write otherwise, but for `namespace`.
+        // Of the built-in field names, only `namespace` needs escaping.
         let known = escaped(name).unwrap_or_else(|| name.to_owned());
         (known, FieldType { json_name: name.to_owned(), value_type })
     });
     Type::Object(Arc::new(ObjectType { name: name.into(), fields: fields.collect() }))
 }
 
-/// Who sends a request.
+/// The type of `UserInfo`.
 pub(crate) fn user_info() -> Type {
     object(
         "kubernetes.UserInfo",

@@ -1,4 +1,4 @@
-//! The formats of text that are checked. All others, `int32` among them, say nothing to the server.
+//! The string formats of OpenAPI schemas that kube-apiserver validates. It ignores all others.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 use std::sync::LazyLock;
@@ -7,10 +7,10 @@ use api::time::parse_go_duration;
 use regex::Regex;
 use validation::format::{Unit, dns_label, dns_subdomain};
 
-/// A format that is checked.
+/// A format that is validated.
 #[derive(Debug, Clone)]
 pub struct Format {
-    /// As it is written in the schema.
+    /// The name as written in the schema.
     pub name: String,
     check: fn(&str) -> bool,
 }
@@ -25,7 +25,7 @@ impl Format {
     /// The string format of that name, ignoring dashes; `None` if kube-apiserver does not check it.
     #[must_use]
     pub fn of_text(name: &str) -> Option<Self> {
-        // These two are only known with their dashes.
+        // The two `k8s-` formats must be spelled with their dashes.
         let plain = if name.starts_with("k8s-") { name.to_owned() } else { name.replace('-', "") };
         let check: fn(&str) -> bool = match plain.as_str() {
             "bsonobjectid" => {
@@ -209,7 +209,7 @@ fn is_isbn13(text: &str) -> bool {
     is_digits && sum.is_multiple_of(10)
 }
 
-/// What card numbers begin with, as the first and the last such number, and how long they are.
+/// Card issuers: the first and the last prefix of a range, and the valid lengths.
 const CARDS: [(&str, &str, &[usize]); 15] = [
     ("4", "4", &[13, 16]),
     ("51", "55", &[16]),
@@ -241,7 +241,7 @@ fn is_credit_card(text: &str) -> bool {
     CARDS.iter().any(is_issued) && sum.is_multiple_of(10)
 }
 
-/// Three numbers from 0 to 255, with blanks around them at most.
+/// Three numbers from 0 to 255, with optional whitespace around them.
 fn is_rgb_color(text: &str) -> bool {
     const BLANKS: [char; 5] = ['\t', '\n', '\u{c}', '\r', ' '];
     let numbers = text.strip_prefix("rgb(").and_then(|rest| rest.strip_suffix(')'));
@@ -253,7 +253,7 @@ fn is_rgb_color(text: &str) -> bool {
         .is_some_and(|numbers| numbers.split(',').count() == 3 && numbers.split(',').all(is_number))
 }
 
-/// Whole groups of four, of which the last may end in one or two signs of equality.
+/// Groups of four characters; the last may end in one or two `=`.
 fn is_base64(text: &str) -> bool {
     let bare = text.strip_suffix("==").or_else(|| text.strip_suffix('=')).unwrap_or(text);
     let is_whole = !text.is_empty() && text.len().is_multiple_of(4);
@@ -278,12 +278,12 @@ fn is_duration(text: &str) -> bool {
     parse_duration(text).is_some()
 }
 
-/// The nanoseconds of a duration.
+/// Parses a value of the OpenAPI `duration` format into nanoseconds.
 pub(crate) fn parse_duration(text: &str) -> Option<i64> {
     parse_go_duration(text).ok().or_else(|| worded_duration(text))
 }
 
-/// Numbers with units in words, added up; what stands between them is not looked at.
+/// Sums every number that is followed by a known unit, and ignores everything else.
 fn worded_duration(text: &str) -> Option<i64> {
     let mut sum = None;
     for part in WORDED.captures_iter(text) {
@@ -296,7 +296,7 @@ fn worded_duration(text: &str) -> Option<i64> {
     sum
 }
 
-/// The nanoseconds of a unit; longer words may go on after the part that tells.
+/// The nanoseconds in a unit. Long names match by prefix, so `seconds` is `sec`.
 fn unit_of(word: &str) -> Option<i64> {
     let second: i64 = 1_000_000_000;
     let units: [(&[&str], &str, i64); 8] = [

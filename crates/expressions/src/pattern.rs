@@ -1,28 +1,28 @@
-//! Regular expressions as kube-apiserver's library reads them (RE2), on the engine that is at hand.
+//! RE2 regular expressions, as in Go's `regexp`, on top of the `regex` crate.
 //!
-//! Both run in linear time. They differ in what the short classes mean (ASCII only in RE2) and in what
-//! stands in brackets, so expressions are rewritten before they are compiled.
+//! Both run in linear time. They differ in the Perl classes (ASCII only in RE2) and in the syntax
+//! inside brackets, so patterns are rewritten before they are compiled.
 
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
-/// How many bytes a compiled expression may take, and one of few large ones: `\p{L}{1,256}` takes most
-/// of those.
+/// Size limits for a compiled pattern: the normal one, and a higher one for a few large patterns.
+/// `\p{L}{1,256}` needs most of the higher one.
 pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
 const LARGE_BYTES_MAX: usize = 16 << 20;
 const LARGE_COUNT_MAX: usize = 16;
 const TOO_LARGE: &str = "expression too large";
 
-/// The large expressions that are in use anywhere.
+/// The large patterns in use in this process.
 static LARGE: Large = Large(Mutex::new(Vec::new()));
 
-/// Large expressions by their texts: each is there once, and there are only so many.
+/// Large patterns by source. They are shared and limited in number, to bound memory.
 struct Large(Mutex<Vec<(String, Weak<Regex>)>>);
 
 impl Large {
-    /// `None` if there is no room for it.
+    /// `None` if the pattern is too large even for this, or all slots are taken.
     fn compile(&self, text: &str) -> Option<Pattern> {
         let mut all = self.0.lock();
         all.retain(|(_, regex)| regex.strong_count() > 0);
@@ -39,7 +39,7 @@ impl Large {
     }
 }
 
-/// An expression that was compiled, with its text as it was written.
+/// A compiled pattern with its source.
 #[derive(Debug, Clone)]
 pub struct Pattern {
     /// The source, for error messages.
@@ -47,7 +47,7 @@ pub struct Pattern {
     pub(crate) regex: Arc<Regex>,
 }
 
-/// Why a text is no regular expression, in kube-apiserver's words.
+/// An invalid pattern, with the message of Go's `regexp`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("error parsing regexp: {reason}: `{part}`")]
 pub struct PatternError {
@@ -92,7 +92,7 @@ impl Pattern {
     }
 }
 
-/// kube-apiserver's words for what the engine at hand says.
+/// Translates an error of the `regex` crate into Go's.
 fn reason(text: &str, problem: &str) -> PatternError {
     let whole = |reason| PatternError { reason, part: text.to_owned() };
     let part = |reason, part: &str| PatternError { reason, part: part.to_owned() };
@@ -133,7 +133,7 @@ struct Rewriter<'t> {
     out: String,
 }
 
-/// The same expression in the words of the engine at hand.
+/// Rewrites RE2 syntax for the `regex` crate.
 fn rewrite(text: &str) -> Result<String, PatternError> {
     let mut rewriter = Rewriter { rest: text.chars().peekable(), out: String::new() };
     while let Some(character) = rewriter.rest.next() {
@@ -149,7 +149,7 @@ fn rewrite(text: &str) -> Result<String, PatternError> {
 }
 
 impl Rewriter<'_> {
-    /// An operator after another one means nothing, but for the question mark that makes it modest.
+    /// A repetition operator cannot follow another, except for the `?` that makes it lazy.
     fn repetition(&mut self, operator: char) -> Result<(), PatternError> {
         self.out.push(operator);
         if self.out.ends_with("(?") {
@@ -195,9 +195,9 @@ impl Rewriter<'_> {
         Ok(())
     }
 
-    /// An escape that means the same within brackets and without, with all that belongs to it.
+    /// Copies an escape sequence that means the same inside and outside brackets.
     fn escaped(&mut self, character: char) -> Result<(), PatternError> {
-        // One digit alone would refer to a group.
+        // A single digit would be a backreference.
         let is_octal = self.rest.peek().is_some_and(|next| next.is_digit(8));
         if matches!((character, is_octal), ('Z' | '8' | '9', _) | ('1'..='7', false)) {
             let part = format!("\\{character}");
@@ -223,7 +223,7 @@ impl Rewriter<'_> {
         rest.next() == Some(':') && rest.skip_while(is_of_name).take(2).eq([':', ']'])
     }
 
-    /// Whether `n}`, `n,}` or `n,m}` follows; any other brace is meant as it stands.
+    /// Whether `n}`, `n,}` or `n,m}` follows; any other brace is a literal.
     fn is_at_counts(&self) -> bool {
         let mut rest = self.rest.clone();
         let mut has_comma = false;
@@ -233,7 +233,7 @@ impl Rewriter<'_> {
         rest.next_if(char::is_ascii_digit).is_some() && rest.skip_while(is_within).take(1).eq(['}'])
     }
 
-    /// `\Q…\E`: what stands between is meant as it stands.
+    /// `\Q…\E`: the text in between is literal.
     fn literal(&mut self) {
         let mut literal = String::new();
         while let Some(character) = self.rest.next() {
@@ -296,7 +296,7 @@ impl Rewriter<'_> {
                     Some((false, members)) => self.out.push_str(members),
                     None => self.escaped(character)?,
                 }
-                // No range begins with a class.
+                // A class cannot start a range.
                 let is_class = short_class(character).is_some() || matches!(character, 'p' | 'P');
                 if is_class && self.rest.next_if_eq(&'-').is_some() {
                     self.out.push_str(r"\-");
@@ -307,7 +307,7 @@ impl Rewriter<'_> {
     }
 }
 
-/// What a short class stands for, and whether it is everything else.
+/// Whether a Perl class such as `\d` is negated, and its ranges.
 fn short_class(character: char) -> Option<(bool, &'static str)> {
     let members = match character.to_ascii_lowercase() {
         'd' => "0-9",

@@ -1,14 +1,14 @@
-//! What policies have in common, whether they refuse requests or change objects.
+//! The parts that validating and mutating admission policies share.
 
 use serde_json::Value as Json;
 
 use super::variables::Variables;
 use super::{Conditions, Part};
 
-/// What a `spec` has around its validations or mutations, compiled.
+/// The compiled `matchConditions`, `variables` and `failurePolicy` of a policy.
 #[derive(Debug)]
 pub(super) struct Frame {
-    /// Whether what cannot be evaluated is refused.
+    /// Whether `failurePolicy` is `Fail`.
     pub(super) fails: bool,
     pub(super) conditions: Conditions,
     pub(super) variables: Variables,
@@ -24,7 +24,7 @@ impl Frame {
         }
     }
 
-    /// What does not compile: in which list, at which index, and why.
+    /// The compile errors, each with its list and index.
     pub(super) fn problems(&self) -> Vec<(Part, usize, &str)> {
         let conditions =
             self.conditions.problems().map(|(index, why)| (Part::Condition, index, why));

@@ -1,4 +1,4 @@
-//! Expressions that look at requests: the match conditions of webhooks, and admission policies.
+//! CEL in admission: the `matchConditions` of webhooks, and admission policies.
 
 mod frame;
 mod mutations;
@@ -19,21 +19,21 @@ use subject::Scope;
 pub use subject::Subject;
 pub use type_check::{CheckedKind, TypeWarning, type_warnings};
 
-/// What one evaluation may cost, and all of one policy, or of one list of conditions.
+/// Cost limits: for one expression, for one policy, and for one list of match conditions.
 const CALL_COST_MAX: u64 = 1_000_000;
 const POLICY_COST_MAX: u64 = 10_000_000;
 const CONDITIONS_COST_MAX: u64 = 2_500_000;
 
-/// What an expression must give.
+/// The result type that an expression must have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Wanted {
     Bool,
     Text,
-    /// Text, or nothing.
+    /// A string or `null`, for an audit annotation.
     Note,
-    /// An object that is made.
+    /// An apply configuration: `Object{…}`.
     Object,
-    /// Operations of a patch.
+    /// A list of `JSONPatch` operations.
     Operations,
     Anything,
 }
@@ -65,19 +65,19 @@ impl Wanted {
     }
 }
 
-/// An expression, and what it was compiled to.
+/// The source of an expression, and its program or compile error.
 #[derive(Debug)]
 struct Expression {
     text: String,
     program: Result<Program, String>,
 }
 
-/// What is left to be spent.
+/// The remaining cost budget.
 #[derive(Debug)]
 struct Budget(u64);
 
 impl Budget {
-    /// Evaluates a program with what is left.
+    /// Evaluates a program within the budget, and deducts its cost.
     fn spend<'v>(
         &mut self,
         program: &'v Program,
@@ -110,7 +110,7 @@ impl Expression {
         self.program.as_ref().err().map(String::as_str)
     }
 
-    /// The value, or what to say of it that there is none.
+    /// Evaluates the expression. The error is the message for the client.
     fn evaluate<'v>(
         &'v self,
         values: Vec<Value<'v>>,
@@ -128,13 +128,13 @@ impl Expression {
     }
 }
 
-/// `matchConditions`: a request is looked at only if all of them hold.
+/// Compiled `matchConditions`: a request matches only if all of them are true.
 #[derive(Debug)]
 pub struct Conditions(Vec<Expression>);
 
 impl Conditions {
-    /// The conditions of a list, which may be absent. `params` says whether there are parameters to be
-    /// named.
+    /// Compiles a list of conditions, which may be absent. `params` says whether the variable
+    /// `params` is declared.
     #[must_use]
     pub fn compile(list: &Json, params: bool) -> Self {
         let scope = Scope::new(params);
@@ -145,23 +145,23 @@ impl Conditions {
         Self(list.as_array().into_iter().flatten().map(compile).collect())
     }
 
-    /// Whether everything holds because nothing is asked.
+    /// Whether there are no conditions, so that every request matches.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// What is wrong with conditions, by their index.
+    /// The compile errors, each with the index of its condition.
     pub fn problems(&self) -> impl Iterator<Item = (usize, &str)> {
         let all = self.0.iter().enumerate();
         all.filter_map(|(index, condition)| Some((index, condition.problem()?)))
     }
 
-    /// Whether all conditions hold. One that does not decides, whatever is wrong with others.
+    /// Whether all conditions are true. A false condition takes precedence over errors in others.
     ///
     /// # Errors
     ///
-    /// What to say of those that have no value.
+    /// The messages of the conditions that failed to evaluate.
     pub fn hold(&self, subject: &Subject<'_>) -> Result<bool, String> {
         let mut budget = Budget(CONDITIONS_COST_MAX);
         let subject = subject.without_namespace();
@@ -181,7 +181,7 @@ impl Conditions {
     }
 }
 
-/// Whether a text can be the name of a variable.
+/// Whether the name is a CEL identifier and not a reserved word.
 #[must_use]
 pub fn is_identifier(name: &str) -> bool {
     let starts_well = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_');
@@ -219,7 +219,7 @@ mod tests {
             "request.operation == 'CREATE' && request.userInfo.username.startsWith('ali')",
             "'dev' in request.userInfo.groups && !request.dryRun",
             "request.resource.resource == 'pods'",
-            // kube-apiserver shows conditions no namespace.
+            // kube-apiserver does not pass the namespace to match conditions.
             "namespaceObject == null",
             "!has(object.spec)",
         ] {

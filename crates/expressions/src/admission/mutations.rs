@@ -1,4 +1,4 @@
-//! What a MutatingAdmissionPolicy makes of an object.
+//! Evaluation of a MutatingAdmissionPolicy.
 
 use api::json::Fields;
 use serde_json::{Map, Value as Json};
@@ -7,7 +7,7 @@ use super::frame::Frame;
 use super::{Budget, Expression, POLICY_COST_MAX, Part, Subject, Wanted};
 use crate::cel::{Dialect, Value, misplaced};
 
-/// The `spec` of a policy, compiled.
+/// The compiled `spec` of a MutatingAdmissionPolicy.
 #[derive(Debug)]
 pub struct Mutations {
     frame: Frame,
@@ -27,17 +27,17 @@ enum Kind {
     Patch,
 }
 
-/// What is to be done to an object.
+/// The result of a mutation, for the caller to apply to the object.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Change {
-    /// These members are to be merged into it.
+    /// An apply configuration to merge into the object.
     Apply(Map<String, Json>),
-    /// This JSON patch is for it.
+    /// A JSON patch.
     Patch(Json),
 }
 
 impl Mutations {
-    /// Compiles a policy. What does not compile fails when it is evaluated.
+    /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
     pub fn compile(spec: &Json) -> Self {
         let frame = Frame::compile(spec);
@@ -59,25 +59,25 @@ impl Mutations {
         Self { frame, list }
     }
 
-    /// Whether what cannot be evaluated is refused.
+    /// Whether `failurePolicy` is `Fail`: an evaluation error rejects the request.
     #[must_use]
     pub fn fails(&self) -> bool {
         self.frame.fails
     }
 
-    /// How many mutations there are; they are made in their order.
+    /// The number of mutations. They are applied in order.
     #[must_use]
     pub fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Whether there are none.
+    /// Whether the policy has no mutations.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.list.is_empty()
     }
 
-    /// What does not compile: in which list, at which index, and why.
+    /// The compile errors, each with its list and index.
     #[must_use]
     pub fn problems(&self) -> Vec<(Part, usize, &str)> {
         let mut problems = self.frame.problems();
@@ -92,25 +92,25 @@ impl Mutations {
         problems
     }
 
-    /// Whether the policy is about a request.
+    /// Whether the request satisfies the policy's `matchConditions`.
     ///
     /// # Errors
     ///
-    /// What to say of conditions that have no value.
+    /// The messages of the conditions that failed to evaluate.
     pub fn concerns(&self, subject: &Subject<'_>) -> Result<bool, String> {
         self.frame.conditions.hold(subject)
     }
 
-    /// What the mutation of that index does.
+    /// Evaluates the mutation at `index`.
     ///
     /// # Errors
     ///
-    /// What to say of it if it has no value, or one that cannot be used.
+    /// The expression fails to compile or evaluate, or its result is unusable.
     pub fn change(&self, index: usize, subject: &Subject<'_>) -> Result<Change, String> {
         let Some(mutation) = self.list.get(index) else {
             return Err("policy evaluator is nil".to_owned());
         };
-        // What does not compile is said as it is, and not of the expression's value.
+        // A compile error is returned as it is, not wrapped as an evaluation error.
         if let Some(problem) = mutation.expression.problem() {
             return Err(problem.to_owned());
         }

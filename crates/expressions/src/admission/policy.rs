@@ -1,4 +1,4 @@
-//! What a ValidatingAdmissionPolicy says of a request.
+//! Evaluation of a ValidatingAdmissionPolicy.
 
 use api::json::Fields;
 use serde_json::Value as Json;
@@ -9,10 +9,10 @@ use super::variables::Values;
 use super::{Budget, Expression, POLICY_COST_MAX, Subject, Wanted};
 use crate::cel::{Dialect, Value};
 
-/// The longest message that an expression may make.
+/// The size limit on the result of a `messageExpression`.
 const MESSAGE_BYTES_MAX: usize = 5 * 1024;
 
-/// The `spec` of a policy, compiled.
+/// The compiled `spec` of a ValidatingAdmissionPolicy.
 #[derive(Debug)]
 pub struct Policy {
     frame: Frame,
@@ -34,7 +34,7 @@ struct AuditAnnotation {
     value: Expression,
 }
 
-/// Where in a policy an expression stands.
+/// The field of a policy that holds an expression.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Part {
     /// `matchConditions`
@@ -53,37 +53,37 @@ pub enum Part {
     Patch,
 }
 
-/// What a policy says of a request.
+/// The result of evaluating a policy for a request.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Outcome {
-    /// What it has against it.
+    /// The validations that failed.
     pub decisions: Vec<Decision>,
-    /// What is to be noted in the audit log.
+    /// The audit annotations.
     pub annotations: Vec<Annotation>,
 }
 
-/// Why a request is not as a policy wants it.
+/// A failed validation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Decision {
-    /// Which of the validations says so.
+    /// The index in `validations`.
     pub index: usize,
-    /// In words.
+    /// The message for the client.
     pub message: String,
-    /// The reason that the policy names; empty if it is for the server to choose.
+    /// The `reason` of the validation; empty for the server's default.
     pub reason: String,
 }
 
-/// A note for the audit log.
+/// An audit annotation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Annotation {
-    /// What it is called in the policy.
+    /// The `key` in the policy.
     pub key: String,
-    /// What it says, or why the request is refused for its sake.
+    /// The value, or the error that rejects the request.
     pub value: Result<String, String>,
 }
 
 impl Policy {
-    /// Compiles a policy. What does not compile fails when it is evaluated.
+    /// Compiles a policy. Compile errors are kept, and reported on evaluation.
     #[must_use]
     pub fn compile(spec: &Json) -> Self {
         let frame = Frame::compile(spec);
@@ -105,13 +105,13 @@ impl Policy {
         }
     }
 
-    /// Whether what cannot be evaluated is refused.
+    /// Whether `failurePolicy` is `Fail`: an evaluation error rejects the request.
     #[must_use]
     pub fn fails(&self) -> bool {
         self.frame.fails
     }
 
-    /// What does not compile: in which list, at which index, and why.
+    /// The compile errors, each with its list and index.
     #[must_use]
     pub fn problems(&self) -> Vec<(Part, usize, &str)> {
         let mut problems = self.frame.problems();
@@ -129,7 +129,8 @@ impl Policy {
         problems
     }
 
-    /// What the policy says of a request. The subject has parameters if the policy knows some.
+    /// Evaluates the policy for a request. If it has a `paramKind`, the subject must carry
+    /// `params`.
     #[must_use]
     pub fn decide(&self, subject: &Subject<'_>) -> Outcome {
         match self.frame.conditions.hold(subject) {
@@ -150,7 +151,7 @@ impl Policy {
                 Err(failure) => self.failed(index, failure),
             });
         }
-        // What is noted is paid from a purse of its own.
+        // Audit annotations have a cost budget of their own.
         let mut budget = Budget(POLICY_COST_MAX);
         let annotations = self.annotations.iter();
         let annotations =

@@ -1,4 +1,4 @@
-//! What expressions look at, and how it is declared.
+//! The variables of admission expressions: their declarations and their values.
 
 use std::sync::{Arc, LazyLock};
 
@@ -14,14 +14,14 @@ static ANYTHING: Type = Type::Dyn(UNKNOWN);
 static REQUEST: LazyLock<Type> = LazyLock::new(request);
 static NAMESPACE: LazyLock<Type> = LazyLock::new(namespace);
 
-/// What can be named.
+/// The declared variables.
 #[derive(Debug, Clone)]
 pub(super) struct Scope(Vec<Variable>);
 
-/// What stands before parameters and computed variables, in the order of values.
+/// Indexes into the variables of a `Scope` and the values of a `Subject`, which share one order.
 const AUTHORIZER_AT: usize = 4;
 const NAMESPACE_AT: usize = 3;
-/// A name that no expression can write.
+/// A name that no expression can write. It hides a variable without shifting the indexes.
 const UNNAMED: &str = "";
 
 impl Scope {
@@ -37,7 +37,7 @@ impl Scope {
         scope
     }
 
-    /// What can be named where the types of objects are known, and of parameters if there are any.
+    /// A scope with concrete types for `object`, `oldObject` and `params`, for type checking.
     pub(super) fn typed(object: &Type, params: Option<&Type>) -> Self {
         let mut scope = Self::new(params.is_some());
         for variable in &mut scope.0 {
@@ -50,7 +50,7 @@ impl Scope {
         scope
     }
 
-    /// The same with what a policy computes beforehand.
+    /// Declares `variables`, with a field for each variable of the policy.
     pub(super) fn with_computed(mut self, computed: &[(String, Type)]) -> Self {
         let fields = computed.iter().map(|(name, value_type)| {
             let field = FieldType { json_name: name.clone(), value_type: value_type.clone() };
@@ -61,7 +61,7 @@ impl Scope {
         self
     }
 
-    /// The same where nobody is asked what senders may do.
+    /// Hides `authorizer` and `authorizer.requestResource`.
     pub(super) fn without_authorizer(&self) -> Self {
         let mut variables = self.0.clone();
         for variable in variables.iter_mut().skip(AUTHORIZER_AT).take(2) {
@@ -79,17 +79,17 @@ impl Scope {
     }
 }
 
-/// A request, as expressions see it. It is read once for all of them.
+/// The values of the variables for one admission request, shared by all expressions.
 #[derive(Debug, Clone)]
 pub struct Subject<'v>(Vec<Value<'v>>);
 
 impl<'v> Subject<'v> {
-    /// The object as it is to be (none when it is deleted), as it was (none when it is new), the
-    /// request without both, and the namespace if there is one.
+    /// Binds `object` (`None` on delete), `oldObject` (`None` on create), `request` (without the
+    /// two objects) and `namespaceObject`.
     ///
     /// # Errors
     ///
-    /// [`EvalError`] if one of them is not of its type.
+    /// [`EvalError`] if a value does not match its declared type.
     pub fn new(
         object: Option<&'v Json>,
         old: Option<&'v Json>,
@@ -110,8 +110,7 @@ impl<'v> Subject<'v> {
         ]))
     }
 
-    /// The same with somebody who knows what the sender may do; `resource` is what the request is
-    /// about.
+    /// Binds `authorizer`, and `authorizer.requestResource` to `resource`.
     #[must_use]
     pub fn with_authority(
         mut self,
@@ -125,11 +124,12 @@ impl<'v> Subject<'v> {
         self
     }
 
-    /// The same with parameters: `None` where a policy knows some, and there are none.
+    /// Binds `params`; `None` binds `null`, for a policy with a `paramKind` but no parameter
+    /// object.
     ///
     /// # Errors
     ///
-    /// [`EvalError`]
+    /// [`EvalError`] if the parameter object cannot be converted.
     pub fn with_params(&self, params: Option<&'v Json>) -> Result<Self, EvalError> {
         let params = params.map_or(Ok(Value::Null), |json| Value::of_json(json, &ANYTHING))?;
         let mut subject = self.clone();
@@ -137,7 +137,7 @@ impl<'v> Subject<'v> {
         Ok(subject)
     }
 
-    /// The same without the namespace.
+    /// Binds `namespaceObject` to `null`.
     pub(super) fn without_namespace(&self) -> Self {
         let mut subject = self.clone();
         subject.put(NAMESPACE_AT, Value::Null);

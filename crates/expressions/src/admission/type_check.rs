@@ -1,5 +1,5 @@
-//! What expressions of a policy would have against the types of the objects that it is about. A
-//! policy works without: its author is told.
+//! Type checking of a policy against the kinds that it matches. The results are warnings for its
+//! author and do not affect admission.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,25 +13,25 @@ use super::variables::Variables;
 use crate::cel::{Dialect, FieldType, ObjectType, Program, Type, UNKNOWN, escaped};
 use crate::declared::{list, map, text as text_type};
 
-/// A kind that a policy is about.
+/// A kind that a policy matches.
 #[derive(Debug, Clone)]
 pub struct CheckedKind {
-    /// How messages name it: `apps/v1, Kind=Deployment`.
+    /// The name in warnings: `apps/v1, Kind=Deployment`.
     pub name: String,
-    /// What its objects look like.
+    /// The type of its objects.
     pub type_def: Arc<TypeDef>,
 }
 
-/// What is to be said of an expression.
+/// An entry of `status.typeChecking.expressionWarnings`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TypeWarning {
-    /// The expression's place: `spec.validations[0].expression`.
+    /// The field path of the expression: `spec.validations[0].expression`.
     pub field_ref: String,
-    /// What is wrong with it, once for each kind.
+    /// The type errors, listed for each kind.
     pub warning: String,
 }
 
-/// Checks the expressions of a policy's validations. Of parameters, the type may not be known.
+/// Type-checks the `validations` of a policy. The type of `params` may be unknown.
 #[must_use]
 pub fn type_warnings(
     spec: &Json,
@@ -65,21 +65,21 @@ pub fn type_warnings(
     warnings
 }
 
-/// What is wrong with an expression, if the objects are of one kind.
+/// The type errors of an expression for one kind.
 fn check(expression: &str, kind: &str, scope: &Scope) -> Option<String> {
     let error = Program::compile_in(expression, scope.variables(), Dialect::Plain).err()?;
     let error = error.to_string();
-    // Whether there can be a value is not asked.
+    // Only compile errors count, not failures to instantiate the program.
     let problems = error.strip_prefix("compilation failed: ")?;
     Some(format!("{kind}: {problems}\n"))
 }
 
-/// The type of whole objects.
+/// The CEL type of a top-level object.
 fn type_of(type_def: &TypeDef) -> Type {
     object(type_def, &mut Vec::new())
 }
 
-/// Of types that contain themselves, and of those with free members, nothing more is known.
+/// Recursive types, and types that allow unknown fields, become `dyn`.
 fn object(type_def: &TypeDef, within: &mut Vec<String>) -> Type {
     if type_def.open || within.contains(&type_def.openapi_name) {
         return Type::anything();

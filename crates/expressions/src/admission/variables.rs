@@ -1,5 +1,4 @@
-//! What policies compute before they look at a request. Each variable may name those before it, and
-//! is only computed if somebody names it.
+//! The `variables` of a policy. Each may refer to earlier ones, and is evaluated lazily.
 
 use std::sync::Arc;
 
@@ -19,12 +18,12 @@ pub(super) struct Variables {
 }
 
 impl Variables {
-    /// Compiles the list of a policy's `spec`. What does not compile may have any type.
+    /// Compiles `spec.variables`. A variable that fails to compile has type `dyn`.
     pub(super) fn compile(spec: &Json) -> Self {
         Self::compile_over(spec, Scope::new(spec["paramKind"].is_object()))
     }
 
-    /// The same where more is known of what can be named beside them.
+    /// Compiles `spec.variables` in a given scope, such as one with concrete object types.
     pub(super) fn compile_over(spec: &Json, base: Scope) -> Self {
         let mut variables = Self { base, list: Vec::new(), types: Vec::new() };
         for variable in spec.items("variables") {
@@ -40,12 +39,12 @@ impl Variables {
         variables
     }
 
-    /// What expressions of the policy can name.
+    /// The scope of the policy's expressions, including `variables`.
     pub(super) fn scope(&self) -> Scope {
         self.base.clone().with_computed(&self.types)
     }
 
-    /// The same where there is nothing to be named if there are no variables.
+    /// Like `scope`, but leaves `variables` undeclared if the policy has none.
     pub(super) fn scope_of_some(&self) -> Scope {
         if self.list.is_empty() { self.base.clone() } else { self.scope() }
     }
@@ -55,13 +54,13 @@ impl Variables {
         all.filter_map(|(index, (_, expression))| Some((index, expression.problem()?)))
     }
 
-    /// Nothing computed yet.
+    /// The values for one request, with no variable evaluated yet.
     pub(super) fn values<'v>(&'v self, subject: &Subject<'v>) -> Values<'v> {
         Values { variables: self, subject: subject.values(), computed: Computed::new() }
     }
 }
 
-/// What is known of a variable's type: not more than what plain values are.
+/// The declared type of a variable: scalars, lists and maps keep theirs, the rest is `dyn`.
 fn known(ty: &Type) -> Type {
     match ty {
         Type::List(list) => Type::list(known(&list.item), list.max),
@@ -73,7 +72,7 @@ fn known(ty: &Type) -> Type {
     }
 }
 
-/// The values that expressions of a policy see for one request.
+/// The values of a policy's variables for one request, cached as they are evaluated.
 pub(super) struct Values<'v> {
     variables: &'v Variables,
     subject: Vec<Value<'v>>,
@@ -81,7 +80,7 @@ pub(super) struct Values<'v> {
 }
 
 impl<'v> Values<'v> {
-    /// The value of an expression, or what to say of it that there is none.
+    /// Evaluates an expression. The error is the message for the client.
     pub(super) fn evaluate(
         &mut self,
         expression: &'v Expression,
@@ -93,20 +92,20 @@ impl<'v> Values<'v> {
         expression.evaluate(values, budget)
     }
 
-    /// Computes what an expression names, and what that names.
+    /// Evaluates the variables that an expression refers to, transitively.
     fn compute_for(&mut self, expression: &'v Expression, budget: &mut Budget) {
         let Ok(program) = &expression.program else { return };
-        // What was computed stands behind what the subject has.
+        // `variables` is declared directly after the subject's variables.
         for name in program.members_of(self.subject.len()) {
             if self.computed.contains_key(name) {
                 continue;
             }
-            // Of several of one name, the last one counts.
+            // Among duplicate names, the last one wins.
             let Some(at) = self.variables.list.iter().rposition(|(known, _)| known == name) else {
                 continue;
             };
             let (_, variable) = &self.variables.list[at];
-            // A variable only names those before it; one that names itself has no value.
+            // The placeholder makes a self-reference fail instead of recursing forever.
             self.computed.insert(name.to_owned(), Err(format!("no such key: {name}")));
             let value = self.compute(name, variable, budget);
             self.computed.insert(name.to_owned(), value);

@@ -1,12 +1,12 @@
-//! `authorizer` in expressions: what the sender of a request may do.
+//! The `authorizer` variable: authorization checks from within expressions.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// Who is asked about.
+/// The user whose permissions are checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Principal<'q> {
-    /// The sender of the request.
+    /// The user who made the request.
     Sender,
     /// A service account.
     ServiceAccount {
@@ -17,16 +17,16 @@ pub enum Principal<'q> {
     },
 }
 
-/// What is asked about.
+/// The target of an authorization check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access<'q> {
-    /// A path that is no resource.
+    /// A non-resource path.
     Path(&'q str),
     /// A resource.
     Resource(&'q ResourceAccess),
 }
 
-/// A resource; texts that are not given are empty.
+/// Resource attributes; unset ones are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ResourceAccess {
     /// API group.
@@ -45,28 +45,28 @@ pub struct ResourceAccess {
     pub label_selector: String,
 }
 
-/// An answer.
+/// An authorization decision.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// Whether it may be done.
+    /// Whether the action is allowed.
     pub allowed: bool,
-    /// Why; may be empty.
+    /// The authorizer's reason; may be empty.
     pub reason: String,
-    /// Why it is not known.
+    /// The authorizer's error, if it failed.
     pub error: Option<String>,
 }
 
-/// Knows what may be done. It answers at once.
+/// The authorizer behind `authorizer`. Checks are synchronous.
 pub trait Authority: Sync {
-    /// Whether somebody may do something.
+    /// Decides whether `who` may perform `verb` on the target.
     fn check(&self, who: Principal<'_>, verb: &str, access: Access<'_>) -> Verdict;
 }
 
-/// Whom to ask, about whom.
+/// An authorizer, and the principal to check.
 #[derive(Clone)]
 pub struct Asked<'v> {
     authority: &'v dyn Authority,
-    /// Namespace and name; the sender if there is none.
+    /// The namespace and name of a service account; `None` for the requesting user.
     account: Option<Arc<(String, String)>>,
 }
 
@@ -95,23 +95,23 @@ impl<'v> Asked<'v> {
     }
 }
 
-/// The values that a question is put together from.
+/// The intermediate values of a chain such as `authorizer.group(…).resource(…).check(…)`.
 #[derive(Debug, Clone)]
 pub enum Question<'v> {
     /// `authorizer`
     Authorizer(Asked<'v>),
-    /// What `path` gives.
+    /// The result of `path()`.
     Path(Asked<'v>, Arc<str>),
-    /// What `group` gives.
+    /// The result of `group()`.
     Group(Asked<'v>, Arc<str>),
-    /// What `resource` gives, and all that narrows it down.
+    /// The result of `resource()`, and of the calls that refine it.
     Resource(Asked<'v>, Arc<ResourceAccess>),
-    /// What `check` gives.
+    /// The result of `check()`.
     Verdict(Arc<Verdict>),
 }
 
 impl Question<'_> {
-    /// The answer; `None` if nothing is asked yet.
+    /// Runs the check; `None` unless this is a path or a resource.
     pub(super) fn check(&self, verb: &str) -> Option<Verdict> {
         match self {
             Self::Path(asked, path) => Some(asked.check(verb, Access::Path(path))),

@@ -1,5 +1,5 @@
-//! From what was read to what can be evaluated: names are resolved, types checked, and what an
-//! evaluation may cost is estimated, all in one walk.
+//! The type checker. One walk over the parsed tree resolves names, checks types, estimates the cost
+//! and builds the tree to evaluate.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{
@@ -22,14 +22,14 @@ use super::source;
 use super::types::{self, ObjectType, Type};
 use super::value::Value;
 
-/// When a problem is found. Only those of the first stage that has any are told.
+/// The compile stage that finds an error. Only the earliest stage with errors is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Stage {
-    /// Macros are written out.
+    /// Macro expansion.
     Macros,
-    /// Types are checked.
+    /// Type checking.
     Types,
-    /// What is written out is looked at.
+    /// Validation of literals.
     Literals,
 }
 
@@ -38,14 +38,14 @@ pub(super) struct Checker<'p> {
     places: &'p SourceInfo,
     pub(super) scope: Vec<(String, Type)>,
     used: Vec<bool>,
-    /// The members of variables that are named.
+    /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
     problems: Vec<(Stage, u32, String)>,
-    /// Items of lists may have different types: they are the values of a `format`.
+    /// Whether a list literal may mix types, as the arguments of `format` do.
     mixed: bool,
-    /// The types of the items of the list that was checked last.
+    /// The item types of the list that was checked last.
     pub(super) formatted: Vec<Type>,
-    /// Why the expression can have no value, though its types are right.
+    /// An error that prevents instantiating the program although its types check.
     pub(super) broken: Option<String>,
     pub(super) dialect: Dialect,
 }
@@ -73,8 +73,7 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// Everything that is wrong at the first stage at which something is, in the order of the
-    /// expression.
+    /// The errors of the earliest stage that has any, in source order.
     pub(super) fn problems(&mut self) -> Option<String> {
         let first = self.problems.iter().map(|(stage, ..)| *stage).min()?;
         self.problems.retain(|(stage, ..)| *stage == first);
@@ -85,22 +84,22 @@ impl<'p> Checker<'p> {
         Some(problems.collect::<Vec<String>>().join("\n"))
     }
 
-    /// Why the expression can have no value.
+    /// The error that prevents instantiating the program.
     pub(super) fn broken(&mut self) -> Option<String> {
         self.broken.take()
     }
 
-    /// Which variables are named, and which of their members.
+    /// The variables and the fields of variables that the expression refers to.
     pub(super) fn into_used(self) -> (Vec<bool>, BTreeSet<(usize, String)>) {
         (self.used, self.members)
     }
 
-    /// Notes a problem with types.
+    /// Records a type error.
     pub(super) fn fail<T>(&mut self, id: u64, problem: impl Into<String>) -> Option<T> {
         self.note(Stage::Types, id, problem)
     }
 
-    /// Notes a problem of any kind.
+    /// Records an error of any stage.
     pub(super) fn note<T>(
         &mut self,
         stage: Stage,
@@ -116,7 +115,7 @@ impl<'p> Checker<'p> {
         start - u32::from(source::is_negative(self.text, usize::try_from(start).unwrap_or(0)))
     }
 
-    /// Notes a problem with the first argument of a call that the parser has written out.
+    /// Records an error at the first argument of a macro that the parser has expanded.
     pub(super) fn note_first<T>(
         &mut self,
         stage: Stage,
@@ -127,7 +126,7 @@ impl<'p> Checker<'p> {
         None
     }
 
-    /// Whether a call is one of the function of that name.
+    /// Whether the source spells this call with that function name.
     pub(super) fn calls(&self, id: u64, name: &str) -> bool {
         let before = usize::try_from(self.place(id)).ok().and_then(|place| self.text.get(..place));
         before.is_some_and(|before| before.trim_end().ends_with(name))
@@ -147,12 +146,12 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// The same, where the rest is looked at as well if something is wrong.
+    /// Like `check`, but yields the error type on failure so that checking continues.
     pub(super) fn or_error(&mut self, parsed: &IdedExpr) -> Checked {
         self.check(parsed).unwrap_or_else(Checked::error)
     }
 
-    /// The same for what a macro writes out twice: so are its problems.
+    /// Like `or_error`, for an argument that macro expansion duplicates: so are its errors.
     pub(super) fn twice(&mut self, parsed: &IdedExpr) -> Checked {
         let before = self.problems.len();
         let checked = self.or_error(parsed);
@@ -161,7 +160,7 @@ impl<'p> Checker<'p> {
     }
 
     fn name(&mut self, id: u64, name: &str) -> Option<Checked> {
-        // A dot before the name says that it is whole.
+        // A leading dot marks a fully qualified name.
         let whole = name.strip_prefix('.').unwrap_or(name);
         if let Some(index) = self.scope.iter().rposition(|(known, _)| known == whole) {
             if let Some(used) = self.used.get_mut(index) {
@@ -308,7 +307,7 @@ impl<'p> Checker<'p> {
         Some(Checked { expr: Expr::Map(entries), ty: Type::map(keys, values, max), cost })
     }
 
-    /// What is in an optional value.
+    /// The type inside an optional; records an error for other types.
     pub(super) fn unwrapped(&mut self, id: u64, ty: Type) -> Type {
         match ty {
             Type::Optional(inner) => (*inner).clone(),
@@ -344,7 +343,7 @@ impl<'p> Checker<'p> {
         self.resolve(id, &name, is_member, args, call)
     }
 
-    /// A side of `&&` or `||`.
+    /// Checks an operand of `&&` or `||`.
     pub(super) fn truth(&mut self, parsed: &IdedExpr) -> Checked {
         let checked = self.or_error(parsed);
         if matches!(checked.ty, Type::Bool) || checked.ty.is_open() {
@@ -359,7 +358,7 @@ impl<'p> Checker<'p> {
         self.fail(id, format!("undeclared reference to '{name}' (in container '')"))
     }
 
-    /// The name of what is called, and the value on which it is called: `ip.isCanonical` is a name.
+    /// The function name and the receiver of a call. `ip.isCanonical` is a name without receiver.
     fn callee<'c>(&self, call: &'c CallExpr) -> (String, Option<&'c IdedExpr>) {
         if let Some(target) = call.target.as_deref()
             && let Parsed::Ident(space) = &target.expr
@@ -423,7 +422,7 @@ impl<'p> Checker<'p> {
     }
 }
 
-/// The name of a field: words that mean something may be written as they are.
+/// The declared name of a field. Reserved words may be written unescaped.
 fn field_name<'n>(object: &ObjectType, field: &'n str) -> Cow<'n, str> {
     if !object.fields.contains_key(field) && types::RESERVED.contains(&field) {
         return format!("__{field}__").into();

@@ -1,4 +1,4 @@
-//! Which values are the same, and which is less.
+//! Equality and ordering of values.
 
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
@@ -11,11 +11,10 @@ use super::types::ObjectType;
 use super::value::Value;
 
 impl Value<'_> {
-    /// Whether two values are the same. Numbers are compared by what they are worth; lists whose order
-    /// does not matter, in any order.
+    /// CEL equality. Numbers compare by value across types; set and map lists ignore order.
     pub(super) fn equals(&self, other: &Value<'_>) -> bool {
         if effort::copy(self.size().min(other.size()) as usize).is_err() {
-            // The evaluation is lost. This ends every search at once.
+            // The step limit is exceeded, so the result is discarded. `true` ends every search.
             return true;
         }
         match (self, other) {
@@ -93,7 +92,7 @@ impl Value<'_> {
         }
     }
 
-    /// Which of two values is less; `None` if they cannot be compared.
+    /// Orders two values; `None` if they are not comparable.
     pub(super) fn order(&self, other: &Value<'_>) -> Option<Ordering> {
         match (self, other) {
             (Value::Int(left), Value::Int(right)) => Some(left.cmp(right)),
@@ -119,8 +118,8 @@ impl Value<'_> {
     }
 }
 
-/// Whether two objects are the same in the members that expressions cannot name, such as those that
-/// are kept though no schema knows them.
+/// Whether two objects are equal in the fields that CEL cannot access, such as preserved unknown
+/// fields.
 fn same_unseen(left: &Map<String, Json>, right: &Map<String, Json>, object: &ObjectType) -> bool {
     let seen: BTreeSet<_> = object.fields.values().map(|field| &field.json_name).collect();
     let is_same = |name| match (left.get(name), right.get(name)) {

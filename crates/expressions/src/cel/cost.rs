@@ -1,26 +1,28 @@
-//! What expressions cost: an estimate when they are compiled, the truth when they are evaluated. Both
-//! count the same things; only the sizes of values differ.
+//! The cost model, for both the estimate at compile time and the actual cost at run time. The
+//! formulas are the same; only the sizes differ.
 //!
-//! Estimates are kube-apiserver's, so that the same rules are refused, and like those they are no upper
-//! bound: `''.split(',')` is taken to have no item, and has one. Only the limit of an evaluation protects.
+//! Estimates match kube-apiserver's so that the same rules are rejected. Like those, they are not
+//! upper bounds: `''.split(',')` is estimated to have no items but has one. Only the runtime cost
+//! limit protects the server.
 
-/// The size of what has no known bound.
+/// The size of a value with no known bound.
 pub const UNKNOWN: u64 = u64::MAX;
 
 pub(super) const LIST: u64 = 10;
 pub(super) const MAP: u64 = 30;
 pub(super) const OBJECT: u64 = 40;
-/// Adding to a list that is gathered: the list so far, a list of the item, and both together.
+/// The cost of appending in a comprehension: the accumulator, a one-item list and the
+/// concatenation.
 pub(super) const APPENDING: u64 = LIST + 2;
-/// Asking what somebody may do: not more than twice in one expression.
+/// The cost of an authorization check, which allows at most two in an expression.
 const AUTHORIZATION: u64 = 350_000;
 
-/// What a function costs, by the sizes of its arguments.
+/// The cost formula of a function, in terms of the sizes of its arguments.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Model {
-    /// Nothing.
+    /// No cost.
     Free,
-    /// The same always.
+    /// A constant cost.
     One,
     /// Reading the first argument.
     Read,
@@ -28,58 +30,58 @@ pub(super) enum Model {
     ReadTwice,
     /// Reading the second argument.
     ReadSecond,
-    /// Looking for the second argument at each place of the first.
+    /// Searching for the second argument at each position of the first.
     Search,
-    /// Running the expression in the second argument over the first.
+    /// Matching the regex in the second argument against the first.
     Regex,
-    /// Comparing two values: as much as the shorter one.
+    /// Comparing two values: linear in the shorter one.
     Compare,
-    /// Writing both one after the other.
+    /// Concatenating both arguments.
     Concat,
-    /// Looking at each item of the second argument.
+    /// Scanning the items of the second argument.
     Among,
-    /// Looking at each item of the first argument; the second size is that of an item.
+    /// Scanning the items of the first argument; the second size is that of an item.
     Items,
-    /// Writing the items of a list one after the other, and the second argument between them.
+    /// Joining the items of a list, with the second argument as separator.
     Join,
-    /// Comparing each item of a list with all of it, and making a list.
+    /// Comparing all pairs of items, and building a list.
     Squared,
-    /// The same with texts, which costs a twentieth more.
+    /// Like `Squared`, for strings, which costs 5% more.
     SquaredTexts,
-    /// Making a list as long as the first argument is, or says.
+    /// Building a list whose length is the size or the value of the first argument.
     Make,
-    /// Making a list of the items between two places.
+    /// Building a list of the items between two indexes.
     Slice,
-    /// Making a list, and going through it as often as the second argument says.
+    /// Building a list, with as many passes as the second argument says.
     Flatten,
     /// Looking for each item of one list in the other.
     Pairs,
-    /// The same, both ways.
+    /// Like `Pairs`, in both directions.
     PairsTwice,
-    /// Running the long expression of a format.
+    /// Matching the regex of a named format.
     Format,
-    /// Asking what somebody may do.
+    /// An authorization check.
     Authorize,
 }
 
 impl Model {
-    /// That of sorting.
+    /// The model for sorting.
     pub(super) fn squared(are_texts: bool) -> Self {
         if are_texts { Self::SquaredTexts } else { Self::Squared }
     }
 
-    /// Whether a whole number among the arguments counts as a size of that much.
+    /// Whether an integer argument counts with its value as its size.
     pub(super) fn counts_numbers(self) -> bool {
         matches!(self, Self::Make | Self::Slice | Self::Flatten)
     }
 }
 
-/// The tenth of a size, rounded up: what reading text costs.
+/// A tenth of a size, rounded up: the cost of traversing a string.
 fn tenth(size: u64) -> u64 {
     if size == UNKNOWN { UNKNOWN } else { size.div_ceil(10) }
 }
 
-/// What a call costs when its arguments have these sizes.
+/// The cost of a call whose arguments have these sizes.
 pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
     let size = |index: usize| sizes.get(index).copied().unwrap_or(1);
     let making = |work: u64| work.saturating_add(LIST + 1);
@@ -111,19 +113,19 @@ pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
     }
 }
 
-/// Adding to a map that is gathered: the map so far, the call, and a key unless whole maps are added.
+/// The cost of inserting in a map comprehension: the accumulator, the call, and a key unless whole
+/// maps are merged.
 pub(super) fn inserting(whole: bool) -> u64 {
     2 + u64::from(!whole)
 }
 
-/// How many items of a list are between two places, which may be unknown.
+/// The length of a slice, whose bounds may be unknown.
 pub(super) fn sliced(sizes: &[u64]) -> u64 {
     let &[all, from, to] = sizes else { return UNKNOWN };
     to.min(all).saturating_sub(if from == UNKNOWN { 0 } else { from })
 }
 
-/// The size of a list's texts written one after the other: how many there are, what stands between
-/// them, and how long they are.
+/// The size of a joined string, from the item count, the separator size and the item size.
 pub(super) fn joined(sizes: &[u64]) -> u64 {
     let size = |index: usize| sizes.get(index).copied().unwrap_or(0);
     let between = size(0).saturating_sub(1).saturating_mul(size(1));

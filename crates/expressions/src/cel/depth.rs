@@ -1,23 +1,23 @@
-//! How deep an expression is, found out before it is parsed: the parser, and everything that walks over
-//! expressions, needs stack for each level.
+//! Measures the nesting depth of an expression before parsing, because the parser and every tree
+//! walk use stack for each level.
 
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// The most levels that an expression may have, in brackets or in chains such as `1 + 1 + 1`.
+/// The depth limit, for brackets and for chains such as `1 + 1 + 1`.
 const LEVELS_MAX: usize = 250;
 
-/// What stands between two brackets. `a && b` has no depth, however long: the parser makes a balanced
-/// tree of it.
+/// The state inside one pair of brackets. A chain of `&&` adds no depth, because the parser
+/// balances it.
 #[derive(Debug, Default)]
 struct Bracketed {
-    /// The height of what is finished: arguments, sides of `&&`.
+    /// The greatest height among finished arguments and operands of `&&`.
     tallest: usize,
-    /// The height of operators that lean on what is left of them.
+    /// The height of the current chain of left-associative operators.
     chain: usize,
-    /// The height of what follows the last operator.
+    /// The height of the operand after the last operator.
     operand: usize,
-    /// How many `?` were read; the last alternative is inside of all of them.
+    /// The number of `?` so far; the last branch is nested in all of them.
     conditionals: usize,
 }
 
@@ -45,7 +45,7 @@ impl Bracketed {
     }
 }
 
-/// Says why an expression is too deep, in kube-apiserver's words; `None` if it is not.
+/// kube-apiserver's message if the expression is too deep.
 pub(super) fn problem(text: &str) -> Option<&'static str> {
     let mut scan = Scan { rest: text.chars().peekable(), open: vec![Bracketed::default()] };
     while let Some(character) = scan.rest.next() {
@@ -121,7 +121,7 @@ impl Scan<'_> {
         }
     }
 
-    /// A name, a number, or what stands before a text.
+    /// Scans an identifier, a number or the prefix of a string literal.
     fn word(&mut self, first: char) {
         let mut word = String::from(first);
         while let Some(next) = self.rest.next_if(|next| *next == '_' || next.is_alphanumeric()) {
@@ -138,7 +138,7 @@ impl Scan<'_> {
         }
     }
 
-    /// The rest of a text; three quotes end one that began with three.
+    /// Scans the rest of a string literal, which may be triple-quoted.
     fn quoted(&mut self, quote: char, is_raw: bool) {
         let more = usize::from(self.rest.next_if_eq(&quote).is_some());
         let more = more + usize::from(more == 1 && self.rest.next_if_eq(&quote).is_some());

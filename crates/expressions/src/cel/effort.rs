@@ -1,16 +1,16 @@
-//! What an evaluation really does, beside what it costs.
+//! A limit on the real work of an evaluation, in addition to its CEL cost.
 //!
-//! Costs are kube-apiserver's, so that the same rules are refused. They do not see all: to compare two
-//! lists costs by their length, whatever is in them. So those who walk or copy values count steps,
-//! each about eight bytes' worth, and an evaluation ends when it took too many. The count is the
-//! thread's, because values and functions know no evaluator.
+//! Costs match kube-apiserver's so that the same rules are rejected, but they miss work: comparing
+//! two lists costs their length, whatever they contain. So code that walks or copies values counts
+//! steps of about eight bytes each, and too many steps abort the evaluation. The counter is
+//! thread-local because values and functions have no access to the evaluator.
 
 use std::cell::Cell;
 
 use super::eval::EvalError;
 use super::value::Value;
 
-/// So many steps go with one unit of cost; ordinary rules take one or two.
+/// The steps allowed for each unit of cost; ordinary rules take one or two.
 const STEPS_PER_COST: u64 = 32;
 const STEP_BYTES: usize = 8;
 
@@ -42,7 +42,7 @@ impl Drop for Allowance {
     }
 }
 
-/// Counts so many steps. Once this fails, it does so until the evaluation is over.
+/// Counts steps. After one failure, every call fails until the evaluation ends.
 pub(super) fn take(steps: usize) -> Result<(), EvalError> {
     let left = STEPS_LEFT.get().saturating_sub(steps as u64);
     STEPS_LEFT.set(left);
@@ -54,14 +54,14 @@ pub(super) fn copy(bytes: usize) -> Result<(), EvalError> {
     take(1 + bytes / STEP_BYTES)
 }
 
-/// Counts a copy of a value without what it shares with others.
+/// Counts a shallow copy of a value.
 pub(super) fn copy_shallow(value: &Value<'_>) -> Result<(), EvalError> {
     let each =
         if matches!(value, Value::Text(_) | Value::Bytes(_)) { 1 } else { size_of_val(value) };
     copy(each.saturating_mul(value.size() as usize))
 }
 
-/// Counts a copy of a computed value in which nothing is shared.
+/// Counts a deep copy of a computed value, as if nothing in it were shared.
 pub(super) fn copy_deep(value: &Value<'_>) -> Result<(), EvalError> {
     copy_shallow(value)?;
     match value {

@@ -1,4 +1,4 @@
-//! Evaluating expressions, as long as they do not cost too much.
+//! The evaluator, which enforces the runtime cost limit.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -10,24 +10,24 @@ use super::made;
 use super::signature::Native;
 use super::value::Value;
 
-/// The most bytes that a text may have that is computed, and the most items of a list.
+/// The size limit on computed strings (in bytes) and lists (in items).
 const RESULT_SIZE_MAX: usize = 10_000_000;
 
-/// Refuses to compute what would be too large to hold.
+/// Rejects a result that would exceed the size limit, before it is built.
 pub(super) fn bounded(size: usize) -> Result<(), EvalError> {
     if size > RESULT_SIZE_MAX { Err(EvalError::TooCostly) } else { Ok(()) }
 }
 
-/// Why an expression has no value, in kube-apiserver's words.
+/// An evaluation error, with kube-apiserver's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum EvalError {
-    /// It cost more than it may.
+    /// The cost limit was exceeded.
     #[error("operation cancelled: actual cost limit exceeded")]
     TooCostly,
-    /// A function does not take these values.
+    /// No overload accepts the arguments.
     #[error("no such overload")]
     NoSuchOverload,
-    /// An operator knows nothing of values of this type.
+    /// The operator is not defined for the type of its operand.
     #[error("no such overload: {0}")]
     NotApplicable(&'static str),
     /// Something else, such as `no such key: x`.
@@ -41,7 +41,7 @@ impl EvalError {
     }
 }
 
-/// The value of an expression, and what it cost.
+/// Evaluates an expression, and returns the result with its cost.
 pub(super) fn evaluate<'v>(
     expression: &'v Expr,
     variables: Vec<Value<'v>>,
@@ -51,12 +51,13 @@ pub(super) fn evaluate<'v>(
     let allowance = Allowance::of_cost(cost_max);
     let value = evaluator.value(expression);
     super::functions::forget_patterns();
-    // Whoever gets it may write it out; and nothing holds that was found after the last step.
+    // Charge for a deep copy, since the caller may serialize the result. This also discards a
+    // result computed after the step limit was hit.
     let value = effort::copy_deep(value.as_ref().unwrap_or(&Value::Null)).and(value);
     (value, evaluator.spent.max(allowance.used()))
 }
 
-/// What a call costs, by the values it is given.
+/// The cost of a call with these arguments.
 fn called(model: Model, values: &[Value<'_>]) -> u64 {
     let size = |value: &Value<'_>| match value {
         Value::Int(count) if model.counts_numbers() => u64::try_from(*count).unwrap_or(0),
@@ -86,7 +87,7 @@ impl<'v> Evaluator<'v> {
     }
 
     fn value(&mut self, expression: &'v Expr) -> Evaluated<'v> {
-        // Also for what costs nothing, of which an expression may have tens of thousands.
+        // Free operations take a step too: an expression may have tens of thousands.
         effort::take(1)?;
         match expression {
             Expr::Constant(value) => Ok(value.clone()),
@@ -144,7 +145,7 @@ impl<'v> Evaluator<'v> {
 
     fn call(&mut self, native: Native, model: Model, values: &[Value<'v>]) -> Evaluated<'v> {
         if model == Model::Join {
-            // By what it wrote, which is bounded.
+            // Charged afterwards by the size of the result, which is bounded.
             let joined = native(values)?;
             self.spend(cost::of_call(Model::ReadTwice, &[joined.size()]))?;
             return Ok(joined);
@@ -153,7 +154,7 @@ impl<'v> Evaluator<'v> {
         native(values)
     }
 
-    /// The value of an expression for which further variables are bound.
+    /// Evaluates `body` with additional variables bound.
     fn with(&mut self, bound: Vec<Value<'v>>, body: &'v Expr) -> Evaluated<'v> {
         let depth = self.stack.len();
         self.stack.extend(bound);
@@ -197,7 +198,7 @@ impl<'v> Evaluator<'v> {
         }
     }
 
-    /// `&&` and `||`: what decides, decides, even if the other side has no value.
+    /// `&&` and `||`: an operand that decides the result wins over an error in the other.
     fn both(&mut self, left: &'v Expr, right: &'v Expr, deciding: bool) -> Evaluated<'v> {
         let decides =
             |value: &Evaluated<'v>| matches!(value, Ok(Value::Bool(flag)) if *flag == deciding);
@@ -241,7 +242,7 @@ impl<'v> Evaluator<'v> {
                 (Value::Optional(Some(value)), true) => (*value).clone(),
                 (_, true) => return Err(EvalError::NoSuchOverload),
             };
-            // Of a key that comes twice, the last value counts.
+            // For a duplicate key, the last value wins.
             match values.iter_mut().find(|(known, _)| known.equals(&key)) {
                 Some((_, before)) => *before = value,
                 None => values.push((key, value)),
@@ -250,7 +251,7 @@ impl<'v> Evaluator<'v> {
         Ok(Value::Map(Arc::new(values)))
     }
 
-    /// What is bound for each item.
+    /// The values of the loop variables, for each iteration.
     fn each(&mut self, fold: &'v Fold) -> Result<Vec<Vec<Value<'v>>>, EvalError> {
         let range = self.value(&fold.range)?;
         let items = range.elements()?;
@@ -279,7 +280,7 @@ impl<'v> Evaluator<'v> {
                 Ok(_) => Err(EvalError::NoSuchOverload),
                 Err(error) => Err(error),
             };
-            // To count, nothing is done for an item that does not hold.
+            // In `exists_one`, an item that does not match costs nothing extra.
             let is_free = quantifier == Quantifier::One && holds == Ok(false);
             self.spend(if is_free { 0 } else { around })?;
             match (quantifier, holds) {
@@ -314,7 +315,7 @@ impl<'v> Evaluator<'v> {
         Ok(Value::list(items))
     }
 
-    /// Whether the filter holds for what is bound, if there is one.
+    /// Whether the filter, if any, is true for these loop variables.
     fn passes(&mut self, bound: &[Value<'v>], filter: Option<&'v Expr>) -> Result<bool, EvalError> {
         let Some(filter) = filter else { return Ok(true) };
         match self.with(bound.to_vec(), filter)? {
@@ -340,7 +341,7 @@ impl<'v> Evaluator<'v> {
             let value = self.with(bound, &fold.body)?;
             let added = if whole { pairs(&value)? } else { vec![(key, value)] };
             for (key, value) in added {
-                // The key is looked for in all that there is already.
+                // The duplicate check scans all existing entries.
                 effort::take(entries.len())?;
                 if entries.iter().any(|(known, _)| known.equals(&key)) {
                     let text = super::functions::text(&key).unwrap_or_default();
@@ -380,11 +381,11 @@ fn pairs<'v>(map: &Value<'v>) -> Result<Vec<(Value<'v>, Value<'v>)>, EvalError> 
     map.elements()?.into_iter().map(pair).collect()
 }
 
-/// Values in the order of their keys, which must be of one kind.
+/// Sorts values by their keys, which must all have one type.
 pub(super) fn sorted<'v>(
     mut keyed: Vec<(Value<'v>, Value<'v>)>,
 ) -> Result<Vec<Value<'v>>, EvalError> {
-    // Whole numbers beside doubles have no total order: they are rounded to be compared.
+    // A mix of integers and doubles has no total order, because comparing them rounds.
     if keyed.windows(2).any(|pair| pair[0].0.type_name() != pair[1].0.type_name()) {
         return Err(EvalError::message("list elements must have the same type"));
     }

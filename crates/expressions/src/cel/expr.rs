@@ -1,4 +1,4 @@
-//! What can be evaluated, and what is known of it.
+//! The checked expression tree.
 
 use std::sync::Arc;
 
@@ -9,36 +9,35 @@ use super::signature::Native;
 use super::types::Type;
 use super::value::Value;
 
-/// An expression that can be evaluated. Variables are known by their place on the stack.
+/// A node of the tree. Variables are referred to by stack index.
 #[derive(Debug)]
 pub(super) enum Expr {
     Constant(Value<'static>),
     Variable(usize),
     Field(Box<Self>, Value<'static>, Access),
     Call(Native, Vec<Self>, Model),
-    /// A call whose second argument is evaluated only if the first is an optional without a value.
+    /// `or` and `orValue`: the second argument is evaluated only if the first is an empty optional.
     Otherwise(Native, Box<[Self; 2]>),
     And(Box<(Self, Self)>),
     Or(Box<(Self, Self)>),
     Conditional(Box<(Self, Self, Self)>),
-    /// Items, and which of them are optional.
+    /// A list literal; the flag marks optional items.
     List(Vec<(Self, bool)>),
     Map(Vec<(Self, Self, bool)>),
     Quantify(Quantifier, Box<Fold>),
-    /// The items for which the filter holds, each turned into another.
+    /// `map`, `filter` and `transformList`, with an optional filter.
     Gather(Box<Fold>, Option<Box<Self>>),
-    /// A map of the entries for which the filter holds, each with another value; or of all entries
-    /// of the maps that they are turned into.
+    /// `transformMap` and `transformMapEntry`, with an optional filter.
     GatherMap(Box<Fold>, Option<Box<Self>>, bool),
-    /// The items in the order of their keys.
+    /// `sortBy`.
     Sort(Box<Fold>),
-    /// An object of that type with its fields, and which of them are optional.
+    /// An object literal: the type name and the fields; the flag marks optional fields.
     Make(Arc<str>, Vec<(Arc<str>, Self, bool)>),
-    /// The body, for the value of an optional; it gives an optional itself if it is flat.
+    /// `optMap`, or `optFlatMap` if the flag is set.
     IfPresent(Box<(Self, Self)>, bool),
 }
 
-/// What is looked for in a member.
+/// The kind of field selection: `a.b`, `has(a.b)` or `a.?b`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Access {
     Get,
@@ -46,11 +45,11 @@ pub(super) enum Access {
     Optional,
 }
 
-/// Something for each item of a list.
+/// A comprehension over a list or a map.
 #[derive(Debug)]
 pub(super) struct Fold {
     pub(super) range: Expr,
-    /// Index and item, or key and value; otherwise only the item or key.
+    /// Whether two variables are bound (index and item, or key and value) rather than one.
     pub(super) two: bool,
     pub(super) body: Expr,
 }
@@ -63,7 +62,7 @@ pub(super) enum Quantifier {
 }
 
 impl Quantifier {
-    /// What an item costs beside the body, and what the result costs.
+    /// The cost for each item on top of the body, and the cost of the result.
     pub(super) fn costs(self) -> (u64, u64) {
         match self {
             Self::All => (3, 1),
@@ -73,7 +72,7 @@ impl Quantifier {
     }
 }
 
-/// An expression that was found right.
+/// A type-checked expression.
 pub(super) struct Checked {
     pub(super) expr: Expr,
     pub(super) ty: Type,
@@ -81,7 +80,7 @@ pub(super) struct Checked {
 }
 
 impl Checked {
-    /// What stands for an expression with a problem.
+    /// The placeholder for an expression with an error.
     pub(super) fn error() -> Self {
         Self { expr: Expr::Constant(Value::Null), ty: Type::Error, cost: 0 }
     }

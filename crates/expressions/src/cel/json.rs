@@ -1,4 +1,4 @@
-//! Values as JSON.
+//! Conversion of CEL values to JSON.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -7,15 +7,15 @@ use serde_json::{Map, Number, Value as Json};
 use super::functions;
 use super::value::Value;
 
-/// Whole numbers beyond these are not the same in every reader of JSON.
+/// The largest integer that every JSON parser represents exactly.
 const SAFE_MAX: i64 = (1 << 53) - 1;
 
 impl Value<'_> {
-    /// The value in JSON.
+    /// Converts the value to JSON.
     ///
     /// # Errors
     ///
-    /// What cannot be written.
+    /// The value has no JSON representation.
     pub(crate) fn to_json(&self) -> Result<Json, String> {
         Ok(match self {
             Self::Null | Self::Optional(None) => Json::Null,

@@ -1,11 +1,11 @@
-//! Lists, as the rules of their kind have them.
+//! List operations that respect `x-kubernetes-list-type`.
 
 use super::effort;
 use super::eval::{EvalError, bounded};
 use super::types::ListType;
 use super::value::Value;
 
-/// Two lists after each other. What a set has already is not added; what a list map has is replaced.
+/// Concatenates two lists. A set skips items that it already has; a map list replaces them.
 pub(super) fn concatenated<'v>(
     left: &Value<'v>,
     right: &Value<'v>,

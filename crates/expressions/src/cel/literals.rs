@@ -1,5 +1,4 @@
-//! What is known of values that are written out: some are wrong, and some calls can be made when an
-//! expression is compiled.
+//! Validation of literals, and constant folding.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, Expr as Parsed, ListExpr};
@@ -14,22 +13,22 @@ use super::template;
 use super::types::{self, Type};
 use super::value::{CompiledPattern, Value};
 
-/// Functions of one argument that are called when an expression is compiled, if that is known.
+/// Conversions that are folded at compile time if their argument is constant.
 const CONVERSIONS: [&str; 9] =
     ["bool", "bytes", "double", "duration", "dyn", "int", "string", "timestamp", "uint"];
 
-/// What items of a list that is written out have in common.
+/// The common type of the items of a list literal so far.
 pub(super) enum Agreed {
-    /// There was none.
+    /// No item was seen yet.
     Unknown,
-    /// They have this type.
+    /// All items have this type.
     On(Type),
-    /// They may be anything, or it was told that they differ.
+    /// Any type is allowed, or a mismatch was already reported.
     Anything,
 }
 
 impl Checker<'_> {
-    /// All that is written in a list has one type.
+    /// Checks that the items of a literal all have one type.
     pub(super) fn agree(&mut self, id: u64, agreed: &mut Agreed, ty: &Type) {
         let before = match std::mem::replace(agreed, Agreed::Anything) {
             Agreed::Anything => return,
@@ -48,7 +47,7 @@ impl Checker<'_> {
         self.note::<()>(Stage::Literals, id, problem);
     }
 
-    /// Looks at what is written out as arguments.
+    /// Validates the literal arguments of a call.
     pub(super) fn look_at_literals(&mut self, id: u64, name: &str, call: &CallExpr) {
         match (name, call.target.as_deref(), call.args.as_slice()) {
             ("matches", Some(_), [pattern]) => {
@@ -86,7 +85,7 @@ impl Checker<'_> {
         }
     }
 
-    /// A call; one that can be made at once is made. Regular expressions are compiled once.
+    /// Builds a call, folding it if possible. Literal regexes are compiled here, once.
     pub(super) fn called(
         &mut self,
         name: &str,
@@ -119,7 +118,7 @@ impl Checker<'_> {
                 }
             }
         }
-        // kube-apiserver looks into a set, for nothing.
+        // kube-apiserver turns `in` on a constant into a set lookup, which is free.
         if let (Model::Among, [_, Expr::Constant(_)]) = (model, args.as_slice()) {
             return Expr::Call(native, args, Model::Free);
         }
@@ -133,7 +132,7 @@ impl Checker<'_> {
     }
 }
 
-/// A list; one of constants is made at once, and costs nothing later.
+/// Builds a list. A list of constants is folded, and costs nothing at run time.
 pub(super) fn list(items: Vec<(Expr, bool)>) -> Expr {
     let constants = items.iter().map(|item| match item {
         (Expr::Constant(value), false) => Some(value.clone()),
@@ -145,7 +144,7 @@ pub(super) fn list(items: Vec<(Expr, bool)>) -> Expr {
     }
 }
 
-/// A value that is written out.
+/// The value of a literal.
 fn written(parsed: &IdedExpr) -> Option<Value<'static>> {
     let Parsed::Literal(literal) = &parsed.expr else { return None };
     match constant(literal).expr {

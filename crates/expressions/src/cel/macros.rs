@@ -1,7 +1,7 @@
-//! Macros: what is said of all items of a list, and what binds names.
+//! Macros: comprehensions, and other forms that bind variables.
 //!
-//! The parser writes the standard macros out as folds over an accumulator. They are recognised here
-//! and kept as what they are: then lists are gathered without being copied for each item.
+//! The parser expands the standard macros into folds over an accumulator. They are recognised here
+//! and turned back into dedicated nodes, so that building a list does not copy it for each item.
 
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, ComprehensionExpr, Expr as Parsed, LiteralValue, operators};
@@ -12,36 +12,36 @@ use super::expr::{Checked, Expr, Fold, Quantifier};
 use super::sizes;
 use super::types::Type;
 
-/// What macros that are written out keep their result in.
+/// The accumulator variable of expanded macros.
 const ACCUMULATOR: &str = "__result__";
 
 const OVERWRITING: &str = "iteration variable overwrites accumulator variable";
-/// A macro with two variables only; the parser knows one with one as well.
+/// This macro exists only with two variables, but the parser also expands it with one.
 const EXISTS_ONE: &str = "existsOne";
 
-/// What is bound and looked at for each item.
+/// The range and the loop variables of a comprehension.
 struct Each<'e> {
     range: &'e IdedExpr,
     names: Vec<&'e str>,
-    /// Where a range that is none is told.
+    /// The node at which an invalid range is reported.
     place: u64,
 }
 
-/// A range, and what is made of those that pass a filter.
+/// A checked comprehension with a range, an optional filter and a body.
 struct Passing {
     range: Checked,
-    /// How many there are at the most.
+    /// The maximum number of iterations.
     size: u64,
     /// The type of the first variable.
     first: Type,
     filter: Option<Box<Expr>>,
     body: Checked,
-    /// What filter and body cost for one of them.
+    /// The cost of the filter and the body for one iteration.
     step: u64,
 }
 
 impl Checker<'_> {
-    /// A fold that the parser made of a standard macro.
+    /// Checks a fold that the parser expanded from a standard macro.
     pub(super) fn comprehension(&mut self, id: u64, fold: &ComprehensionExpr) -> Option<Checked> {
         if fold.iter_var == ACCUMULATOR && !self.calls(id, EXISTS_ONE) {
             return self.note_first(Stage::Macros, id, OVERWRITING);
@@ -77,7 +77,8 @@ impl Checker<'_> {
         }
     }
 
-    /// What the parser took for a macro is a call of a function that is not known.
+    /// Reports a call that the parser expanded, but that kube-apiserver treats as an unknown
+    /// function.
     fn no_macro(&mut self, id: u64, fold: &ComprehensionExpr, body: &IdedExpr) -> Option<Checked> {
         self.or_error(&fold.iter_range);
         let name = &fold.iter_var;
@@ -89,7 +90,7 @@ impl Checker<'_> {
         self.undeclared(id, EXISTS_ONE)
     }
 
-    /// A macro that the parser does not know; `None` if it is none.
+    /// Checks a macro that the parser does not expand; `None` if the call is not a macro.
     pub(super) fn macro_call(&mut self, id: u64, call: &CallExpr) -> Option<Option<Checked>> {
         let target = call.target.as_deref()?;
         let args = call.args.as_slice();
@@ -132,7 +133,7 @@ impl Checker<'_> {
         })
     }
 
-    /// A range of which index and item, or key and value, are bound.
+    /// A comprehension with two variables: index and item, or key and value.
     fn pairs<'e>(
         &mut self,
         range: &'e IdedExpr,
@@ -148,7 +149,7 @@ impl Checker<'_> {
         Some(Each { range, names, place: range.id })
     }
 
-    /// The name that an argument of a macro is.
+    /// The variable name that a macro argument declares.
     fn bound<'e>(&mut self, arg: &'e IdedExpr, otherwise: &str) -> Option<&'e str> {
         match &arg.expr {
             Parsed::Ident(name) if name == ACCUMULATOR => {
@@ -159,7 +160,8 @@ impl Checker<'_> {
         }
     }
 
-    /// Checks the range, binds the names, and leaves them bound; gives how many items there may be.
+    /// Checks the range and binds the loop variables, which stay in scope. Also returns the maximum
+    /// number of iterations.
     fn range(&mut self, each: &Each<'_>) -> (Checked, u64) {
         let range = self.or_error(each.range);
         let (first, second) = match &range.ty {
@@ -227,8 +229,8 @@ impl Checker<'_> {
         Some(Checked { expr: Expr::Gather(Box::new(fold), filter), ty, cost })
     }
 
-    /// Checks a range, a filter if there is one, and a body for what passes it; of the types of a key
-    /// and of the body is made what there is in the end.
+    /// Checks the range, the filter and the body. `made` derives the result type from the types of
+    /// the key and the body.
     fn passing(
         &mut self,
         id: u64,
@@ -250,7 +252,7 @@ impl Checker<'_> {
         Passing { range, size, first, filter, body, step }
     }
 
-    /// A map; the body gives values, or maps that are put together.
+    /// Checks a map comprehension, whose body yields either values or maps to merge.
     fn gather_map(
         &mut self,
         id: u64,
@@ -284,7 +286,7 @@ impl Checker<'_> {
         Some(Checked { expr: Expr::GatherMap(Box::new(fold), filter, whole), ty, cost })
     }
 
-    /// What decides whether something is added to what there is, which has that type.
+    /// Checks a filter. `so_far` is the type of the accumulator, for the error message.
     fn condition(&mut self, id: u64, parsed: &IdedExpr, so_far: &Type) -> Checked {
         let checked = self.or_error(parsed);
         if !matches!(checked.ty, Type::Bool) && !checked.ty.is_open() {
@@ -335,7 +337,7 @@ impl Checker<'_> {
             );
             return self.fail(id, problem);
         };
-        // The list is given a name, its keys are gathered, and they are compared with each other.
+        // `sortBy` binds the list to a name, collects the keys and compares them pairwise.
         let are_texts = matches!(key.ty, Type::Text(_) | Type::Bytes(_) | Type::Dyn(_));
         let step = key.cost.saturating_add(cost::APPENDING);
         let cost = folded(range.cost, size, step, 2 * cost::LIST + 3)
@@ -403,7 +405,7 @@ fn appended(step: &IdedExpr) -> Option<&IdedExpr> {
     list.elements.first()
 }
 
-/// What a fold costs: the range, and a step for each item.
+/// The cost of a fold: the range, a step for each item, and the result.
 fn folded(range: u64, size: u64, step: u64, result: u64) -> u64 {
     let steps = if size == UNKNOWN { UNKNOWN } else { size.saturating_mul(step) };
     range.saturating_add(steps).saturating_add(result)

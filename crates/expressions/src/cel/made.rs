@@ -1,4 +1,4 @@
-//! Objects that expressions make: `Object{spec: Object.spec{replicas: 3}}` and
+//! Object literals in mutations: `Object{spec: Object.spec{replicas: 3}}` and
 //! `JSONPatch{op: "remove", path: "/spec"}`.
 
 use std::collections::BTreeMap;
@@ -13,21 +13,21 @@ use super::expr::{Checked, Expr};
 use super::types::Type;
 use super::value::Value;
 
-/// The type of whole objects; those of their parts are called after them, such as `Object.spec`.
+/// The type name of the top-level object. Nested types append their path: `Object.spec`.
 pub(crate) const OBJECT: &str = "Object";
 /// The type of one operation of a JSON patch.
 pub(crate) const JSON_PATCH: &str = "JSONPatch";
 
-/// What expressions may make, beside lists and maps.
+/// The object literals that an expression may use.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Dialect {
-    /// Nothing.
+    /// None.
     Plain,
-    /// Objects and operations of patches, as mutations need them.
+    /// `Object` and `JSONPatch`, for mutating admission policies.
     Mutations,
 }
 
-/// An object that was made.
+/// The value of an object literal.
 #[derive(Debug)]
 pub struct Made<'v> {
     pub(super) type_name: Arc<str>,
@@ -43,12 +43,12 @@ impl<'v> Made<'v> {
             })
     }
 
-    /// A field, if it is there.
+    /// A field, if it is set.
     pub(crate) fn field(&self, name: &str) -> Option<Value<'v>> {
         self.fields.get(name).cloned()
     }
 
-    /// What a field is that was left out: the texts of an operation are blank.
+    /// The default of an unset field: the string fields of a `JSONPatch` are empty.
     pub(super) fn left_out(&self, name: &str) -> Option<Value<'v>> {
         let is_text = matches!(field_type(&self.type_name, name), Some(Type::Text(_)));
         is_text.then(|| Value::text(""))
@@ -67,7 +67,7 @@ pub(super) fn field_type(type_name: &str, field: &str) -> Option<Type> {
 
 impl Checker<'_> {
     pub(super) fn made(&mut self, id: u64, made: &StructExpr) -> Option<Checked> {
-        // A dot before the name says that it is whole.
+        // A leading dot marks a fully qualified name.
         let name = made.type_name.strip_prefix('.').unwrap_or(&made.type_name);
         if self.dialect != Dialect::Mutations || !is_made(name) {
             return self.undeclared(id, &made.type_name);
@@ -114,7 +114,7 @@ fn is_made(name: &str) -> bool {
     name == JSON_PATCH || of_object.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// The object with its fields, of which optional ones may not be there.
+/// Builds an object. Optional fields without a value are left unset.
 pub(super) fn made<'v>(
     type_name: &Arc<str>,
     fields: Vec<(Arc<str>, Value<'v>, bool)>,
@@ -131,7 +131,7 @@ pub(super) fn made<'v>(
     Ok(Value::Made(Arc::new(Made { type_name: Arc::clone(type_name), fields: present })))
 }
 
-/// Which objects are not called after where they stand, each in a line.
+/// An error for each nested object whose type name does not match its field path.
 pub(crate) fn misplaced(value: &Value<'_>) -> Vec<String> {
     let mut problems = Vec::new();
     if let Value::Made(made) = value {

@@ -1,10 +1,10 @@
-//! Expressions in CEL, as Kubernetes has them: read by crate `cel`, whose grammar and macros are the
-//! standard's; checked, estimated and evaluated here, because kube-apiserver knows the types of what
-//! expressions look at, refuses what may cost too much, and stops what does.
+//! CEL with the Kubernetes libraries. The `cel` crate only parses. Type checking, cost estimation
+//! and evaluation are done here, because they must match kube-apiserver, which types its variables,
+//! rejects expressions by estimated cost and aborts them by actual cost.
 //!
-//! What is not known here is refused when an expression is compiled, never ignored.
+//! Anything unsupported is a compile error; it is never ignored.
 //!
-//! Nothing here knows of schemas or definitions: a [`Type`] says what variables are.
+//! This module knows nothing of schemas or CRDs: variables are declared with a [`Type`].
 
 mod authorization;
 mod check;
@@ -45,51 +45,51 @@ pub use types::{FieldType, ListType, MapType, ObjectType, Type, escaped};
 pub(crate) use value::Computed;
 pub use value::Value;
 
-/// The most characters that an expression may have.
+/// The length limit of an expression, in code points.
 const CHARACTERS_MAX: usize = 100_000;
 
-/// A variable of expressions.
+/// A variable declaration.
 #[derive(Debug, Clone)]
 pub struct Variable {
     /// Its name.
     pub name: String,
-    /// What values it has.
+    /// Its type.
     pub value_type: Type,
 }
 
-/// Why an expression does not compile: `compilation failed: ERROR: <input>:1:5: undefined field 'z'` and
-/// the place in the expression, once for each problem.
+/// A compile error: `compilation failed: ERROR: <input>:1:5: undefined field 'z'` and a source
+/// snippet, for each problem.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct CompileError(String);
 
-/// An expression that was found right.
+/// A compiled, type-checked expression.
 #[derive(Debug)]
 pub struct Program {
     expression: expr::Expr,
-    /// What values it gives.
+    /// The type of the result.
     pub result_type: Type,
-    /// The most that an evaluation may cost, as far as the sizes of values are known.
+    /// The estimated worst-case cost, from the declared sizes of values.
     pub cost_max: u64,
     used: Vec<bool>,
     members: BTreeSet<(usize, String)>,
 }
 
 impl Program {
-    /// Reads and checks an expression.
+    /// Parses and type-checks an expression.
     ///
     /// # Errors
     ///
-    /// [`CompileError`] with everything that is wrong.
+    /// [`CompileError`] listing the problems.
     pub fn compile(text: &str, variables: &[Variable]) -> Result<Self, CompileError> {
         Self::compile_in(text, variables, Dialect::Plain)
     }
 
-    /// The same in a dialect.
+    /// Like [`Self::compile`], in the given dialect.
     ///
     /// # Errors
     ///
-    /// [`CompileError`] with everything that is wrong.
+    /// [`CompileError`] listing the problems.
     pub fn compile_in(
         text: &str,
         variables: &[Variable],
@@ -139,36 +139,36 @@ impl Program {
         }
     }
 
-    /// Whether the variable of that index is named in the expression.
+    /// Whether the expression refers to the variable at that index.
     #[must_use]
     pub fn uses(&self, variable: usize) -> bool {
         self.used.get(variable).copied().unwrap_or(false)
     }
 
-    /// Whether a member of the variable of that index is named with a dot, be it optional.
+    /// Whether the expression selects that field of the variable, with `.` or `.?`.
     #[must_use]
     pub fn uses_member(&self, variable: usize, member: &str) -> bool {
         self.members_of(variable).any(|name| name == member)
     }
 
-    /// The members of the variable of that index that are named so.
+    /// The fields that the expression selects from the variable at that index.
     pub(crate) fn members_of(&self, variable: usize) -> impl Iterator<Item = &str> {
         let of = self.members.iter().filter(move |(index, _)| *index == variable);
         of.map(|(_, name)| name.as_str())
     }
 
-    /// Evaluates the expression; the variables stand in the order in which they were declared. Gives
-    /// what it cost, too.
+    /// Evaluates the expression, and returns the result with its actual cost. `variables` are in
+    /// declaration order.
     ///
     /// # Errors
     ///
-    /// [`EvalError`] if the expression has no value, or costs more than it may.
+    /// [`EvalError`] if evaluation fails or exceeds `cost_max`.
     pub fn evaluate<'v>(
         &'v self,
         mut variables: Vec<Value<'v>>,
         cost_max: u64,
     ) -> (Result<Value<'v>, EvalError>, u64) {
-        // Those of loops stand right behind the declared ones, however many are given.
+        // Loop variables are indexed after the declared ones, however many values were passed.
         variables.resize(self.used.len(), Value::Null);
         eval::evaluate(&self.expression, variables, cost_max)
     }

@@ -1,4 +1,4 @@
-//! Types by their names: `int`, `google.protobuf.Duration`.
+//! Type names as identifiers: `int`, `google.protobuf.Duration`.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ pub(super) fn of_type(name: &str) -> Option<Checked> {
     Some(Checked { expr, ty: Type::Type(Some(named().into())), cost: 1 })
 }
 
-/// A name, and what makes the type.
+/// A type name, and the constructor of the type.
 type Named = (&'static str, fn() -> Type);
 
 const TYPES: &[Named] = &[

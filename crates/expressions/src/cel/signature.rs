@@ -1,4 +1,4 @@
-//! The functions of expressions: which arguments they take, what they give, what they cost.
+//! Function signatures: argument types, result type and cost model.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -9,13 +9,13 @@ use super::functions;
 use super::types::{self, Type};
 use super::value::Value;
 
-/// What a function does.
+/// The implementation of a function.
 pub(super) type Native = for<'v> fn(&[Value<'v>]) -> Result<Value<'v>, EvalError>;
 
-/// One form of a function.
+/// One overload of a function.
 #[derive(Debug)]
 pub(super) struct Overload {
-    /// The first argument stands before the name.
+    /// Whether the first argument is a receiver, as in `a.f(b)`.
     pub(super) is_member: bool,
     params: Vec<Type>,
     result: Type,
@@ -23,11 +23,11 @@ pub(super) struct Overload {
     pub(super) model: Model,
 }
 
-/// The type parameters that a signature may have.
+/// The maximum number of type parameters in a signature.
 const PARAMS_MAX: usize = 2;
 
 impl Overload {
-    /// What the function gives for arguments of these types; `None` if it does not take them.
+    /// The result type for these argument types; `None` if the overload does not match.
     pub(super) fn result(&self, args: &[&Type]) -> Option<Type> {
         let mut bound = vec![None; PARAMS_MAX];
         let fits = args.len() == self.params.len()
@@ -36,7 +36,7 @@ impl Overload {
     }
 }
 
-/// The forms of the function of that name.
+/// The overloads of the function of that name.
 pub(super) fn lookup(name: &str) -> Option<&'static [Overload]> {
     static FUNCTIONS: LazyLock<BTreeMap<String, Vec<Overload>>> = LazyLock::new(|| {
         let mut functions: BTreeMap<String, Vec<Overload>> = BTreeMap::new();
@@ -51,8 +51,8 @@ pub(super) fn lookup(name: &str) -> Option<&'static [Overload]> {
     FUNCTIONS.get(name).map(Vec::as_slice)
 }
 
-/// Reads `string.find(string) string`, where the first argument stands before the name, or
-/// `size(bytes) int`; a colon before it says that all of `:optional.of` is the name.
+/// Parses a signature: `string.find(string) string` has a receiver, `size(bytes) int` has none. A
+/// leading colon, as in `:optional.of`, makes the dot part of the function name.
 fn read(line: &str, native: Native, model: Model) -> Option<(String, Overload)> {
     let (head, rest) = line.split_once('(')?;
     // The argument list ends at the last bracket before the result.

@@ -1,4 +1,4 @@
-//! What is known of the sizes of arguments and results.
+//! Size estimates for arguments and results.
 
 use ::cel::common::ast::operators;
 
@@ -7,7 +7,7 @@ use super::expr::{Checked, Expr};
 use super::types::Type;
 use super::value::Value;
 
-/// The sizes of arguments, as the function that is called looks at them.
+/// The argument sizes that the cost model uses.
 pub(super) fn sizes_of(model: Model, args: &[Checked]) -> Vec<u64> {
     let size = |index: usize| args.get(index).map_or(0, |arg| arg.ty.size_max());
     let item = args.first().map_or(0, |arg| arg.ty.item_size_max());
@@ -19,7 +19,7 @@ pub(super) fn sizes_of(model: Model, args: &[Checked]) -> Vec<u64> {
     }
 }
 
-/// The size of an argument; of a number, the most that it says.
+/// The maximum size of an argument; for an integer, its maximum value.
 fn count_max(arg: &Checked) -> u64 {
     match (&arg.expr, &arg.ty) {
         (Expr::Constant(Value::Int(count)), _) => u64::try_from(*count).unwrap_or(0),
@@ -28,7 +28,7 @@ fn count_max(arg: &Checked) -> u64 {
     }
 }
 
-/// What is known of the size of a call's result.
+/// Adds a size estimate to the result type of a call.
 pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Type {
     let sizes = sizes_of(model, args);
     let size = |index: usize| sizes.get(index).copied().unwrap_or(UNKNOWN);
@@ -57,18 +57,18 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
     }
 }
 
-/// What comes of sorting so many items: as many as comparisons, says kube-apiserver.
+/// The type of a sorted list. kube-apiserver estimates its length as the number of comparisons.
 pub(super) fn of_sorted(item: &Type, size: u64) -> Type {
     Type::list(item.clone(), size.saturating_mul(size))
 }
 
-/// How long a text is at the most when one thing in it is replaced by another.
+/// The maximum length of the result of `replace`.
 fn replaced(args: &[Checked]) -> u64 {
     let [text, old, new, ..] = args else { return UNKNOWN };
     let (text, new) = (text.ty.size_max(), new.ty.size_max());
     let old_min = if let Expr::Constant(old) = &old.expr { old.size() } else { 0 };
     match old_min {
-        // Nothing is found before each character, and at the end.
+        // The empty string matches before each character, and at the end.
         0 => text.saturating_add(1).saturating_mul(new).saturating_add(text),
         old if new <= old => text,
         old => text.div_ceil(old).saturating_mul(new),

@@ -1,4 +1,4 @@
-//! Reading expressions, and saying where in them something is wrong.
+//! Parsing, and source locations in error messages.
 
 use std::thread;
 
@@ -9,15 +9,15 @@ use ::cel::parser::Parser;
 use super::depth;
 use super::wording;
 
-/// Enough for an expression of the greatest depth, without optimizations. Only what is used is taken.
+/// Enough stack for the deepest expression in a debug build. Only touched pages use memory.
 const STACK_BYTES: usize = 64 << 20;
 
-/// Reads an expression. Problems are worded by the grammar, which is kube-apiserver's.
+/// Parses an expression. The error messages come from the grammar that kube-apiserver uses too.
 pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     if let Some(problem) = depth::problem(text) {
         return Err(format!("ERROR: <input>:-1:0: {problem}"));
     }
-    // Depth has been looked at.
+    // The depth was checked above.
     let parser = Parser::new()
         .enable_optional_syntax(true)
         .enable_ident_escape_syntax(true)
@@ -32,8 +32,8 @@ pub(super) fn parse(text: &str) -> Result<(IdedExpr, SourceInfo), String> {
     Err(problems.collect::<Vec<_>>().join("\n"))
 }
 
-/// Does work for which an expression may need more stack than threads have, and which must not take
-/// down more than itself: the parser is generated code. Gives `None` if the work was not done.
+/// Runs `work` on its own thread, because an expression may need a large stack and a panic in the
+/// generated parser must not spread. Returns `None` if the work did not finish.
 pub(super) fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     thread::scope(|scope| {
         let builder = thread::Builder::new().stack_size(STACK_BYTES);
@@ -41,7 +41,7 @@ pub(super) fn apart<T: Send>(work: impl FnOnce() -> T + Send) -> Option<T> {
     })
 }
 
-/// A problem at a place, which is counted in bytes.
+/// Formats an error at a byte offset.
 pub(super) fn located(text: &str, offset: usize, problem: &str) -> String {
     let before = text.get(..offset).unwrap_or(text);
     let line = before.matches('\n').count() + 1;
@@ -50,7 +50,7 @@ pub(super) fn located(text: &str, offset: usize, problem: &str) -> String {
     at(text, line, column, problem)
 }
 
-/// Whether a number that stands at a place has a sign before it: a minus that no operand precedes.
+/// Whether the number at that offset has a sign: a minus that no operand precedes.
 pub(super) fn is_negative(text: &str, offset: usize) -> bool {
     let Some((before, after)) = text.split_at_checked(offset) else { return false };
     let signed = before.strip_suffix('-').map(str::trim_end);
@@ -75,7 +75,7 @@ fn at(text: &str, line: usize, column: usize, problem: &str) -> String {
     out
 }
 
-/// What stands below a character: something wide, if that takes more than a byte.
+/// The marker below a source character: a wide one if the character is multi-byte.
 fn wide(narrow: char, wide: char, below: char) -> char {
     if below.len_utf8() > 1 { wide } else { narrow }
 }

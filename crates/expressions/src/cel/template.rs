@@ -1,13 +1,13 @@
-//! What is wrong with a template of `format` and the values beside it, as far as both are written out.
+//! Compile-time validation of a literal `format` string and its arguments.
 
 use std::str::Chars;
 
 use super::types::Type;
 
-/// What is wrong, and with which of the values; `None` says with all of it.
+/// An error message with the index of its argument; `None` refers to the whole call.
 pub(super) type Problem = (Option<usize>, String);
 
-/// The first problem of a template whose values have these types.
+/// The first error in a format string whose arguments have these types.
 pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
     let mut rest = template.chars();
     let mut used = 0;
@@ -44,7 +44,7 @@ pub(super) fn problem(template: &str, values: &[Type]) -> Option<Problem> {
     })
 }
 
-/// Two percent signs are one.
+/// `%%` is a literal percent sign.
 fn skip_percent(character: char, mut rest: Chars<'_>) -> Chars<'_> {
     if character == '%' {
         rest.next();
@@ -55,7 +55,7 @@ fn skip_percent(character: char, mut rest: Chars<'_>) -> Chars<'_> {
 /// A kind of clause, by its letter.
 struct Clause {
     letters: &'static str,
-    /// What is said of values that it does not take.
+    /// The error message for an argument of the wrong type.
     refusal: &'static str,
     takes: fn(&Type) -> bool,
 }
@@ -66,7 +66,7 @@ impl Clause {
     }
 }
 
-/// Clauses for doubles take texts, too, such as `NaN`.
+/// Clauses for doubles also accept strings, such as `NaN`.
 const CLAUSES: [Clause; 7] = [
     Clause {
         letters: "s",
@@ -117,7 +117,7 @@ fn clause(rest: &mut Chars<'_>) -> Result<&'static Clause, String> {
     known.ok_or_else(|| format!("unrecognized formatting clause \"{letter}\""))
 }
 
-/// Reads how many digits are asked for; gives what stands after them.
+/// Parses the precision, and returns the rest.
 fn precision(text: &str) -> Result<Chars<'_>, String> {
     let end = text.find(|next: char| !next.is_ascii_digit());
     let end = end.ok_or("could not find end of precision specifier")?;
@@ -132,7 +132,7 @@ fn precision(text: &str) -> Result<Chars<'_>, String> {
     ))
 }
 
-/// What a type is called where values are formatted.
+/// The name of a type in `format` errors.
 fn name_of(ty: &Type) -> String {
     match ty {
         Type::Null => "null_type".to_owned(),

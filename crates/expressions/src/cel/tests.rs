@@ -45,7 +45,7 @@ fn compile(text: &str) -> Result<Program, String> {
     Program::compile(text, &[variable]).map_err(|error| error.to_string())
 }
 
-/// What an expression gives, as `string` or `format` would write it.
+/// The result of an expression, as `string` or `format` would print it.
 fn evaluated(text: &str) -> String {
     let value_type = widget();
     let variable = Variable { name: "self".to_owned(), value_type: value_type.clone() };

@@ -1,4 +1,4 @@
-//! What values an expression can have.
+//! CEL types.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,30 +6,30 @@ use std::sync::Arc;
 
 use super::cost::UNKNOWN;
 
-/// The type of a value, with what is known of its size.
+/// The type of a value, with a bound on its size for cost estimation.
 #[derive(Debug, Clone)]
 pub enum Type {
-    /// Anything; texts in it have at most so many bytes.
+    /// `dyn`, with the maximum size in bytes if it is a string.
     Dyn(u64),
     /// `null`
     Null,
     /// `true` or `false`
     Bool,
-    /// A whole number of 64 bits.
+    /// A signed 64-bit integer.
     Int,
-    /// One without a sign.
+    /// An unsigned 64-bit integer.
     Uint,
     /// A floating-point number.
     Double,
-    /// Text of at most so many bytes.
+    /// A string, with its maximum size in bytes.
     Text(u64),
-    /// At most so many bytes.
+    /// Bytes, with their maximum size.
     Bytes(u64),
-    /// A span of time.
+    /// A duration.
     Duration,
-    /// A point in time.
+    /// A timestamp.
     Timestamp,
-    /// A type itself: which one, if that is known.
+    /// The type of a type value, with the type that it denotes if known.
     Type(Option<Arc<Self>>),
     /// A list.
     List(Arc<ListType>),
@@ -37,50 +37,49 @@ pub enum Type {
     Map(Arc<MapType>),
     /// An object with declared fields.
     Object(Arc<ObjectType>),
-    /// A value, or none.
+    /// An optional.
     Optional(Arc<Self>),
-    /// A value that only functions know, by its name.
+    /// A named type that only library functions can inspect.
     Opaque(&'static str),
-    /// An object that expressions make, by the name of its type.
+    /// The named type of an object literal.
     Made(Arc<str>),
-    /// Whatever the arguments of a function make it; only in signatures.
+    /// A type parameter; only in signatures.
     Param(usize),
-    /// What has a problem that is already told; it is taken for whatever is asked for.
+    /// The type of an expression whose error is already reported. It matches every type.
     Error,
 }
 
 /// The type of a list.
 #[derive(Debug)]
 pub struct ListType {
-    /// What its items are.
+    /// The item type.
     pub item: Type,
-    /// How many there are at the most.
+    /// The maximum number of items.
     pub max: u64,
-    /// Items are told apart by these members, or as a whole if there are none; their order does not
-    /// matter. `None` for lists whose order does.
+    /// The key fields of a map list; empty for a set. Both ignore order. `None` for an atomic list.
     pub keys: Option<Vec<String>>,
-    /// Whether it was declared so, and not computed: of the items of other lists no sizes are known to
-    /// functions.
+    /// Whether the list is declared rather than computed. Function cost estimates know the item
+    /// sizes of declared lists only.
     pub declared: bool,
 }
 
 /// The type of a map.
 #[derive(Debug)]
 pub struct MapType {
-    /// What its keys are.
+    /// The key type.
     pub key: Type,
-    /// What its values are.
+    /// The value type.
     pub value: Type,
-    /// How many entries there are at the most.
+    /// The maximum number of entries.
     pub max: u64,
 }
 
-/// The type of an object: its fields by the names they have in expressions.
+/// The type of an object.
 #[derive(Debug)]
 pub struct ObjectType {
-    /// What messages call it.
+    /// The name in error messages.
     pub name: Arc<str>,
-    /// The fields.
+    /// The fields, by escaped name.
     pub fields: BTreeMap<String, FieldType>,
 }
 
@@ -89,11 +88,11 @@ pub struct ObjectType {
 pub struct FieldType {
     /// Its name in JSON.
     pub json_name: String,
-    /// What values it has.
+    /// Its type.
     pub value_type: Type,
 }
 
-/// What the names of Kubernetes' own types begin with.
+/// The prefix of the names of Kubernetes' own types.
 pub(super) const KUBERNETES: &str = "kubernetes.";
 pub(super) const QUANTITY: &str = "kubernetes.Quantity";
 pub(super) const URL: &str = "kubernetes.URL";
@@ -120,8 +119,7 @@ impl Type {
         Self::Dyn(UNKNOWN)
     }
 
-    /// The most that values of the type measure: bytes of text, items of lists, 1 for what has no
-    /// size.
+    /// The maximum size of a value: bytes of a string, items of a list, 1 for a scalar.
     pub(super) fn size_max(&self) -> u64 {
         match self {
             Self::Dyn(max) | Self::Text(max) | Self::Bytes(max) => *max,
@@ -132,7 +130,7 @@ impl Type {
         }
     }
 
-    /// The most that items of a list measure, for functions that look at each of them.
+    /// The maximum size of a list item, for functions that scan every item.
     pub(super) fn item_size_max(&self) -> u64 {
         match self {
             Self::List(list) => match (&list.item, list.declared) {
@@ -144,12 +142,12 @@ impl Type {
         }
     }
 
-    /// Whether values of the type are taken for whatever is asked for.
+    /// Whether the type matches every other type.
     pub(super) fn is_open(&self) -> bool {
         matches!(self, Self::Dyn(_) | Self::Error)
     }
 
-    /// Whether a value of that type can be given where one of this type is asked for.
+    /// Whether `given` is assignable to this type. Binds type parameters in `bound`.
     pub(super) fn accepts(&self, given: &Self, bound: &mut [Option<Self>]) -> bool {
         match (self, given) {
             (Self::Param(index), given) => bind(bound, *index, given),
@@ -194,7 +192,7 @@ impl Type {
         )
     }
 
-    /// The type with what was bound in place of parameters.
+    /// Substitutes the bound type parameters.
     pub(super) fn resolved(&self, bound: &[Option<Self>]) -> Self {
         match self {
             Self::Param(index) => {
@@ -211,7 +209,7 @@ impl Type {
     }
 }
 
-/// The type of items of which some have one type and some another.
+/// The common type of the items so far and one more.
 pub(super) fn joined(before: Option<Type>, ty: Type) -> Type {
     match before {
         None => ty,
@@ -245,7 +243,7 @@ fn bind(bound: &mut [Option<Type>], index: usize, given: &Type) -> bool {
     }
 }
 
-/// Of anything, nothing is known of its parts either.
+/// Binds every type parameter in `asked` to `dyn`.
 fn bind_all(asked: &Type, bound: &mut [Option<Type>]) {
     match asked {
         Type::Param(index) => drop(bind(bound, *index, &Type::anything())),
@@ -286,7 +284,7 @@ impl fmt::Display for Type {
     }
 }
 
-/// What cannot be the name of a field in expressions.
+/// The reserved words of CEL, which must be escaped as field names.
 pub(super) const RESERVED: [&str; 21] = [
     "true",
     "false",
@@ -311,12 +309,12 @@ pub(super) const RESERVED: [&str; 21] = [
     "while",
 ];
 
-/// Whether a name means something else in expressions.
+/// Whether the name is a reserved word.
 pub(crate) fn is_reserved(name: &str) -> bool {
     RESERVED.contains(&name)
 }
 
-/// The name in expressions of a member of that name; `None` if it has none.
+/// Escapes a JSON field name for CEL, as Kubernetes does; `None` if the field is not accessible.
 #[must_use]
 pub fn escaped(name: &str) -> Option<String> {
     if RESERVED.contains(&name) {

@@ -1,4 +1,4 @@
-//! The values of expressions. Parts of JSON documents are looked at where they stand.
+//! CEL values. Lists, maps and objects borrow from the JSON document instead of copying it.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -27,19 +27,19 @@ pub enum Value<'v> {
     Null,
     /// `true` or `false`
     Bool(bool),
-    /// A whole number.
+    /// A signed integer.
     Int(i64),
-    /// One without a sign.
+    /// An unsigned integer.
     Uint(u64),
     /// A floating-point number.
     Double(f64),
-    /// Text.
+    /// A string.
     Text(Arc<str>),
     /// Bytes.
     Bytes(Arc<[u8]>),
-    /// Nanoseconds.
+    /// A duration in nanoseconds.
     Duration(i64),
-    /// A point in time.
+    /// A timestamp.
     Timestamp(UtcTime),
     /// A type, by its name.
     Type(&'static str),
@@ -53,34 +53,34 @@ pub enum Value<'v> {
     JsonMap(&'v Map<String, Json>, &'v MapType),
     /// An object in a document.
     Object(&'v Map<String, Json>, &'v ObjectType),
-    /// A value, or none.
+    /// An optional.
     Optional(Option<Arc<Self>>),
-    /// An amount.
+    /// A quantity.
     Quantity(Quantity),
     /// A semantic version.
     Semver(Arc<Semver>),
-    /// An address on the web.
+    /// A URL.
     Url(Arc<Url>),
     /// An IP address.
     Ip(IpAddr),
-    /// A range of IP addresses.
+    /// A CIDR: address and prefix length.
     Cidr(IpAddr, u8),
-    /// A format of text, by its name.
+    /// A named string format.
     Format(&'static str),
-    /// An object that an expression made.
+    /// The value of an object literal.
     Made(Arc<Made<'v>>),
-    /// What is asked about what somebody may do.
+    /// The authorizer, or a step of an authorization check.
     Question(Question<'v>),
-    /// What was computed beforehand.
+    /// The `variables` of an admission policy.
     Computed(Arc<Computed<'v>>),
-    /// A regular expression that was compiled beforehand.
+    /// A regex literal, compiled with the expression.
     Pattern(CompiledPattern),
 }
 
-/// What was computed beforehand, by name: values, or why there are none.
+/// The evaluated variables of a policy by name, each a value or an error message.
 pub(crate) type Computed<'v> = BTreeMap<String, Result<Value<'v>, String>>;
 
-/// A regular expression that was compiled.
+/// A compiled regex.
 #[derive(Debug, Clone)]
 pub struct CompiledPattern(pub(super) Arc<Pattern>);
 
@@ -93,7 +93,8 @@ pub struct Url {
     pub(super) query: String,
 }
 
-/// What is said of a value that is not of its type, in the words of kube-apiserver's language.
+/// The error for JSON that does not match its type. It uses Go's type names, as kube-apiserver
+/// does.
 fn unexpected(expected: &Type, found: &Json) -> EvalError {
     let expected = match expected {
         Type::Bool => "bool",
@@ -122,11 +123,11 @@ fn unexpected(expected: &Type, found: &Json) -> EvalError {
 }
 
 impl<'v> Value<'v> {
-    /// A part of a document, seen by its type.
+    /// Converts JSON to a value of the declared type.
     ///
     /// # Errors
     ///
-    /// [`EvalError`] if it is no value of that type.
+    /// [`EvalError`] if the JSON does not match the type.
     pub fn of_json(json: &'v Json, value_type: &'v Type) -> Result<Self, EvalError> {
         Ok(match (value_type, json) {
             (_, Json::Null) => Self::Null,
@@ -188,7 +189,7 @@ impl<'v> Value<'v> {
     }
 
     pub(super) fn text(text: &str) -> Self {
-        // If it was too much, the next step says so.
+        // If this exceeds the step limit, the next step fails.
         let _counted = effort::copy(text.len());
         Self::Text(text.into())
     }
@@ -205,7 +206,7 @@ impl<'v> Value<'v> {
         Self::Optional(None)
     }
 
-    /// How large the value is, for what it costs to look at it.
+    /// The size of the value, for the runtime cost.
     pub(super) fn size(&self) -> u64 {
         let size = match self {
             Self::Text(text) => text.len(),
@@ -270,7 +271,7 @@ impl<'v> Value<'v> {
                 value.transpose().map_err(EvalError::message)
             }
             (Self::List(_) | Self::JsonList(..), _) => Err(EvalError::NoSuchOverload),
-            // What has no members has none of that name either; of deleted objects there is nothing.
+            // Other values have no fields. This includes the `null` of a deleted object.
             _ => Ok(None),
         }
     }

@@ -1,5 +1,5 @@
-//! Syntax errors in kube-apiserver's words. Its parser is generated from the same grammar, but what it
-//! expects after a whole operand is only what its rule goes on with, not every operator.
+//! Rewrites syntax errors to match kube-apiserver's. Its parser comes from the same grammar, but
+//! after a complete operand it lists only the token that continues the rule, not every operator.
 
 use ::cel::ParseError;
 
@@ -8,27 +8,27 @@ use ::cel::ParseError;
 pub(super) struct Problem {
     pub(super) line: usize,
     pub(super) column: usize,
-    /// What is told of what was read stands after what is told of its syntax.
+    /// Whether the error comes from building the tree. These sort after syntax errors.
     is_of_tree: bool,
     pub(super) text: String,
 }
 
 const SYNTAX: &str = "Syntax error: ";
-/// What only our parser tells.
+/// Errors that only our parser reports, which are dropped.
 const UNTOLD: [&str; 2] = ["Incomplete `", "No `"];
-/// Told of numbers where they begin: with their sign.
+/// kube-apiserver reports these at the sign of the number.
 const INVALID_INT: &str = "invalid int literal";
 const INVALID_DOUBLE: &str = "invalid double literal";
-/// Said of a field that has no name.
+/// The error for a field selection without a name.
 const NAMELESS: &str = "unsupported ident kind";
-/// Words that are literals, and so no names of fields.
+/// Keywords that are literals, and so cannot be field names.
 const LITERALS: [&str; 3] = ["true", "false", "null"];
-/// Macros that are told of in other words than the rest: they need an identifier.
+/// The macros that have their own message for an argument that is not an identifier.
 const IDENTIFYING: [&str; 2] = [".map", ".filter"];
 
-/// The errors as kube-apiserver words them, and in its order.
+/// The errors with kube-apiserver's messages, in its order.
 pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
-    // Brackets that are no tokens are not open, nor are those of which the end is missing.
+    // Brackets in skipped input, and those reported as unclosed, are blanked out of this copy.
     let mut read = text.to_owned();
     let mut problems = Vec::new();
     let is_told = |error: &&ParseError| !UNTOLD.iter().any(|untold| error.msg.starts_with(untold));
@@ -62,7 +62,7 @@ pub(super) fn reworded(text: &str, errors: &[ParseError]) -> Vec<Problem> {
     problems
 }
 
-/// Puts spaces where a part of a text was.
+/// Replaces a part of the text with spaces.
 fn blank(text: &mut String, start: usize, part: &str) {
     let range = start..start + part.len();
     if text.get(range.clone()) == Some(part) {
@@ -70,7 +70,7 @@ fn blank(text: &mut String, start: usize, part: &str) {
     }
 }
 
-/// An error after what was read before, if kube-apiserver has other words for it.
+/// kube-apiserver's message for an error, if it differs. `before` is the source up to the error.
 fn worded(before: &str, problem: &str) -> Option<String> {
     expected_next(before, problem)
         .or_else(|| literal_as_field(problem))
@@ -78,7 +78,7 @@ fn worded(before: &str, problem: &str) -> Option<String> {
         .or_else(|| unreadable(problem))
 }
 
-/// After a whole operand, the token with which the rule goes on.
+/// After a complete operand, expect only the token that continues the rule.
 fn expected_next(before: &str, problem: &str) -> Option<String> {
     let (what, expected) = problem.split_once(" expecting {")?;
     if !what.starts_with("Syntax error: mismatched input ") || !expected.contains("'=='") {
@@ -102,20 +102,20 @@ fn identifier_needed(before: &str, problem: &str) -> Option<String> {
     is_needed.then(|| "argument is not an identifier".to_owned())
 }
 
-/// The byte at which a character of a line stands.
+/// The byte offset of a line and column.
 fn offset(text: &str, line: usize, column: usize) -> usize {
     let before: usize = text.split_inclusive('\n').take(line - 1).map(str::len).sum();
     let rest = text.get(before..).unwrap_or_default();
     before + rest.char_indices().nth(column - 1).map_or(rest.len(), |(at, _)| at)
 }
 
-/// How far the name that is missing would be from what asks for it.
+/// The distance from the selection operator to where the missing name would be.
 fn nameless_width(after: &str) -> usize {
     let rest = after.trim_start_matches(['.', '?']).trim_start();
     after.chars().count() - rest.chars().count()
 }
 
-/// The bracket that was opened last, and is open still, and where it stands.
+/// The offset and the character of the innermost open bracket.
 fn innermost(text: &str) -> Option<(usize, char)> {
     let mut open = Vec::new();
     let mut quote = None;
@@ -140,7 +140,7 @@ fn literal_as_field(problem: &str) -> Option<String> {
     Some(format!("Syntax error: mismatched input '{word}' expecting IDENTIFIER"))
 }
 
-/// What is told of texts that cannot be read.
+/// kube-apiserver's message for an invalid string literal.
 fn unreadable(problem: &str) -> Option<String> {
     let (_, why) = problem.split_once(" literal: ")?;
     let words = match why {

@@ -1,4 +1,4 @@
-//! What senders may do.
+//! The Kubernetes authorizer library.
 
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ pub(super) fn resource<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     Ok(Value::Question(Question::Resource(asked.clone(), Arc::new(access))))
 }
 
-/// The question with one text more.
+/// A copy of a resource check with one more attribute set.
 fn narrowed<'v>(
     args: &[Value<'v>],
     place: for<'r> fn(&'r mut ResourceAccess) -> &'r mut String,

@@ -1,4 +1,4 @@
-//! From one type to another.
+//! Type conversions.
 
 use api::quote::go_float;
 
@@ -14,7 +14,7 @@ pub(super) fn type_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     args.first().map(|value| Value::Type(value.type_name())).ok_or(EvalError::NoSuchOverload)
 }
 
-/// What is said of text that is no value of a type.
+/// The error for a string that cannot be converted to the type.
 pub(super) fn unreadable(wanted: &str) -> EvalError {
     EvalError::message(format!("type conversion error from 'string' to '{wanted}'"))
 }

@@ -1,4 +1,4 @@
-//! Formats of text by their names.
+//! The Kubernetes format library: named string formats.
 
 use std::borrow::Cow;
 
@@ -54,7 +54,7 @@ formats! {
     date_time = "datetime";
 }
 
-/// The start of a name as a name.
+/// Masks the trailing dash of a name prefix, so that it can be validated as a name.
 fn completed(start: &str) -> String {
     match start.strip_suffix('-') {
         Some(rest) if !rest.is_empty() => {
@@ -65,10 +65,10 @@ fn completed(start: &str) -> String {
     }
 }
 
-/// Nothing if the text has the format, and what is wrong otherwise.
+/// `validate`: an empty optional if the string is valid, otherwise the list of errors.
 pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Format(name), Value::Text(text)] = args else { return mismatch() };
-    // The start of a name may end with a dash.
+    // A name prefix may end with a dash.
     let (name, text) = match name.strip_suffix("Prefix") {
         Some(name) => (name, Cow::Owned(completed(text))),
         None => (*name, Cow::Borrowed(&**text)),

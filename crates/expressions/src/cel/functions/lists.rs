@@ -1,4 +1,4 @@
-//! Lists.
+//! List functions.
 
 use std::cmp::Ordering;
 
@@ -131,7 +131,7 @@ pub(super) fn slice<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// How deep lists may be flattened.
+/// The depth limit of `flatten`.
 const FLATTEN_DEPTH_MAX: i64 = 64;
 
 pub(super) fn flatten<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -180,7 +180,7 @@ pub(super) fn sort<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     sorted(keyed).map(Value::list)
 }
 
-/// What it costs is paid before, by how many there will be.
+/// `lists.range`. The cost is charged before the call, by the item count.
 pub(super) fn range<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Int(count)] = args else { return mismatch() };
     bounded(usize::try_from(*count).unwrap_or(0))?;

@@ -1,5 +1,5 @@
-//! What the functions do. Arguments have been checked where their types were known; where they were
-//! not, other values are `no such overload`.
+//! The function library. Arguments of type `dyn` are not checked at compile time, so every function
+//! returns `no such overload` for values of the wrong type.
 
 mod authz;
 mod convert;
@@ -29,7 +29,7 @@ pub(super) use time::{duration, timestamp};
 
 type Evaluated<'v> = Result<Value<'v>, EvalError>;
 
-/// What `compareTo` says: -1, 0, or 1.
+/// The result of `compareTo`: -1, 0 or 1.
 fn sign_of(order: Ordering) -> Value<'static> {
     Value::Int(match order {
         Ordering::Less => -1,
@@ -42,18 +42,18 @@ fn mismatch<'v>() -> Evaluated<'v> {
     Err(EvalError::NoSuchOverload)
 }
 
-/// A value as `format` writes it; `None` for what it cannot write.
+/// A value as `format` prints it; `None` if it cannot be formatted.
 pub(super) fn text(value: &Value<'_>) -> Option<String> {
     text_format::plain(value).ok()
 }
 
-/// A value as text.
+/// A value as a string, for tests.
 #[cfg(test)]
 pub(super) fn shown(value: &Value<'_>) -> String {
     text_format::plain(value).unwrap_or_else(|_| format!("{value:?}"))
 }
 
-/// Signatures, separated by semicolons; the function; what it costs.
+/// Each row has signatures separated by semicolons, the implementation and the cost model.
 pub(super) const TABLE: &[(&str, Native, Model)] = &[
     ("_==_(A, A) bool", operators::equal, Model::Compare),
     ("_!=_(A, A) bool", operators::not_equal, Model::Compare),

@@ -1,4 +1,4 @@
-//! IP addresses and ranges of them.
+//! The Kubernetes IP and CIDR libraries.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -6,7 +6,7 @@ use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
 
-/// Reads an address; those of IPv4 inside IPv6, and those with a zone, are not taken.
+/// Parses an address. IPv4-mapped IPv6 addresses and zones are rejected.
 fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
     let address: IpAddr = text.parse().map_err(|_| {
         EvalError::message(format!("IP Address {text:?} parse error during conversion from string: ParseAddr({text:?}): unable to parse IP"))
@@ -37,7 +37,7 @@ fn width(address: IpAddr) -> u8 {
     if address.is_ipv4() { 32 } else { 128 }
 }
 
-/// The address with all bits after the first so many cleared.
+/// Clears all bits after the prefix length.
 fn mask(address: IpAddr, bits: u8) -> IpAddr {
     let bits = u32::from(bits);
     match address {

@@ -8,7 +8,8 @@ use crate::cel::eval::{EvalError, bounded};
 use crate::cel::list;
 use crate::cel::value::Value;
 
-/// Decided before its arguments are known; see `Expr::And`, `Expr::Or` and `Expr::Conditional`.
+/// A placeholder for short-circuiting operators; see `Expr::And`, `Expr::Or` and
+/// `Expr::Conditional`.
 pub(super) fn not_called<'v>(_: &[Value<'v>]) -> Evaluated<'v> {
     mismatch()
 }
@@ -27,8 +28,8 @@ pub(super) fn not_equal<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// Refuses an operand: its type is one that the operator does not know at all, or only the other
-/// operand is wrong.
+/// The error for bad operands. It differs by whether the operator is undefined for this operand's
+/// type, or only the other operand is wrong.
 fn refused<'v>(operator: &'static str, operand: &Value<'_>, knows: bool) -> Evaluated<'v> {
     let calls = matches!(operand, Value::Text(_) | Value::Duration(_) | Value::Timestamp(_));
     if knows || calls { mismatch() } else { Err(EvalError::NotApplicable(operator)) }
@@ -204,7 +205,7 @@ pub(super) fn among<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// The index of a list, which may be a number of another kind.
+/// A list index, which may be given as another numeric type.
 fn position(index: &Value<'_>) -> Option<i64> {
     match index {
         Value::Int(index) => Some(*index),

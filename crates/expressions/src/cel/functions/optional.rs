@@ -1,4 +1,4 @@
-//! Values that may not be there.
+//! Optional values.
 
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
@@ -71,7 +71,7 @@ pub(super) fn or<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// The values of those that have one.
+/// The values of the non-empty optionals in a list.
 pub(super) fn unwrap<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [list] = args else { return mismatch() };
     let mut values = Vec::new();

@@ -1,4 +1,4 @@
-//! Amounts, such as `100m` or `1Gi`.
+//! The Kubernetes quantity library, for values such as `100m` or `1Gi`.
 
 use std::cmp::Ordering;
 
@@ -52,7 +52,7 @@ pub(super) fn sign<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// Two amounts; the second may be a whole number.
+/// Two quantity arguments; the second may be an integer.
 fn pair(args: &[Value<'_>]) -> Result<(Quantity, Quantity), EvalError> {
     match args {
         [Value::Quantity(left), Value::Quantity(right)] => Ok((*left, *right)),

@@ -1,4 +1,4 @@
-//! Regular expressions. Those that are written out were compiled with the expression.
+//! The regex functions. Literal patterns are compiled with the expression, others on evaluation.
 
 use std::cell::RefCell;
 use std::collections::btree_map::{BTreeMap, Entry};
@@ -10,18 +10,18 @@ use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
 use crate::pattern::{COMPILED_BYTES_MAX, Pattern};
 
-/// Within so many bytes an expression is compiled, one try after the other; each try is paid for.
+/// The size limits tried in turn when a pattern is compiled on evaluation. Each try is charged.
 const TRIES_BYTES: [usize; 3] =
     [COMPILED_BYTES_MAX / 64, COMPILED_BYTES_MAX / 8, COMPILED_BYTES_MAX];
-/// The steps that it takes to read a byte of an expression.
+/// The steps charged for parsing one byte of a pattern.
 const BYTE_STEPS: usize = 200;
 
 thread_local! {
-    /// What this evaluation has compiled: a rule mostly tries few expressions on many texts.
+    /// The patterns compiled in this evaluation: a rule usually tries few patterns on many strings.
     static COMPILED: RefCell<BTreeMap<Arc<str>, Arc<Pattern>>> = RefCell::default();
 }
 
-/// To be called when an evaluation is over.
+/// Clears the pattern cache. Call it when an evaluation ends.
 pub(in crate::cel) fn forget_patterns() {
     COMPILED.with_borrow_mut(BTreeMap::clear);
 }

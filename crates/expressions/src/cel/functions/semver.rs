@@ -7,7 +7,7 @@ use super::{Evaluated, mismatch, sign_of};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
 
-/// A version; what is said of its build does not count when versions are compared.
+/// A semantic version. Build metadata is ignored in comparisons.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Semver {
     major: u64,
@@ -16,14 +16,14 @@ pub struct Semver {
     stage: Stage,
 }
 
-/// A version that is yet to come is less than the version itself.
+/// A pre-release sorts before its release.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Stage {
     Before(Vec<Identifier>),
     Released,
 }
 
-/// Numbers are less than words.
+/// Numeric identifiers sort before alphanumeric ones.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 enum Identifier {
     Number(u64),
@@ -50,7 +50,7 @@ fn digits(text: &str) -> Result<u64, String> {
     })
 }
 
-/// Reads the number that the version has at `place`, such as `minor`.
+/// Parses the component named `place`, such as `minor`.
 fn component(text: &str, place: &str) -> Result<u64, String> {
     if !is_number(text) {
         return Err(format!("Invalid character(s) found in {place} number {text:?}"));
@@ -123,7 +123,7 @@ impl Semver {
         Ok(Self { major, minor, patch, stage })
     }
 
-    /// Reads `v1` and `01.2` as well.
+    /// Parses with normalization, which also accepts `v1` and `01.2`.
     fn parse_loosely(text: &str) -> Result<Self, String> {
         let text = text.strip_prefix('v').unwrap_or(text);
         let mut parts: Vec<String> = text.splitn(3, '.').map(without_leading_zeros).collect();
@@ -145,7 +145,7 @@ fn without_leading_zeros(text: &str) -> String {
     if text.len() > 1 { shorter.to_owned() } else { text.to_owned() }
 }
 
-/// Reads the text, loosely if that is asked for.
+/// Parses the argument, with normalization if the call asks for it.
 fn read(args: &[Value<'_>]) -> Result<Result<Semver, String>, EvalError> {
     match args {
         [Value::Text(text)] | [Value::Text(text), Value::Bool(false)] => Ok(Semver::parse(text)),

@@ -1,4 +1,4 @@
-//! Text. Places in it are counted in characters.
+//! String functions. Indexes count code points, not bytes.
 
 use super::{Evaluated, mismatch};
 use crate::cel::effort;
@@ -27,7 +27,7 @@ pub(super) fn ends_with<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// The byte at which a character begins; the end of the text counts as one.
+/// The byte offset of a code point index; the end of the string is a valid index.
 fn offset(text: &str, index: i64) -> Result<usize, EvalError> {
     let position = usize::try_from(index).ok();
     let mut places = text.char_indices().map(|(at, _)| at).chain([text.len()]);
@@ -51,7 +51,7 @@ pub(super) fn index_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Text(text), Value::Text(part)] => Ok(Value::Int(index(text, text.find(&**part)))),
         [Value::Text(text), Value::Text(part), Value::Int(from)] => {
-            // There is nothing to find behind the end.
+            // A search that starts past the end finds nothing.
             let length = i64::try_from(text.chars().count()).unwrap_or(i64::MAX);
             let from = offset(text, (*from).min(length))?;
             let found = text.get(from..).and_then(|rest| rest.find(&**part));
@@ -177,7 +177,7 @@ pub(super) fn quote<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-/// A key as a step of a JSON pointer.
+/// `jsonpatch.escapeKey`: escapes a key for use in a JSON pointer.
 pub(super) fn escape_key<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Text(key)] => Ok(Value::text(&key.replace('~', "~0").replace('/', "~1"))),

@@ -1,4 +1,4 @@
-//! `format`: text with values in it.
+//! The string function `format`.
 
 use api::quote::go_float;
 
@@ -7,7 +7,7 @@ use crate::cel::effort;
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::value::Value;
 
-/// How many digits after the point may be asked for.
+/// The largest precision that a clause may ask for.
 const PRECISION_MAX: usize = 100;
 
 pub(super) fn format<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -108,7 +108,7 @@ fn scientific(number: f64, precision: usize) -> String {
     format!("{digits}×10{sign}{raised}")
 }
 
-/// A value inside a list or a map: text in quotes.
+/// Formats a value nested in a list or a map, where strings are quoted.
 fn inner(value: &Value<'_>) -> Result<String, EvalError> {
     match value {
         Value::Text(text) => Ok(format!("\"{text}\"")),

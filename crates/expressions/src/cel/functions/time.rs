@@ -1,4 +1,4 @@
-//! Points in time and spans of it.
+//! Timestamp and duration functions.
 
 use api::time::{UtcTime, parse_go_duration};
 use jiff::civil::DateTime;
@@ -41,18 +41,18 @@ fn overflow() -> EvalError {
     EvalError::message("timestamp overflow")
 }
 
-/// Years begin with 1.
+/// Rejects timestamps before the year 1.
 fn in_range<'v>(moment: UtcTime) -> Evaluated<'v> {
     let is_known = moment.unix_seconds() >= SECOND_MIN;
     if is_known { Ok(Value::Timestamp(moment)) } else { Err(overflow()) }
 }
 
-/// A moment as clocks show it, in UTC or in the zone that is named.
+/// The civil time of a timestamp, in UTC or in the given time zone.
 fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     match args {
         [Value::Timestamp(moment)] => Ok(moment.civil()),
         [Value::Timestamp(moment), Value::Text(zone)] => {
-            // Zones have no rules of their own for the last day of the year 9999.
+            // jiff's timestamps end shortly before the year 9999 does; use the last known offset.
             let known = Timestamp::from_second(moment.unix_seconds()).unwrap_or(Timestamp::MAX);
             let offset = time_zone(zone)?.to_offset(known).seconds();
             let local = moment.checked_add(SignedDuration::from_secs(offset.into()));
@@ -87,27 +87,27 @@ pub(super) fn full_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.year().into())
 }
 
-/// From 0.
+/// Zero-based.
 pub(super) fn month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.month()) - 1)
 }
 
-/// From 1.
+/// The day of the month, one-based.
 pub(super) fn date<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.day().into())
 }
 
-/// From 0.
+/// Zero-based.
 pub(super) fn day_of_month<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.day()) - 1)
 }
 
-/// From 0.
+/// Zero-based.
 pub(super) fn day_of_year<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| i64::from(shown.day_of_year()) - 1)
 }
 
-/// From 0, which is Sunday.
+/// Zero-based, starting on Sunday.
 pub(super) fn day_of_week<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |shown| shown.weekday().to_sunday_zero_offset().into())
 }

@@ -1,4 +1,4 @@
-//! Addresses on the web.
+//! The Kubernetes URL library.
 
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ pub(super) fn host<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     part(args, |url| &url.host)
 }
 
-/// The host without its port, and the port; addresses in brackets lose them.
+/// Splits a host into hostname and port, stripping the brackets of an IPv6 address.
 fn split(host: &str) -> (&str, &str) {
     if let Some(rest) = host.strip_prefix('[') {
         let (name, after) = rest.split_once(']').unwrap_or((rest, ""));
