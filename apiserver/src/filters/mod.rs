@@ -1,4 +1,5 @@
-//! The life of a request. Read this first.
+//! The filter chain that every request passes: deadline, authentication, impersonation, API
+//! Priority and Fairness, authorization, and then its handler. Start reading at `process`.
 
 mod answered;
 
@@ -9,7 +10,7 @@ use std::time::Duration;
 
 use api::status::Status;
 use auth::authenticate::{Credentials, Outcome, bearer_token};
-use auth::authorize::{Attributes, Authorizer as _, Forbidden};
+use auth::authorize::Attributes;
 use auth::impersonate::{impersonate, requested_user, strip_headers};
 use auth::request_info::{RequestInfo, RequestInfoError};
 use auth::user::UNAUTHENTICATED_GROUP;
@@ -30,13 +31,13 @@ use crate::flow_state::Seats;
 use crate::handlers::{self, Route, route};
 use crate::metrics::{Endpoint, Filter};
 use crate::options::duration;
-use crate::request::{Acting, Authorized, Bounded, Received, Record};
+use crate::request::{Admitted, Authenticated, Authorized, Received, Record, WithDeadline};
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
 use crate::transport::{Arriving, Connection, ConnectionInfo, header_text};
 use crate::{long_work, nonresource};
 
-/// What the audit log says of authorization.
+/// The audit annotations of authorization.
 const DECISION: &str = "authorization.k8s.io/decision";
 const REASON: &str = "authorization.k8s.io/reason";
 /// How the media types of server-side apply begin.
@@ -98,7 +99,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     response
 }
 
-/// Ends some connections of many streams, so that their clients spread over all servers there are.
+/// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
 fn end_connection_by_chance(server: &Server, received: &Received) {
     let chance = server.goaway_chance;
     if chance > 0.0 && received.parts.version == Version::HTTP_2 && fraction() < chance {
@@ -114,15 +115,16 @@ fn fraction() -> f64 {
 
 /// From the first to the last phase, in order.
 async fn process(server: &Arc<Server>, received: Received) -> Result<Reply, Failure> {
-    let (bounded, _running) = bound(server, received)?;
-    let (deadline, record) = (bounded.deadline, Arc::clone(&bounded.received.record));
-    let (route, endpoint) = destination(server, &bounded);
+    let (request, _running) = set_deadline(server, received)?;
+    let (deadline, record) = (request.deadline, Arc::clone(&request.received.record));
+    let (route, endpoint) = destination(server, &request);
     let rest = pin!(async {
         let mut phases = Stopwatch::start();
-        let acting = authenticate(server, bounded, &mut phases).await?;
-        let acting = act_as(server, acting, &mut phases)?;
-        let seats = admit(server, &acting, &endpoint, &mut phases).await?;
-        let authorized = authorize(server, Authorized::new(acting, seats), &mut phases)?;
+        let authenticated = authenticate(server, request, &mut phases).await?;
+        let authenticated = apply_impersonation(server, authenticated, &mut phases)?;
+        let seats = admit(server, &authenticated, &endpoint, &mut phases).await?;
+        let admitted = Admitted::new(authenticated, seats);
+        let authorized = authorize(server, admitted, &mut phases)?;
         dispatch(server, authorized, route, &endpoint).await
     });
     let late = || {
@@ -158,8 +160,8 @@ impl Stopwatch {
 }
 
 /// Where the request leads, and what it counts as.
-fn destination(server: &Server, bounded: &Bounded) -> (Route, Arc<Endpoint>) {
-    let Bounded { received, info, .. } = bounded;
+fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
+    let WithDeadline { received, info, .. } = request;
     let route = route(&server.catalog.peek().resources, &info.path);
     let is_apply = header_text(&received.parts.headers, &CONTENT_TYPE).starts_with(APPLY);
     let endpoint = Endpoint::of(info, &received.query, is_apply, route.metrics_target());
@@ -172,8 +174,11 @@ fn answered_as(record: &Record, endpoint: &Arc<Endpoint>) {
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
 
-/// What the request asks for, and until when it may take.
-fn bound(server: &Server, received: Received) -> Result<(Bounded, Option<Running>), Failure> {
+/// Resolves the request's `RequestInfo` and sets its deadline.
+fn set_deadline(
+    server: &Server,
+    received: Received,
+) -> Result<(WithDeadline, Option<Running>), Failure> {
     let uri = &received.parts.uri;
     let method = received.parts.method.as_str();
     let info = RequestInfo::resolve(method, uri.path(), uri.query()).map_err(|error| {
@@ -194,10 +199,10 @@ fn bound(server: &Server, received: Received) -> Result<(Bounded, Option<Running
         });
         Some(received.at + allotted?)
     };
-    Ok((Bounded { received, info: Arc::new(info), deadline }, running))
+    Ok((WithDeadline { received, info: Arc::new(info), deadline }, running))
 }
 
-/// Takes the request in, unless the server is about to end.
+/// Counts the request as running, or rejects it during shutdown.
 fn enter(
     server: &Server,
     received: &Received,
@@ -222,7 +227,7 @@ fn undetermined(error: &RequestInfoError) -> Failure {
     }
 }
 
-/// How long a request may take by its own word, up to the server's limit.
+/// The request's `timeout` parameter, capped at the server's limit.
 fn allotted(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
     let asked = duration::parse(asked).map_err(|why| {
@@ -232,18 +237,18 @@ fn allotted(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     Ok(if usable { asked.length.min(limit) } else { limit })
 }
 
-/// Who sends the request. Credentials go no further than this.
+/// Authenticates the request and strips its credentials.
 async fn authenticate(
     server: &Server,
-    mut bounded: Bounded,
+    mut request: WithDeadline,
     phases: &mut Stopwatch,
-) -> Result<Acting, Failure> {
-    let Received { record, connection, parts, .. } = &mut bounded.received;
+) -> Result<Authenticated, Failure> {
+    let Received { record, connection, parts, .. } = &mut request.received;
     let authenticator = &server.access.authenticator;
     let now = server.clock.timestamp().unix_seconds();
     let certificate = connection.certificate.as_ref().map(|shown| shown.at(now));
     let credentials =
-        Credentials { headers: &parts.headers, path: &bounded.info.path, certificate };
+        Credentials { headers: &parts.headers, path: &request.info.path, certificate };
     let mut found = authenticator.authenticate(&credentials, now);
     if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(token) = bearer_token(&parts.headers)
@@ -262,65 +267,69 @@ async fn authenticate(
     let user = match user {
         Ok(user) => user,
         Err(why) => {
-            tracing::debug!(%why, audit_id = bounded.received.record.audit_id, "unauthenticated");
+            tracing::debug!(%why, audit_id = request.received.record.audit_id, "unauthenticated");
             if let Some(audit) = &server.audit {
-                audit.begin_rejected(&bounded.received.audited(&bounded.info));
+                audit.begin_rejected(&request.received.audited(&request.info));
             }
             return Err(Status::unauthorized().into());
         }
     };
     if user.is_in(UNAUTHENTICATED_GROUP) && parts.version == Version::HTTP_2 {
-        // Nobody in particular does not get to keep a connection of many streams.
+        // An anonymous user may not keep an HTTP/2 connection open.
         connection.close();
     }
     if let Some(audit) = &server.audit {
-        let begun = Box::pin(audit.begin(bounded.received.audited(&bounded.info), &user)).await;
+        let begun = Box::pin(audit.begin(request.received.audited(&request.info), &user)).await;
         begun.map_err(|NotStored| {
-            let uri = go_quote(&bounded.received.parts.uri.to_string());
+            let uri = go_quote(&request.received.parts.uri.to_string());
             let text = format!("Internal Server Error: {uri}: failed to store audit event\n");
             Failure::Text { code: 500, text }
         })?;
     }
-    Ok(Acting { bounded, user })
+    Ok(Authenticated { request, user })
 }
 
-/// On whose behalf the request acts.
-fn act_as(server: &Server, acting: Acting, phases: &mut Stopwatch) -> Result<Acting, Failure> {
-    let Acting { mut bounded, mut user } = acting;
-    let headers = &mut bounded.received.parts.headers;
+/// Replaces the user by the one in the `Impersonate-*` headers, if that is permitted.
+fn apply_impersonation(
+    server: &Server,
+    authenticated: Authenticated,
+    phases: &mut Stopwatch,
+) -> Result<Authenticated, Failure> {
+    let Authenticated { mut request, mut user } = authenticated;
+    let headers = &mut request.received.parts.headers;
     let wanted = requested_user(headers)
         .map_err(|error| Failure::Forbidden(Box::new(Status::bad_request(error.to_string()))))?;
     let impersonates = wanted.is_some();
     if let Some(wanted) = wanted {
         let Access { authorizer, impersonation, .. } = &server.access;
-        let attributes = Attributes::of_request(&user, &bounded.info);
+        let attributes = Attributes::of_request(&user, &request.info);
         let found = impersonate(authorizer, *impersonation, &attributes, &wanted)?;
         user = Arc::new(found.user);
         strip_headers(headers);
-        bounded.received.record.audit.impersonate(&user, found.constraint);
+        request.received.record.audit.impersonate(&user, found.constraint);
     }
     let took = phases.lap();
     if impersonates {
-        bounded.received.record.audit.took(Part::Impersonation, took);
+        request.received.record.audit.took(Part::Impersonation, took);
     }
     server.metrics.requests.passed(Filter::Impersonation, took);
     // Set once, here.
-    let _first = bounded.received.record.user.set(Arc::clone(&user));
-    Ok(Acting { bounded, user })
+    let _first = request.received.record.user.set(Arc::clone(&user));
+    Ok(Authenticated { request, user })
 }
 
 /// Waits until the request may run.
 async fn admit(
     server: &Server,
-    acting: &Acting,
+    authenticated: &Authenticated,
     endpoint: &Arc<Endpoint>,
     phases: &mut Stopwatch,
 ) -> Result<Seats, Failure> {
     let waiting = server.metrics.requests.waiting(endpoint);
-    let admitted = server.flow_control.admit(applicant(acting, phases.0)).await;
+    let admitted = server.flow_control.admit(applicant(authenticated, phases.0)).await;
     waiting.end();
     let took = phases.lap();
-    let record = &acting.bounded.received.record;
+    let record = &authenticated.request.received.record;
     if let Some(turn) = record.turn.get() {
         record.audit.took(Part::ApfQueueWait, turn.waited);
     }
@@ -332,41 +341,40 @@ async fn admit(
 }
 
 /// The request as flow control looks at it.
-fn applicant(acting: &Acting, now: Instant) -> Applicant<'_> {
-    let Acting { bounded, user } = acting;
+fn applicant(authenticated: &Authenticated, now: Instant) -> Applicant<'_> {
+    let Authenticated { request, user } = authenticated;
     Applicant {
-        info: &bounded.info,
-        query: bounded.received.parts.uri.query().unwrap_or_default(),
+        info: &request.info,
+        query: request.received.parts.uri.query().unwrap_or_default(),
         user,
-        record: &bounded.received.record,
-        last: &bounded.received.connection.last_request,
-        received: bounded.received.at.into_std(),
+        record: &request.received.record,
+        last: &request.received.connection.last_request,
+        received: request.received.at.into_std(),
         now: now.into_std(),
-        deadline: bounded.deadline.map(Instant::into_std),
+        deadline: request.deadline.map(Instant::into_std),
     }
 }
 
-/// Whether the user may do what the request asks for.
+/// Authorizes the request, and records the decision in the metrics and the audit log.
 fn authorize(
     server: &Server,
-    request: Authorized,
+    request: Admitted,
     phases: &mut Stopwatch,
 ) -> Result<Authorized, Failure> {
-    let attributes = Attributes::of_request(&request.user, &request.info);
-    let authorization = server.access.authorizer.authorize(&attributes);
-    let (took, allowed) = (phases.lap(), authorization.is_allowed());
-    server.metrics.requests.authorized(allowed, took);
-    request.record.audit.took(Part::Authorization, took);
-    request.record.annotate(DECISION, if allowed { "allow" } else { "forbid" });
-    request.record.annotate(REASON, &*authorization.reason);
-    if !allowed {
-        return Err(Forbidden::new(&attributes, &authorization.reason).into());
-    }
-    server.metrics.requests.passed(Filter::Authorization, took);
-    Ok(request)
+    let authorized = request.authorize(&server.access.authorizer, |record, authorization| {
+        let (took, allowed) = (phases.lap(), authorization.is_allowed());
+        server.metrics.requests.authorized(allowed, took);
+        record.audit.took(Part::Authorization, took);
+        record.annotate(DECISION, if allowed { "allow" } else { "forbid" });
+        record.annotate(REASON, &*authorization.reason);
+        if allowed {
+            server.metrics.requests.passed(Filter::Authorization, took);
+        }
+    });
+    Ok(authorized?)
 }
 
-/// Hands the request to whoever answers its path.
+/// Calls the handler of the route.
 async fn dispatch(
     server: &Arc<Server>,
     request: Authorized,

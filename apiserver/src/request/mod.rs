@@ -1,6 +1,7 @@
 //! A request on its way through the server. Each phase is a type of its own, made only from the
 //! one before it, so that the order of the phases is checked by the compiler.
 
+mod authorization;
 mod body;
 pub mod query;
 mod record;
@@ -23,8 +24,12 @@ use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
 use query::Query;
 
+use authorization::Allowed;
 pub use body::{BODY_BYTES_MAX, RequestBody, read_body};
 pub use record::Record;
+
+#[doc(hidden)]
+pub use self::{Authenticated as Acting, WithDeadline as Bounded};
 
 pub use crate::flow_state::Turn;
 pub use crate::transport::header_text;
@@ -67,21 +72,31 @@ impl Received {
     }
 }
 
-/// A request of which it is known what it asks for, and until when it may take.
-pub struct Bounded {
+/// A request whose `RequestInfo` is resolved and whose deadline is set.
+pub struct WithDeadline {
     pub(crate) received: Received,
     pub(crate) info: Arc<RequestInfo>,
     /// `None` for requests that may take as long as they like.
     pub(crate) deadline: Option<Instant>,
 }
 
-/// A request whose sender is known, and on whose behalf it acts.
-pub struct Acting {
-    pub(crate) bounded: Bounded,
+/// A request whose user is known; after impersonation, the impersonated user.
+pub struct Authenticated {
+    pub(crate) request: WithDeadline,
     pub(crate) user: Arc<User>,
 }
 
-/// A request that has its seats, and may do what it asks for.
+/// A request that flow control has let in. It holds its seats and is not yet authorized.
+pub(crate) struct Admitted(Authenticated);
+
+impl Admitted {
+    pub(crate) fn new(request: Authenticated, seats: Seats) -> Self {
+        *request.request.received.record.seats.lock() = seats;
+        Self(request)
+    }
+}
+
+/// A request that holds its seats and that the authorizer has allowed. Handlers take nothing else.
 pub struct Authorized {
     /// What is noted about it.
     pub record: Arc<Record>,
@@ -96,15 +111,15 @@ pub struct Authorized {
     pub(crate) body: RequestBody,
     pub(crate) deadline: Option<Instant>,
     pub(crate) connection: Arc<ConnectionInfo>,
+    _proof: Allowed,
 }
 
 impl Authorized {
-    pub(crate) fn new(acting: Acting, seats: Seats) -> Self {
-        let Acting { bounded, user } = acting;
-        let Bounded { received, info, deadline } = bounded;
+    fn new(admitted: Admitted, proof: Allowed) -> Self {
+        let Admitted(Authenticated { request, user }) = admitted;
+        let WithDeadline { received, info, deadline } = request;
         let Received { record, connection, parts, query, body, .. } = received;
-        *record.seats.lock() = seats;
-        Self { record, parts, query, info, user, body, deadline, connection }
+        Self { record, parts, query, info, user, body, deadline, connection, _proof: proof }
     }
 
     /// A header as text; empty if it is absent or no text.
