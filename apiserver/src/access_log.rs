@@ -1,8 +1,10 @@
-//! One line of log for each request.
+//! The tracing span and the log line of each request. Both exist from `-v=2` on.
 
 use axum::body::Body;
 use http::Response;
 use tokio::time::Instant;
+use tracing::Span;
+use tracing::field::Empty;
 
 use crate::audit::Part;
 use crate::request::{Received, Record};
@@ -21,6 +23,18 @@ pub(crate) struct AccessLog {
 /// As much of a text as fits in a line.
 fn start_of(text: &str) -> &str {
     &text[..text.floor_char_boundary(LOGGED_BYTES_MAX)]
+}
+
+/// The span around a request's filters and handler; the filters fill in `verb` and `user`. Below
+/// the debug level it is disabled, and no field is evaluated.
+pub(crate) fn span(received: &Received) -> Span {
+    tracing::debug_span!(
+        "request",
+        audit_id = start_of(&received.record.audit_id),
+        path = received.parts.uri.path(),
+        verb = Empty,
+        user = Empty,
+    )
 }
 
 impl AccessLog {

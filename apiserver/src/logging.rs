@@ -32,7 +32,9 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
         .with_writer(move || LineWriter(format));
     let subscriber: Box<dyn Subscriber + Send + Sync> = match format {
         LoggingFormat::Text => Box::new(lines.finish()),
-        LoggingFormat::Json => Box::new(lines.json().flatten_event(true).finish()),
+        LoggingFormat::Json => {
+            Box::new(lines.json().flatten_event(true).with_span_list(false).finish())
+        }
     };
     // Only a test that starts two servers in one process sets it twice.
     drop(tracing::subscriber::set_global_default(subscriber));

@@ -19,11 +19,12 @@ use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{Request, Response, Version};
 use tokio::time::Instant;
+use tracing::{Instrument as _, Span};
 use validation::text::go_quote;
 
 use self::answered::{count, give_seats_back, tell};
 use crate::access::Access;
-use crate::access_log::AccessLog;
+use crate::access_log::{self, AccessLog};
 use crate::audit::{Ending, NotStored, Part, Trail};
 use crate::draining::Running;
 use crate::flow_control::Applicant;
@@ -72,7 +73,11 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     let log = AccessLog::of(&received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
     end_connection_by_chance(server, &received);
-    let outcome = AssertUnwindSafe(pin!(process(server, received))).catch_unwind().await;
+    let span = access_log::span(&received);
+    let outcome = AssertUnwindSafe(pin!(process(server, received, &span)))
+        .catch_unwind()
+        .instrument(span.clone())
+        .await;
     let ending = trail.is_some().then(|| match &outcome {
         Ok(outcome) => Ending::of(outcome, &record.audit),
         Err(panic) => Ending::of_panic(&**panic),
@@ -114,14 +119,16 @@ fn fraction() -> f64 {
 }
 
 /// From the first to the last phase, in order.
-async fn process(server: &Arc<Server>, received: Received) -> Result<Reply, Failure> {
+async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Result<Reply, Failure> {
     let (request, _running) = set_deadline(server, received)?;
+    span.record("verb", request.info.verb.as_str());
     let (deadline, record) = (request.deadline, Arc::clone(&request.received.record));
     let (route, endpoint) = destination(server, &request);
     let rest = pin!(async {
         let mut phases = Stopwatch::start();
         let authenticated = authenticate(server, request, &mut phases).await?;
         let authenticated = apply_impersonation(server, authenticated, &mut phases)?;
+        span.record("user", authenticated.user.name.as_str());
         let seats = admit(server, &authenticated, &endpoint, &mut phases).await?;
         let admitted = Admitted::new(authenticated, seats);
         let authorized = authorize(server, admitted, &mut phases)?;
