@@ -388,7 +388,6 @@ async fn dispatch(
     route: Route,
     endpoint: &Arc<Endpoint>,
 ) -> Result<Reply, Failure> {
-    let info = Arc::clone(&request.info);
     answered_as(&request.record, endpoint);
     match route {
         Route::Objects(place) => {
@@ -405,6 +404,6 @@ async fn dispatch(
             nonresource::group_version(server, &request, &group, &version)
         }
         Route::Group(group) => nonresource::group(server, &request, &group),
-        Route::Other => Box::pin(nonresource::serve(server, request, &info.path)).await,
+        Route::Other => Box::pin(nonresource::serve(server, request)).await,
     }
 }

@@ -29,18 +29,7 @@ pub(crate) enum Endpoint {
 }
 
 impl Endpoint {
-    /// The endpoint of a path, and the check behind it.
-    pub(crate) fn find(path: &str) -> Option<(Self, &str)> {
-        [Self::Healthz, Self::Livez, Self::Readyz].into_iter().find_map(|endpoint| {
-            let rest = path.strip_prefix('/')?.strip_prefix(endpoint.name())?;
-            match rest.strip_prefix('/') {
-                // Of a check without a name nobody knows.
-                Some("") => None,
-                Some(check) => Some((endpoint, check)),
-                None => rest.is_empty().then_some((endpoint, "")),
-            }
-        })
-    }
+    pub(crate) const ALL: [Self; 3] = [Self::Healthz, Self::Livez, Self::Readyz];
 
     pub(crate) fn name(self) -> &'static str {
         match self {
@@ -206,16 +195,6 @@ impl Health {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn checks_are_paths_behind_their_endpoint() {
-        assert_eq!(Endpoint::find("/livez"), Some((Endpoint::Livez, "")));
-        assert_eq!(
-            Endpoint::find("/readyz/poststarthook/rbac/bootstrap-roles"),
-            Some((Endpoint::Readyz, "poststarthook/rbac/bootstrap-roles"))
-        );
-        assert_eq!(Endpoint::find("/healthzz"), None);
-    }
 
     #[test]
     fn readiness_ends_with_shutdown() {

@@ -15,12 +15,12 @@ use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
 use openapi::{discovery, recorded};
 use serde_json::{Value, json};
 
-use super::health::{Endpoint, Health};
 use super::openapi::OpenApi;
 use crate::access::TokenKeys;
 use crate::codec::accept::Accepted;
 use crate::codec::{MediaType, json};
 use crate::handlers::{Review, components};
+use crate::health::{Endpoint, Health};
 use crate::reply::{self, Reply};
 use crate::request::Authorized;
 use crate::resources::custom::version_order;

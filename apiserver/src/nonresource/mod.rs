@@ -4,6 +4,7 @@ mod aggregated;
 mod documents;
 mod file;
 mod openapi;
+mod router;
 
 use std::sync::Arc;
 
@@ -14,7 +15,6 @@ use serde_json::Value;
 use crate::codec::accept::{self, Accepted};
 use crate::codec::json;
 use crate::handlers::check_accept;
-use crate::health::{self, Probed};
 use crate::request::Authorized;
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
@@ -23,75 +23,56 @@ use crate::state::Server;
 pub use crate::health::Health;
 pub(crate) use documents::build_info;
 pub use documents::{AboutServer, Documents};
+pub(crate) use router::serve;
 
 const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
 
 const DOCUMENT_TYPES: [&str; 3] =
     ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
 
-/// Answers a path that leads to no objects.
-pub(crate) async fn serve(
-    server: &Arc<Server>,
-    request: Authorized,
-    path: &str,
-) -> Result<Reply, Failure> {
-    let served = server.served();
-    let documents = &served.documents;
-    // Some of kube-apiserver's routes are looked for without the slashes at the end.
-    let without_slashes = path.trim_end_matches('/');
-    match path {
-        "/" | "/index.html" => {
-            request.record.audit.hide_response();
-            Ok(Reply::Json {
-                code: 200,
-                text: json::to_vec(&documents.root(&server.health)).into(),
-                accepted: Accepted { pretty: true, ..Accepted::JSON },
-            })
-        }
-        _ if without_slashes == "/api" => {
-            check_document(&request)?;
-            discovery(&request, documents.core_versions(), documents.core_groups())
-        }
-        "/apis" | "/apis/" => discovery(&request, documents.groups(), documents.all_groups()),
-        _ if without_slashes == "/version" => version(&request),
-        _ if path.starts_with("/version/") => Err(Status::unknown_resource().into()),
-        "/metrics" => {
-            server.metrics.note_tasks(&server.runtimes);
-            Ok(metrics(server, &request, server.metrics.text()))
-        }
-        "/metrics/slis" => {
-            let start_seconds = server.metrics.start_seconds();
-            Ok(metrics(server, &request, server.health.indicators.text(start_seconds)))
-        }
-        "/openapi/v2" => documents.openapi.v2(&request, server.clock.timestamp()).await,
-        "/openapi/v3" => documents.openapi.v3_index(&request, server.clock.timestamp()).await,
-        _ if without_slashes == "/openid/v1/jwks" => {
-            get_only(&request)?;
-            check_accept(&request, &["application/jwk-set+json"])?;
-            Ok(documents.json_web_keys())
-        }
-        _ if without_slashes == "/.well-known/openid-configuration" => {
-            get_only(&request)?;
-            check_accept(&request, &["application/json"])?;
-            Ok(documents.openid_configuration())
-        }
-        _ => {
-            if let Some(key) = path.strip_prefix("/openapi/v3/") {
-                return documents.openapi.v3(&request, key, server.clock.timestamp()).await;
-            }
-            if let Some(name) = path.strip_prefix("/debug/api_priority_and_fairness/") {
-                return Ok(dump(server, &request, name));
-            }
-            match health::Endpoint::find(path) {
-                Some((endpoint, check)) => {
-                    let probed = Probed { storage: &*server.backend, draining: &server.draining };
-                    Ok(server.health.answer(probed, &request, endpoint, check))
-                }
-                None => aggregated::answer(server, &request, path)
-                    .unwrap_or_else(|| Ok(Reply::not_found())),
-            }
-        }
-    }
+fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    request.record.audit.hide_response();
+    Ok(Reply::Json {
+        code: 200,
+        text: json::to_vec(&server.served().documents.root(&server.health)).into(),
+        accepted: Accepted { pretty: true, ..Accepted::JSON },
+    })
+}
+
+fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &DOCUMENT_TYPES)?;
+    let documents = &server.served().documents;
+    discovery(request, documents.core_versions(), documents.core_groups())
+}
+
+fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    let documents = &server.served().documents;
+    discovery(request, documents.groups(), documents.all_groups())
+}
+
+fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &["application/jwk-set+json"])?;
+    Ok(server.served().documents.json_web_keys())
+}
+
+fn openid_configuration(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &["application/json"])?;
+    Ok(server.served().documents.openid_configuration())
+}
+
+fn server_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    server.metrics.note_tasks(&server.runtimes);
+    Ok(metrics(server, request, server.metrics.text()))
+}
+
+fn health_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
+}
+
+/// A path without a route: one of an aggregated API, or else 404.
+fn unrouted(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    aggregated::answer(server, request, &request.info.path)
+        .unwrap_or_else(|| Ok(Reply::not_found()))
 }
 
 /// Metrics; compressed, however few, for those who take them so. Who compares them with earlier ones
@@ -135,15 +116,11 @@ pub(crate) fn group_version(
     group: &str,
     version: &str,
 ) -> Result<Reply, Failure> {
-    check_document(request)?;
-    plain(request, server.served().documents.group_version(group, version))
-}
-
-/// What routes to documents take.
-fn check_document(request: &Authorized) -> Result<(), Failure> {
-    get_only(request)?;
+    if request.parts.method != Method::GET {
+        return Err(Status::method_not_allowed().into());
+    }
     check_accept(request, &DOCUMENT_TYPES)?;
-    Ok(())
+    plain(request, server.served().documents.group_version(group, version))
 }
 
 /// A document in the form that the client accepts.
@@ -167,12 +144,7 @@ fn discovery(
     plain(request, Some(plain_document))
 }
 
-fn get_only(request: &Authorized) -> Result<(), Status> {
-    if request.parts.method == Method::GET { Ok(()) } else { Err(Status::method_not_allowed()) }
-}
-
-fn version(request: &Authorized) -> Result<Reply, Failure> {
-    get_only(request)?;
+fn version(_: &Server, request: &Authorized) -> Result<Reply, Failure> {
     check_accept(request, &["application/json"])?;
     request.record.audit.hide_response();
     Ok(Reply::document(&documents::version(), Accepted { pretty: true, ..Accepted::JSON }))
