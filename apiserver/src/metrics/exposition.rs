@@ -9,13 +9,10 @@ use apf::metrics::{Kind, Metric};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::prometheus_text::encode;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
-use prometheus_client::metrics::MetricType;
-use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Registry;
 
 use super::families::{Families, Labels};
 use super::flows::Flows;
-use super::instruments::Gauge;
 use super::ratios::Ratios;
 use super::reading::{PREFIX, Reading, Value};
 use super::table;
@@ -115,7 +112,7 @@ impl Collector for Exposed {
                 }
                 Kind::Gauge => {
                     let Some(family) = self.families.gauges.get(metric.name) else { continue };
-                    write_gauges(&mut encoder, metric, &family.snapshot())?;
+                    write(&mut encoder, metric, &family.snapshot())?;
                 }
                 Kind::Histogram(_) => {
                     let Some(family) = self.families.histograms.get(metric.name) else { continue };
@@ -140,22 +137,6 @@ fn write(
     let mut family = encoder.encode_descriptor(name, &metric.help(), None, kind)?;
     for (labels, made) in series {
         made.encode(family.encode_family(labels)?)?;
-    }
-    Ok(())
-}
-
-fn write_gauges(
-    encoder: &mut DescriptorEncoder<'_>,
-    metric: &Metric,
-    series: &[(Labels, Gauge)],
-) -> fmt::Result {
-    if series.is_empty() {
-        return Ok(());
-    }
-    let help = metric.help();
-    let mut family = encoder.encode_descriptor(metric.name, &help, None, MetricType::Gauge)?;
-    for (labels, gauge) in series {
-        ConstGauge::new(gauge.get()).encode(family.encode_family(labels)?)?;
     }
     Ok(())
 }

@@ -12,7 +12,8 @@ use super::table;
 /// Names and values of labels, in alphabetical order of the names.
 pub(super) type Labels = Vec<(&'static str, String)>;
 
-/// The series of one metric.
+/// The series of one metric. prometheus-client's `Family` writes them in hash order and cannot be
+/// iterated, while kube-apiserver sorts them by their labels.
 #[derive(Debug)]
 pub(super) struct Family<M> {
     metric: &'static Metric,

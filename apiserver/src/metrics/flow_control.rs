@@ -1,6 +1,7 @@
 //! Counts what flow control does.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use apf::borrowing::AdjustedLevel;
 use apf::config::Limits;
@@ -99,6 +100,11 @@ impl Level {
     }
 }
 
+/// Sets a gauge on the dispatch path with a plain store; `Gauge::set` is an atomic swap.
+fn store(gauge: &Series<Gauge>, value: SeatSeconds) {
+    gauge.get().inner().store(value.as_f64().to_bits(), Ordering::Relaxed);
+}
+
 impl LevelObserver for Level {
     fn limited(&self, limits: &Limits) {
         self.nominal.get().set(float(limits.nominal));
@@ -117,19 +123,19 @@ impl LevelObserver for Level {
     }
 
     fn progressed(&self, progress: SeatSeconds) {
-        self.progress.get().set(progress.as_f64());
+        store(&self.progress, progress);
     }
 
     fn ordered(&self, order: &DispatchOrder) {
-        self.dispatch_progress.get().set(order.progress.as_f64());
-        self.latest_start.get().set(order.chosen.as_f64());
+        store(&self.dispatch_progress, order.progress);
+        store(&self.latest_start, order.chosen);
         let pairs = [
             (&self.next_starts, order.starts),
             (&self.next_discounted_starts, order.discounted_starts),
         ];
         for ([least, greatest], bounds) in pairs {
-            least.get().set(bounds.min.as_f64());
-            greatest.get().set(bounds.max.as_f64());
+            store(least, bounds.min);
+            store(greatest, bounds.max);
         }
     }
 

@@ -1,9 +1,11 @@
-//! What is counted in: counters, gauges and histograms that all threads may use at once. Clones
-//! count together.
+//! Counters, gauges and histograms. Clones share their value.
+//!
+//! Every request updates counters and histograms, so these have a shard for each thread:
+//! prometheus-client's `Counter` is one contended atomic, and its `Histogram` takes a lock.
 
 use std::fmt;
-use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use apf::timing_histogram::bucket_of;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
@@ -40,43 +42,8 @@ impl EncodeMetric for Counter {
     }
 }
 
-/// A number that is either set, or goes up and down by one.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Gauge(Arc<Number>);
-
-#[derive(Debug, Default)]
-struct Number {
-    /// The bits of a floating point number.
-    set: AtomicU64,
-    /// Most gauges are only set.
-    changes: OnceLock<Box<PerThread<AtomicI64>>>,
-}
-
-impl Gauge {
-    pub(super) fn set(&self, value: f64) {
-        self.0.set.store(value.to_bits(), Ordering::Relaxed);
-    }
-
-    pub(super) fn inc(&self) {
-        self.change(1);
-    }
-
-    pub(super) fn dec(&self) {
-        self.change(-1);
-    }
-
-    fn change(&self, by: i64) {
-        self.0.changes.get_or_init(Box::default).here().fetch_add(by, Ordering::Relaxed);
-    }
-
-    #[expect(clippy::cast_precision_loss, reason = "gauges are floating point numbers")]
-    pub(super) fn get(&self) -> f64 {
-        // What one thread adds another may take away: a part may be below zero.
-        let parts = self.0.changes.get().into_iter().flat_map(|changes| changes.all());
-        let changes: i64 = parts.map(|part| part.load(Ordering::Relaxed)).sum();
-        f64::from_bits(self.0.set.load(Ordering::Relaxed)) + changes as f64
-    }
-}
+/// Gauges are set rather than added to, so they need no shards.
+pub(super) type Gauge = prometheus_client::metrics::gauge::Gauge<f64, AtomicU64>;
 
 /// How many observations fell where.
 #[derive(Debug, Clone)]
@@ -150,15 +117,6 @@ mod tests {
         let counter = Counter::default();
         in_many_threads(|| counter.inc_by(3));
         assert_eq!(counter.get(), 27);
-    }
-
-    #[test]
-    fn what_one_thread_adds_another_may_take_away() {
-        let gauge = Gauge::default();
-        in_many_threads(|| gauge.inc());
-        std::thread::scope(|scope| scope.spawn(|| (0..9).for_each(|_| gauge.dec())).join())
-            .unwrap();
-        assert_eq!(gauge.get(), 0.0);
     }
 
     #[test]
