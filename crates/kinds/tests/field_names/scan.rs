@@ -1,0 +1,497 @@
+//! Finds the paths of field names that Rust sources read.
+//!
+//! The scan runs the code in outline. It knows string literals and the path by which a JSON value
+//! was reached, and follows both through variables, constants, loops, closures and calls. A helper
+//! that takes a field name therefore needs no registration. Of a value that it cannot follow, the
+//! path starts afresh, which makes the check weaker but not wrong.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use proc_macro2::{LineColumn, TokenStream, TokenTree};
+use syn::parse::{ParseStream, Parser};
+use syn::visit::{self, Visit};
+use syn::{Block, Expr, ExprClosure, ExprMethodCall, FnArg, ImplItem, Item, Lit, Pat, Stmt};
+
+/// Methods whose first argument is a field name: those of `api::json::Fields`, `Value` and `Map`.
+pub(crate) const ACCESSORS: &str = "member text int flag items texts entries sorted has is_blank \
+    set set_default set_absent take_member ensure present_mut items_mut add_missing push_item get \
+    get_mut contains_key remove shift_remove";
+/// Methods that return their receiver, or some of its items.
+const TRANSPARENT: &str = "iter iter_mut into_iter flatten as_array as_array_mut as_object \
+    as_object_mut as_ref as_mut as_slice as_str clone cloned copied to_owned filter find first \
+    last rev skip take unwrap_or_default";
+/// Methods that call their last argument with each item and return the results.
+const MAPPING: &str = "map flat_map filter_map find_map and_then";
+/// Other methods that call their last argument with each item.
+const VISITING: &str =
+    "any all filter find for_each is_some_and is_none_or position retain map_or map_or_else";
+
+/// Whether `method` is one of the space-separated `methods`.
+pub(crate) fn is_among(methods: &str, method: &str) -> bool {
+    methods.split(' ').any(|each| each == method)
+}
+
+/// A parsed source file.
+pub(crate) struct Source {
+    pub(crate) path: PathBuf,
+    pub(crate) file: syn::File,
+}
+
+/// The position of a string literal: an index into the sources, and its line and column.
+pub(crate) type Position = (usize, LineColumn);
+
+/// For each name and the literal that it comes from, the paths of the values it is read from.
+pub(crate) type Reads = BTreeMap<(Position, String), BTreeSet<Vec<String>>>;
+
+/// What is known of the value of an expression.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+enum Known {
+    /// A JSON value, or an item of it, reached by these field names.
+    Json(Vec<String>),
+    Text(String, Position),
+    /// The items of an array or iterator, or the results of the branches of an `if` or `match`.
+    AnyOf(Vec<Self>),
+    Tuple(Vec<Self>),
+    /// An index into `Scan::closures`.
+    Closure(usize),
+    /// An index into `Scan::definitions`.
+    Function(usize),
+}
+
+const UNKNOWN: Known = Known::Json(Vec::new());
+
+impl Known {
+    fn each(self) -> Vec<Self> {
+        match self {
+            Self::AnyOf(all) if all.is_empty() => vec![UNKNOWN],
+            Self::AnyOf(all) => all.into_iter().flat_map(Self::each).collect(),
+            one => vec![one],
+        }
+    }
+}
+
+type Variables = Vec<(String, Known)>;
+
+/// A function, method, constant or static.
+struct Definition<'s> {
+    source: usize,
+    body: Body<'s>,
+}
+
+#[derive(Clone, Copy)]
+enum Body<'s> {
+    Function(&'s syn::Signature, &'s Block),
+    Constant(&'s Expr),
+}
+
+#[derive(Default)]
+struct Scan<'s> {
+    sources: &'s [Source],
+    definitions: Vec<Definition<'s>>,
+    by_name: BTreeMap<String, Vec<usize>>,
+    /// The definitions being run, innermost last.
+    stack: Vec<usize>,
+    variables: Variables,
+    closures: Vec<(ExprClosure, Variables, usize)>,
+    results: BTreeMap<(usize, Vec<Known>), Known>,
+    reads: Reads,
+}
+
+/// Every name that the non-test code of `sources` reads or writes.
+pub(crate) fn reads(sources: &[Source]) -> Reads {
+    let mut scan = Scan { sources, ..Scan::default() };
+    for (index, source) in sources.iter().enumerate() {
+        scan.define(index, &source.file.items);
+    }
+    for index in 0..scan.definitions.len() {
+        scan.run(index, Vec::new());
+    }
+    scan.reads
+}
+
+/// Whether the attributes include `#[cfg(test)]`.
+pub(crate) fn is_test(attributes: &[syn::Attribute]) -> bool {
+    let lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    lists.into_iter().any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
+}
+
+impl<'s> Scan<'s> {
+    fn define(&mut self, source: usize, items: &'s [Item]) {
+        for item in items {
+            match item {
+                Item::Fn(item) if !is_test(&item.attrs) => {
+                    self.add(source, &item.sig.ident, Body::Function(&item.sig, &item.block));
+                }
+                Item::Const(item) => self.add(source, &item.ident, Body::Constant(&item.expr)),
+                Item::Static(item) => self.add(source, &item.ident, Body::Constant(&item.expr)),
+                Item::Impl(item) if !is_test(&item.attrs) => {
+                    for item in &item.items {
+                        if let ImplItem::Fn(item) = item {
+                            let body = Body::Function(&item.sig, &item.block);
+                            self.add(source, &item.sig.ident, body);
+                        }
+                    }
+                }
+                Item::Mod(syn::ItemMod { attrs, content: Some((_, items)), .. })
+                    if !is_test(attrs) =>
+                {
+                    self.define(source, items);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn add(&mut self, source: usize, name: &syn::Ident, body: Body<'s>) {
+        self.by_name.entry(name.to_string()).or_default().push(self.definitions.len());
+        self.definitions.push(Definition { source, body });
+    }
+
+    fn current(&self) -> &Definition<'s> {
+        &self.definitions[*self.stack.last().unwrap()]
+    }
+
+    /// The definition of that name that is nearest to the current file, unless there is a tie.
+    fn resolve(&self, module: Option<String>, name: &str, is_method: bool) -> Option<usize> {
+        let here = &self.sources[self.current().source].path;
+        let module = module.filter(|module| !is_among("Self self super crate", module));
+        let mut found = Vec::new();
+        for &index in self.by_name.get(name)? {
+            let Definition { source, body } = self.definitions[index];
+            let path = &self.sources[source].path;
+            let has_self = matches!(body, Body::Function(sig, _) if sig.receiver().is_some());
+            let in_module =
+                module.as_ref().is_none_or(|name| path.with_extension("").ends_with(name));
+            if in_module && has_self == is_method && (!is_method || path == here) {
+                found.push((path.iter().zip(here).take_while(|(a, b)| a == b).count(), index));
+            }
+        }
+        found.sort_unstable();
+        let (nearness, index) = found.pop()?;
+        found.last().is_none_or(|(next, _)| *next < nearness).then_some(index)
+    }
+
+    fn run(&mut self, index: usize, arguments: Vec<Known>) -> Known {
+        let key = (index, arguments);
+        if let Some(result) = self.results.get(&key) {
+            return result.clone();
+        }
+        if self.stack.contains(&index) {
+            return UNKNOWN;
+        }
+        let result = self.within(index, Vec::new(), |scan| match scan.current().body {
+            Body::Constant(value) => scan.eval(value),
+            Body::Function(signature, block) => {
+                let parameters = signature.inputs.iter().filter_map(|input| match input {
+                    FnArg::Typed(typed) => Some(&*typed.pat),
+                    FnArg::Receiver(_) => None,
+                });
+                scan.bind_all(parameters, &key.1);
+                scan.block(block)
+            }
+        });
+        self.results.insert(key, result.clone());
+        result
+    }
+
+    fn within(
+        &mut self,
+        index: usize,
+        variables: Variables,
+        run: impl FnOnce(&mut Self) -> Known,
+    ) -> Known {
+        let outer = std::mem::replace(&mut self.variables, variables);
+        self.stack.push(index);
+        let result = run(self);
+        self.stack.pop();
+        self.variables = outer;
+        result
+    }
+
+    fn scoped(&mut self, run: impl FnOnce(&mut Self) -> Known) -> Known {
+        let length = self.variables.len();
+        let result = run(self);
+        self.variables.truncate(length);
+        result
+    }
+
+    fn call(&mut self, callee: &Known, arguments: Vec<Known>) -> Known {
+        match *callee {
+            Known::Function(index) => self.run(index, arguments),
+            Known::Closure(index) => {
+                let (closure, variables, owner) = self.closures[index].clone();
+                self.within(owner, variables, |scan| {
+                    scan.bind_all(&closure.inputs, &arguments);
+                    scan.eval(&closure.body)
+                })
+            }
+            _ => UNKNOWN,
+        }
+    }
+
+    fn bind_all<'p>(&mut self, patterns: impl IntoIterator<Item = &'p Pat>, values: &[Known]) {
+        for (index, pattern) in patterns.into_iter().enumerate() {
+            self.bind(pattern, values.get(index).cloned().unwrap_or(UNKNOWN));
+        }
+    }
+
+    fn bind(&mut self, pattern: &Pat, value: Known) {
+        match (pattern, value) {
+            (Pat::Ident(name), value) => self.variables.push((name.ident.to_string(), value)),
+            (Pat::Type(inner), value) => self.bind(&inner.pat, value),
+            (Pat::Reference(inner), value) => self.bind(&inner.pat, value),
+            (Pat::TupleStruct(some), value) if some.path.is_ident("Some") => {
+                self.bind_all(&some.elems, &[value]);
+            }
+            (Pat::Tuple(tuple), Known::Tuple(values)) if tuple.elems.len() == values.len() => {
+                self.bind_all(&tuple.elems, &values);
+            }
+            (Pat::Slice(slice), Known::AnyOf(values)) if slice.elems.len() == values.len() => {
+                self.bind_all(&slice.elems, &values);
+            }
+            _ => self.visit_pat(pattern),
+        }
+    }
+
+    fn variable(&mut self, name: &str) -> Option<&mut Known> {
+        self.variables.iter_mut().rev().find(|(each, _)| each == name).map(|(_, value)| value)
+    }
+
+    fn lookup(&mut self, module: Option<String>, name: &str) -> Known {
+        if let Some(value) = self.variable(name).filter(|_| module.is_none()) {
+            return value.clone();
+        }
+        let Some(index) = self.resolve(module, name, false) else { return UNKNOWN };
+        match self.definitions[index].body {
+            Body::Constant(_) => self.run(index, Vec::new()),
+            Body::Function(..) => Known::Function(index),
+        }
+    }
+
+    fn block(&mut self, block: &Block) -> Known {
+        self.scoped(|scan| block.stmts.iter().fold(UNKNOWN, |_, each| scan.statement(each)))
+    }
+
+    fn statement(&mut self, statement: &Stmt) -> Known {
+        match statement {
+            Stmt::Expr(tail, None) => return self.eval(tail),
+            Stmt::Local(syn::Local { pat, init: Some(init), .. }) => {
+                let value = self.eval(&init.expr);
+                init.diverge.iter().for_each(|(_, otherwise)| self.visit_expr(otherwise));
+                self.bind(pat, value);
+            }
+            Stmt::Item(Item::Const(item)) => {
+                let value = self.eval(&item.expr);
+                self.variables.push((item.ident.to_string(), value));
+            }
+            other => self.visit_stmt(other),
+        }
+        UNKNOWN
+    }
+
+    fn eval_all<'e>(&mut self, all: impl IntoIterator<Item = &'e Expr>) -> Vec<Known> {
+        all.into_iter().map(|each| self.eval(each)).collect()
+    }
+
+    fn eval(&mut self, expression: &Expr) -> Known {
+        match expression {
+            Expr::Lit(syn::ExprLit { lit: Lit::Str(text), .. }) => {
+                Known::Text(text.value(), (self.current().source, text.span().start()))
+            }
+            Expr::Reference(syn::ExprReference { expr, .. })
+            | Expr::Paren(syn::ExprParen { expr, .. })
+            | Expr::Unary(syn::ExprUnary { expr, .. })
+            | Expr::Try(syn::ExprTry { expr, .. }) => self.eval(expr),
+            Expr::Array(array) => Known::AnyOf(self.eval_all(&array.elems)),
+            Expr::Tuple(tuple) => Known::Tuple(self.eval_all(&tuple.elems)),
+            Expr::Block(inner) => self.block(&inner.block),
+            Expr::Macro(inner) => self.invocation(&inner.mac),
+            Expr::MethodCall(call) => self.method(call),
+            Expr::Path(path) => {
+                let mut names = path.path.segments.iter().rev().map(|each| each.ident.to_string());
+                let name = names.next().unwrap();
+                self.lookup(names.next(), &name)
+            }
+            Expr::Index(index) => {
+                let (object, name) = (self.eval(&index.expr), self.eval(&index.index));
+                self.read(object, name)
+            }
+            Expr::Call(call) => {
+                let (callee, arguments) = (self.eval(&call.func), self.eval_all(&call.args));
+                self.call(&callee, arguments)
+            }
+            Expr::Closure(closure) => {
+                let owner = *self.stack.last().unwrap();
+                self.closures.push((closure.clone(), self.variables.clone(), owner));
+                // Its caller may be out of sight, so it runs once with unknown arguments.
+                let closure = Known::Closure(self.closures.len() - 1);
+                self.call(&closure, Vec::new());
+                closure
+            }
+            Expr::Let(binding) => {
+                let value = self.eval(&binding.expr);
+                self.bind(&binding.pat, value);
+                UNKNOWN
+            }
+            Expr::Assign(assignment) => {
+                self.eval_all([&*assignment.left, &*assignment.right]);
+                if let Expr::Path(path) = &*assignment.left
+                    && let Some(name) = path.path.get_ident()
+                    && let Some(variable) = self.variable(&name.to_string())
+                {
+                    *variable = UNKNOWN;
+                }
+                UNKNOWN
+            }
+            Expr::ForLoop(each) => {
+                for item in self.eval(&each.expr).each() {
+                    self.scoped(|scan| {
+                        scan.bind(&each.pat, item);
+                        scan.block(&each.body)
+                    });
+                }
+                UNKNOWN
+            }
+            Expr::If(branch) => {
+                let then = self.scoped(|scan| {
+                    scan.eval(&branch.cond);
+                    scan.block(&branch.then_branch)
+                });
+                let otherwise = self.eval_all(branch.else_branch.iter().map(|(_, each)| &**each));
+                Known::AnyOf([then].into_iter().chain(otherwise).collect())
+            }
+            Expr::Match(branches) => {
+                let value = self.eval(&branches.expr);
+                let arms = branches.arms.iter().map(|arm| {
+                    self.scoped(|scan| {
+                        scan.bind(&arm.pat, value.clone());
+                        scan.eval_all(arm.guard.iter().map(|(_, guard)| &**guard));
+                        scan.eval(&arm.body)
+                    })
+                });
+                Known::AnyOf(arms.collect())
+            }
+            other => {
+                visit::visit_expr(self, other);
+                UNKNOWN
+            }
+        }
+    }
+
+    fn method(&mut self, call: &ExprMethodCall) -> Known {
+        let method = call.method.to_string();
+        let (receiver, arguments) = (self.eval(&call.receiver), self.eval_all(&call.args));
+        let is = |methods| is_among(methods, &method);
+        if let Some(callee) = arguments.last().filter(|_| is(MAPPING) || is(VISITING)) {
+            let items = receiver.clone().each().into_iter();
+            let results = items.map(|item| self.call(callee, vec![item])).collect();
+            if is(MAPPING) {
+                return Known::AnyOf(results);
+            }
+        }
+        match arguments.first().cloned() {
+            _ if is(TRANSPARENT) => receiver,
+            None if is("enumerate") => {
+                let items = receiver.each().into_iter();
+                Known::AnyOf(items.map(|item| Known::Tuple(vec![UNKNOWN, item])).collect())
+            }
+            Some(more) if is("chain") => Known::AnyOf(vec![receiver, more]),
+            Some(pointers) if is("pointer pointer_mut") => {
+                let results = pointers.each().into_iter().map(|pointer| {
+                    let Known::Text(pointer, position) = pointer else { return UNKNOWN };
+                    let names =
+                        pointer.split('/').filter(|name| !name.bytes().all(|b| b.is_ascii_digit()));
+                    names.fold(receiver.clone(), |at, name| {
+                        self.read(at, Known::Text(name.to_owned(), position))
+                    })
+                });
+                Known::AnyOf(results.collect())
+            }
+            Some(name) if is(ACCESSORS) => {
+                let field = self.read(receiver, name);
+                // These yield the keys and values of the field, not the field.
+                if is("entries sorted") { UNKNOWN } else { field }
+            }
+            _ => match self.resolve(None, &method, true) {
+                Some(index) => self.run(index, arguments),
+                None => UNKNOWN,
+            },
+        }
+    }
+
+    fn read(&mut self, objects: Known, names: Known) -> Known {
+        let (mut fields, names) = (BTreeSet::new(), names.each());
+        for object in objects.each() {
+            for name in &names {
+                fields.insert(match name {
+                    // A brace is a part of a `format!` string that is not known.
+                    Known::Text(name, position) if !name.contains('{') => {
+                        let mut path =
+                            if let Known::Json(path) = &object { path.clone() } else { Vec::new() };
+                        self.reads
+                            .entry((*position, name.clone()))
+                            .or_default()
+                            .insert(path.clone());
+                        path.push(name.clone());
+                        Known::Json(path)
+                    }
+                    _ => UNKNOWN,
+                });
+            }
+        }
+        Known::AnyOf(fields.into_iter().collect())
+    }
+
+    fn invocation(&mut self, invocation: &syn::Macro) -> Known {
+        let values = self.tokens(invocation.tokens.clone());
+        match values.first() {
+            Some(Known::Text(template, position)) if invocation.path.is_ident("format") => {
+                let mut text = template.clone();
+                for name in template.split(['{', '}']).skip(1).step_by(2) {
+                    if let Known::Text(value, _) = self.lookup(None, name) {
+                        text = text.replace(&format!("{{{name}}}"), &value);
+                    }
+                }
+                Known::Text(text, *position)
+            }
+            _ if invocation.path.is_ident("vec") => Known::AnyOf(values),
+            _ => UNKNOWN,
+        }
+    }
+
+    /// Evaluates whatever parses as an expression among the arguments of a macro.
+    fn tokens(&mut self, tokens: TokenStream) -> Vec<Known> {
+        let parser = |input: ParseStream<'_>| {
+            let mut values = Vec::new();
+            while !input.is_empty() {
+                if input.fork().parse::<Expr>().is_ok() {
+                    values.push(self.eval(&input.parse()?));
+                } else if let TokenTree::Group(group) = input.parse()? {
+                    self.tokens(group.stream());
+                }
+            }
+            Ok(values)
+        };
+        parser.parse2(tokens).unwrap_or_default()
+    }
+}
+
+/// Walks the syntax that `eval` has no rule for.
+impl Visit<'_> for Scan<'_> {
+    fn visit_expr(&mut self, expression: &Expr) {
+        self.eval(expression);
+    }
+
+    fn visit_block(&mut self, block: &Block) {
+        self.block(block);
+    }
+
+    fn visit_macro(&mut self, invocation: &syn::Macro) {
+        self.invocation(invocation);
+    }
+
+    fn visit_pat_ident(&mut self, pattern: &syn::PatIdent) {
+        self.variables.push((pattern.ident.to_string(), UNKNOWN));
+    }
+}
