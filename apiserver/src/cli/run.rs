@@ -10,14 +10,15 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use crate::options::Run;
-use crate::{TestServer, os, pki};
+use crate::test_server::{self, TestServer};
+use crate::{os, pki};
 
 const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RunError {
     #[error(transparent)]
-    Server(#[from] crate::Error),
+    Server(#[from] test_server::Error),
     #[error("cannot create a temporary directory for the kubeconfig: {0}")]
     Directory(#[source] io::Error),
     #[error(transparent)]

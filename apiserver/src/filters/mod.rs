@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
+use api::time::parse_go_duration;
 use auth::authenticate::{Credentials, Outcome, bearer_token};
 use auth::authorize::Attributes;
 use auth::impersonate::{impersonate, requested_user, strip_headers};
@@ -31,7 +32,6 @@ use crate::flow_control::Applicant;
 use crate::flow_state::Seats;
 use crate::handlers::{self, Route, route};
 use crate::metrics::{Endpoint, Filter};
-use crate::options::duration;
 use crate::request::{Admitted, Authenticated, Authorized, Received, Record, WithDeadline};
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
@@ -171,7 +171,8 @@ fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>
     let WithDeadline { received, info, .. } = request;
     let route = route(&server.catalog.peek().resources, &info.path);
     let is_apply = header_text(&received.parts.headers, &CONTENT_TYPE).starts_with(APPLY);
-    let endpoint = Endpoint::of(info, &received.query, is_apply, route.metrics_target());
+    let endpoint =
+        Endpoint::of(info, received.query.all("dryRun"), is_apply, route.metrics_target());
     (route, Arc::new(endpoint))
 }
 
@@ -237,11 +238,10 @@ fn undetermined(error: &RequestInfoError) -> Failure {
 /// The request's `timeout` parameter, capped at the server's limit.
 fn allotted(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
     let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
-    let asked = duration::parse(asked).map_err(|why| {
+    let nanos = parse_go_duration(asked).map_err(|why| {
         Status::bad_request(format!("invalid timeout specified in the request URL - {why}"))
     })?;
-    let usable = !asked.negative && !asked.length.is_zero();
-    Ok(if usable { asked.length.min(limit) } else { limit })
+    Ok(if nanos > 0 { Duration::from_nanos(nanos.unsigned_abs()).min(limit) } else { limit })
 }
 
 /// Authenticates the request and strips its credentials.

@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use auth::request_info::RequestInfo;
 
 use super::families::{Labels, labels};
-use crate::request::query::Query;
 
 /// Who serves: there is only this one.
 const COMPONENT: &str = "apiserver";
@@ -52,10 +51,15 @@ pub struct Endpoint {
 impl Endpoint {
     /// What a request counts as that leads there. Resources that are not served have no names
     /// here.
-    pub(crate) fn of(info: &RequestInfo, query: &Query, is_apply: bool, target: Target) -> Self {
+    pub(crate) fn of<'a>(
+        info: &RequestInfo,
+        dry_runs: impl Iterator<Item = &'a str>,
+        is_apply: bool,
+        target: Target,
+    ) -> Self {
         let mut endpoint = Self {
             verb: canonical_verb(info, is_apply),
-            dry_run: dry_run(query),
+            dry_run: dry_run(dry_runs),
             scope: scope(info),
             group: String::new(),
             version: String::new(),
@@ -188,8 +192,8 @@ fn scope(info: &RequestInfo) -> &'static str {
     }
 }
 
-fn dry_run(query: &Query) -> &'static str {
-    let mut given = query.all("dryRun").filter(|value| !value.is_empty()).peekable();
+fn dry_run<'a>(values: impl Iterator<Item = &'a str>) -> &'static str {
+    let mut given = values.filter(|value| !value.is_empty()).peekable();
     if given.peek().is_none() {
         ""
     } else if given.all(|value| value == "All") {
@@ -203,13 +207,15 @@ fn dry_run(query: &Query) -> &'static str {
 mod tests {
     use super::*;
     use crate::handlers::route;
+    use crate::request::query::Query;
     use crate::resources::Resources;
 
     fn text(method: &str, path: &str, query: &str) -> String {
         let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
         let route =
             route(&Resources::built_in(&crate::options::RuntimeConfig::default()), &info.path);
-        let endpoint = Endpoint::of(&info, &Query::parse(query), false, route.metrics_target());
+        let endpoint =
+            Endpoint::of(&info, Query::parse(query).all("dryRun"), false, route.metrics_target());
         let values: Vec<_> = endpoint
             .labels([endpoint.dry_run()])
             .into_iter()

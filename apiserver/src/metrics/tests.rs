@@ -28,7 +28,7 @@ pub(crate) fn metrics() -> Metrics {
 fn endpoint(path: &str, query: &str) -> Endpoint {
     let info = RequestInfo::resolve("GET", path, Some(query)).unwrap();
     let route = route(&Resources::built_in(&crate::options::RuntimeConfig::default()), &info.path);
-    Endpoint::of(&info, &Query::parse(query), false, route.metrics_target())
+    Endpoint::of(&info, Query::parse(query).all("dryRun"), false, route.metrics_target())
 }
 
 fn answer(code: u16) -> Answer {
