@@ -1,0 +1,334 @@
+//! Dependencies point one way: between the crates of the workspace, and between the top-level
+//! modules of `apiserver`. Each may use only those of a lower layer; test code is not checked.
+
+#![expect(clippy::unwrap_used, reason = "all of this is tests")]
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The modules of `apiserver`, lowest layer first.
+const MODULES: &[&str] = &[
+    "os output_file shell exit codec crypto selector long_work",
+    "resources",
+    "config config_file descriptors flow_state manifests objects",
+    "admission_config authorization_config catalog logging metrics pki",
+    "https object_counts transport",
+    "audit authentication envtest secure_serving webhook",
+    "access request",
+    "access_log dynamic response",
+    "draining flow_control",
+    "health",
+    "state",
+    "handlers",
+    "commands controllers nonresource",
+    "filters options",
+    "load",
+    "server",
+    "test_server",
+    "cli",
+    "compat",
+];
+
+/// Upward imports that go away when the write path has its own crates. This list only shrinks.
+const EXCEPTIONS: &[&str] = &[
+    "admission_config -> handlers",
+    "catalog -> handlers",
+    "catalog -> nonresource",
+    "codec -> resources",
+    "commands -> options",
+    "config -> handlers",
+    "config -> options",
+    "controllers -> options",
+    "controllers -> server",
+    "handlers -> options",
+    "handlers -> reply",
+    "handlers -> server",
+    "long_work -> handlers",
+    "nonresource -> reply",
+    "resources -> catalog",
+    "resources -> objects",
+    "resources -> options",
+    "resources -> webhook",
+    "state -> handlers",
+    "webhook -> request",
+];
+
+/// The crates of the workspace, lowest layer first.
+const CRATES: &[&str] = &[
+    "validation-tags storage",
+    "api-derive",
+    "api",
+    "apf openapi validation",
+    "expressions patch",
+    "auth custom",
+    "audit kinds",
+    "codec",
+    "https",
+    "registry",
+    "admission",
+    "controllers",
+    "apiserver",
+    "e2e",
+    "released",
+];
+
+/// Crates that must work without an HTTP server, and what they may therefore not depend on.
+const WITHOUT_HTTP: [&str; 3] = ["registry", "admission", "controllers"];
+const HTTP: [&str; 3] = ["axum", "http", "hyper"];
+
+/// Pairs of a module or crate and one that it uses.
+type Arrows = BTreeSet<(String, String)>;
+
+fn layer(layers: &[&str], name: &str) -> Option<usize> {
+    layers.iter().position(|layer| layer.split(' ').any(|member| member == name))
+}
+
+/// The names that are in no layer, and the arrows that do not point to a lower layer.
+fn violations(layers: &[&str], names: &BTreeSet<String>, arrows: &Arrows) -> Vec<String> {
+    let unlisted = names.iter().filter(|name| layer(layers, name).is_none());
+    let upward = arrows.iter().filter(|(from, to)| {
+        from != to && layer(layers, to).is_none_or(|to| Some(to) >= layer(layers, from))
+    });
+    let unlisted = unlisted.map(|name| format!("{name} is in no layer"));
+    unlisted.chain(upward.map(|(from, to)| format!("{from} -> {to}"))).collect()
+}
+
+/// The words and punctuation of Rust source, without comments, strings and characters.
+fn tokens(mut rest: &str) -> Vec<&str> {
+    let is_word = |letter: char| letter.is_alphanumeric() || letter == '_';
+    let mut tokens = Vec::new();
+    while let Some(first) = rest.chars().next() {
+        let length = skipped(rest).unwrap_or_else(|| {
+            let length = match first {
+                _ if is_word(first) => rest.find(|letter| !is_word(letter)).unwrap_or(rest.len()),
+                _ if rest.starts_with("::") => 2,
+                _ => first.len_utf8(),
+            };
+            tokens.extend(Some(&rest[..length]).filter(|_| !first.is_whitespace()));
+            length
+        });
+        rest = &rest[length..];
+    }
+    tokens
+}
+
+/// The length of the comment or literal that `text` starts with.
+fn skipped(text: &str) -> Option<usize> {
+    let through = |from: usize, end: &str| Some(from + text[from..].find(end)? + end.len());
+    if let Some(raw) = text.strip_prefix('r').or_else(|| text.strip_prefix("br")) {
+        let body = raw.trim_start_matches('#').strip_prefix('"')?;
+        let end = format!("\"{}", "#".repeat(raw.len() - body.len() - 1));
+        return through(text.len() - body.len(), &end);
+    }
+    let mut letters = text.char_indices();
+    match (letters.next()?.1, letters.clone().next()?.1) {
+        ('/', '/') => through(2, "\n").or(Some(text.len())),
+        ('/', '*') => through(2, "*/"),
+        ('\'', '\\') => through(3, "'"),
+        ('\'', _) => letters.nth(1).filter(|(_, end)| *end == '\'').map(|(at, _)| at + 1),
+        ('"', _) => loop {
+            match letters.next()? {
+                (at, '"') => return Some(at + 1),
+                (_, '\\') => _ = letters.next(),
+                _ => {}
+            }
+        },
+        _ => None,
+    }
+}
+
+/// Each token with the number of brackets that are open after it.
+fn nested<'a>(tokens: &[&'a str]) -> impl Iterator<Item = (&'a str, i32)> {
+    tokens.iter().scan(0, |depth, &token| {
+        *depth += i32::from("{([".contains(token)) - i32::from("})]".contains(token));
+        Some((token, *depth))
+    })
+}
+
+/// The number of tokens of the item, field or statement that `tokens` start with.
+fn item_length(tokens: &[&str]) -> usize {
+    let is_item = tokens.iter().take(6).any(|token| ["fn", "impl"].contains(token));
+    let ends = |token: &str| token == ";" || token == "}" || (token == "," && !is_item);
+    let end = nested(tokens).position(|(token, depth)| depth < 0 || (depth == 0 && ends(token)));
+    end.map_or(tokens.len(), |end| end + 1)
+}
+
+/// What one source file refers to outside its tests.
+#[derive(Default)]
+struct Source {
+    /// The names that it takes from the crate root.
+    uses: BTreeSet<String>,
+    /// The modules that it declares in other files.
+    children: Vec<String>,
+}
+
+impl Source {
+    /// `depth` is 1 for a top-level module.
+    fn read(&mut self, mut tokens: &[&str], depth: usize) {
+        while !tokens.is_empty() {
+            let supers = tokens.chunks(2).take_while(|pair| *pair == ["super", "::"]).count();
+            let length = match tokens {
+                ["#", "[", "cfg", "(", "test", ")", "]", item @ ..] => 7 + item_length(item),
+                ["mod", name, ";", ..] => {
+                    self.children.push((*name).to_owned());
+                    3
+                }
+                ["mod", _, "{", ..] => {
+                    let length = item_length(tokens);
+                    self.read(&tokens[3..length], depth + 1);
+                    length
+                }
+                ["crate", "::", path @ ..] => {
+                    self.take_from_root(path);
+                    2
+                }
+                _ if supers > 0 && supers == depth => {
+                    self.take_from_root(&tokens[2 * supers..]);
+                    2 * supers
+                }
+                _ => (2 * supers).max(1),
+            };
+            tokens = &tokens[length..];
+        }
+    }
+
+    /// Notes the first segment of a path, or of each path of a group.
+    fn take_from_root(&mut self, path: &[&str]) {
+        if path[0] != "{" {
+            self.uses.insert(path[0].to_owned());
+            return;
+        }
+        let group = nested(path).take_while(|(_, depth)| *depth > 0).zip(&path[1..]);
+        for ((before, depth), &name) in group {
+            if depth == 1 && ["{", ","].contains(&before) && name != "}" {
+                self.uses.insert(name.to_owned());
+            }
+        }
+    }
+}
+
+fn source(text: &str, depth: usize) -> Source {
+    let mut source = Source::default();
+    source.read(&tokens(text), depth);
+    source
+}
+
+/// The names that the module at `path` and its descendants take from the crate root.
+fn uses(path: &Path, depth: usize) -> BTreeSet<String> {
+    let text = fs::read_to_string(path.with_extension("rs"));
+    let text = text.or_else(|_| fs::read_to_string(path.join("mod.rs"))).unwrap();
+    let Source { uses: own, children } = source(&text, depth);
+    children.iter().flat_map(|child| uses(&path.join(child), depth + 1)).chain(own).collect()
+}
+
+/// A manifest's package name and its dependencies, without those for development.
+fn package(manifest: &str) -> (String, Vec<String>) {
+    let (mut table, mut name, mut dependencies) = ("", "", Vec::new());
+    for line in manifest.lines() {
+        let key = line.split(['.', ' ', '=']).next().unwrap();
+        if let Some(header) = line.strip_prefix('[') {
+            table = header.trim_end_matches(']');
+            dependencies.extend(table.strip_prefix("dependencies."));
+        } else if (table, key) == ("package", "name") {
+            name = line.split('"').nth(1).unwrap();
+        } else if table.ends_with("dependencies") && !table.ends_with("dev-dependencies") {
+            dependencies.extend(Some(key).filter(|key| key.starts_with(char::is_alphabetic)));
+        }
+    }
+    (name.to_owned(), dependencies.into_iter().map(str::to_owned).collect())
+}
+
+/// The manifests of the packages in `directory`, of those nested in them, and of those in `crates`.
+fn manifests(directory: &Path) -> Vec<String> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir(directory).unwrap() {
+        let path = entry.unwrap().path();
+        let manifest = fs::read_to_string(path.join("Cargo.toml")).ok();
+        // `fuzz` is no member of the workspace.
+        if (manifest.is_some() || path.ends_with("crates")) && !path.ends_with("fuzz") {
+            found.extend(manifest.into_iter().chain(manifests(&path)));
+        }
+    }
+    found
+}
+
+fn crate_violations(manifests: &[String]) -> Vec<String> {
+    let packages: Vec<_> = manifests.iter().map(|manifest| package(manifest)).collect();
+    let names: BTreeSet<_> = packages.iter().map(|(name, _)| name.clone()).collect();
+    let arrows = packages.iter().flat_map(|(from, dependencies)| {
+        let is_checked = |to: &&String| {
+            names.contains(*to) || (WITHOUT_HTTP.contains(&&**from) && HTTP.contains(&&***to))
+        };
+        dependencies.iter().filter(is_checked).map(|to| (from.clone(), to.clone()))
+    });
+    violations(CRATES, &names, &arrows.collect())
+}
+
+fn home() -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR"))
+}
+
+#[test]
+fn modules_use_only_lower_layers() {
+    let root = home().join("src");
+    let names = source(&fs::read_to_string(root.join("lib.rs")).unwrap(), 0).children;
+    let names = BTreeSet::from_iter(names);
+    let arrows = names
+        .iter()
+        .flat_map(|from| uses(&root.join(from), 1).into_iter().map(|to| (from.clone(), to)));
+    let arrows: Arrows = arrows.collect();
+    assert!(arrows.contains(&("filters".to_owned(), "request".to_owned())), "{arrows:?}");
+    let mut found = violations(MODULES, &names, &arrows);
+    found.retain(|violation| !EXCEPTIONS.contains(&violation.as_str()));
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn crates_depend_only_on_lower_layers() {
+    let manifests = manifests(&home().join(".."));
+    assert!(manifests.iter().any(|manifest| package(manifest).0 == "api"));
+    assert_eq!(crate_violations(&manifests), [""; 0]);
+}
+
+#[test]
+fn every_form_of_import_is_found_and_tests_are_ignored() {
+    let text = r##"
+        use crate::plain::Name;
+        use crate::{grouped::{A, B}, second};
+        use super::sibling;
+        // use crate::comment;
+        #[cfg(test)]
+        fn helper<A, B>() { crate::test_helper(); }
+        fn f<'a>() { g('"', "crate::string \" {", r#"" crate::raw"#); crate::inline::call(); }
+        mod inner { use super::own; use super::super::uncle; }
+        #[cfg(test)]
+        mod tests;
+        mod child;
+    "##;
+    let Source { uses, children } = source(text, 1);
+    assert_eq!(Vec::from_iter(uses), ["grouped", "inline", "plain", "second", "sibling", "uncle"]);
+    assert_eq!(children, ["child"]);
+}
+
+#[test]
+fn upward_sideways_and_unlisted_modules_are_reported() {
+    let names = ["high", "low", "new", "peer"].map(str::to_owned).into();
+    let arrows = [("high", "low"), ("high", "old_path"), ("low", "high"), ("low", "peer")];
+    let arrows = arrows.map(|(from, to)| (from.to_owned(), to.to_owned())).into();
+    assert_eq!(
+        violations(&["low peer", "high"], &names, &arrows),
+        ["new is in no layer", "high -> old_path", "low -> high", "low -> peer"]
+    );
+}
+
+#[test]
+fn forbidden_dependencies_of_crates_are_reported() {
+    let manifest = |name: &str, rest: &str| format!("[package]\nname = \"{name}\"\n{rest}");
+    let manifests = [
+        manifest("auth", "[dependencies]\ncustom.workspace = true\nhttp = \"1\"\n"),
+        manifest("custom", "[dev-dependencies]\nregistry.workspace = true\n"),
+        manifest("registry", "[dependencies]\nauth.workspace = true\n[dependencies.hyper]\n"),
+    ];
+    assert_eq!(crate_violations(&manifests), ["auth -> custom", "registry -> hyper"]);
+}
