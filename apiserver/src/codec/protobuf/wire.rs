@@ -1,10 +1,8 @@
-//! The wire format: varints, tags, lengths.
+//! Reading the wire format: varints, tags, lengths. The writers are those of [`api::protobuf`].
 
-/// What follows a tag.
-pub(super) const VARINT: u8 = 0;
-const FIXED64: u8 = 1;
-/// A length and as many bytes.
-pub(super) const BYTES: u8 = 2;
+use api::protobuf::FIXED64;
+pub(super) use api::protobuf::{BYTES, VARINT, put_bytes, put_double, put_integer, put_message};
+
 const GROUP: u8 = 3;
 const END_OF_GROUP: u8 = 4;
 const FIXED32: u8 = 5;
@@ -197,42 +195,3 @@ fn low_bits(wire: u64) -> u8 {
 
 /// The form of a double.
 pub(super) const DOUBLE: u8 = FIXED64;
-
-/// Appends a varint.
-pub(super) fn put_varint(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push((value & 0x7f) as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
-fn put_tag(out: &mut Vec<u8>, number: u32, wire_type: u8) {
-    put_varint(out, u64::from(number) << 3 | u64::from(wire_type));
-}
-
-/// Appends a field with a whole number; negative ones take ten bytes whatever their width.
-pub(super) fn put_integer(out: &mut Vec<u8>, number: u32, value: i64) {
-    put_tag(out, number, VARINT);
-    put_varint(out, value.cast_unsigned());
-}
-
-/// Appends a field with a floating-point number.
-pub(super) fn put_double(out: &mut Vec<u8>, number: u32, value: f64) {
-    put_tag(out, number, DOUBLE);
-    out.extend(value.to_le_bytes());
-}
-
-/// Appends a field with bytes or text.
-pub(super) fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
-    put_tag(out, number, BYTES);
-    put_varint(out, bytes.len() as u64);
-    out.extend_from_slice(bytes);
-}
-
-/// Appends a field with the message that `write` writes.
-pub(super) fn put_message(out: &mut Vec<u8>, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
-    let mut message = Vec::new();
-    write(&mut message);
-    put_bytes(out, number, &message);
-}
