@@ -28,13 +28,11 @@ pub mod authentication;
 mod authorization_config;
 pub mod catalog;
 pub mod cli;
-pub mod codec;
 pub mod commands;
 mod compat;
 pub mod config;
 mod config_file;
 mod controllers;
-mod crypto;
 pub mod descriptors;
 pub mod draining;
 pub mod dynamic;
@@ -45,7 +43,6 @@ pub mod flow_control;
 mod flow_state;
 mod handlers;
 mod health;
-mod https;
 mod load;
 pub mod logging;
 mod long_work;
@@ -64,11 +61,15 @@ pub mod response;
 mod secure_serving;
 pub mod selector;
 pub mod server;
+mod service_resolver;
 mod shell;
 mod state;
 mod test_server;
 pub mod transport;
-pub mod webhook;
+
+pub use codec;
+use https::crypto;
+pub use https::webhook;
 
 #[doc(hidden)]
 pub use compat::*;

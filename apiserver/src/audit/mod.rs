@@ -27,7 +27,7 @@ use tokio::time::Instant;
 
 use crate::config::AuditFlags;
 use crate::metrics::AuditMetrics;
-use crate::transport::header_text;
+use https::header_text;
 
 pub use crate::config::Rotation;
 pub use audit::Level;

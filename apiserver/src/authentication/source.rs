@@ -11,8 +11,8 @@ use validation::text::go_quote;
 
 use super::config::IssuerConfig;
 use super::limits;
-use crate::https::{self, Cause, Roots};
 use crate::pki::{self, CaBundle};
+use https::client::{self, Cause, Roots};
 
 /// A document that cannot be had now.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +22,7 @@ pub(super) enum SourceError {
     #[error("{}: {source}", go_quote(url))]
     Request { url: String, source: http::Error },
     #[error(transparent)]
-    Call(#[from] https::Error),
+    Call(#[from] client::Error),
     #[error("{url}: {status}")]
     Status { url: String, status: StatusCode },
     #[error("{path}: {source}")]
@@ -46,14 +46,14 @@ pub(super) fn discovery_url(issuer: &str) -> String {
 
 /// Fetches documents with the CAs that are configured for an issuer.
 #[derive(Clone)]
-pub(super) struct Fetcher(Result<https::Client, rustls::Error>);
+pub(super) struct Fetcher(Result<client::Client, rustls::Error>);
 
 impl Fetcher {
     pub(super) fn new(config: &IssuerConfig) -> Self {
         let roots = config.certificate_authority.as_deref().map_or(Roots::System, |pem| {
             Roots::Only(CaBundle::of_parsable(pki::certificates(pem)))
         });
-        Self(https::Client::new(roots, limits::DOCUMENT_BYTES_MAX))
+        Self(client::Client::new(roots, limits::DOCUMENT_BYTES_MAX))
     }
 
     /// One document, with a bearer token unless that is empty.
@@ -70,7 +70,7 @@ impl Fetcher {
             request.map_err(|source| SourceError::Request { url: url.to_owned(), source })?;
         let response = tokio::time::timeout(limits::FETCH_MAX, client.send(&request)).await;
         let response =
-            response.map_err(|_| https::Error::new(request.method(), url, Cause::Deadline))??;
+            response.map_err(|_| client::Error::new(request.method(), url, Cause::Deadline))??;
         match response.status() {
             status if status.is_success() => Ok(response.into_body()),
             status => Err(SourceError::Status { url: url.to_owned(), status }),

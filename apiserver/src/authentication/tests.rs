@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::config::IssuerConfig;
 use super::source::{Fetcher, Source, discovery_url};
 use super::*;
-use crate::https::testing::{Mock, Seen, response};
+use https::testing::{Mock, Seen, response};
 
 const NOW: i64 = 1_800_000_000;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::parse_bool;
+use api::strconv::parse_bool;
 
 /// Every gate of kube-apiserver: name, stage, default.
 const KNOWN: &str = include_str!("feature_gates.txt");

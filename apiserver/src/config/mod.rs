@@ -180,15 +180,3 @@ pub enum ManifestSource {
     /// YAML or JSON documents.
     Text(String),
 }
-
-/// `true`, `false` and their short forms.
-pub(crate) fn parse_bool(text: &str) -> Result<bool, String> {
-    match text {
-        "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
-        "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),
-        other => Err(format!(
-            "strconv.ParseBool: parsing {}: invalid syntax",
-            validation::text::go_quote(other)
-        )),
-    }
-}

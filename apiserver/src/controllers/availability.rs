@@ -13,7 +13,7 @@ use super::writer::Kind;
 use crate::handlers::{Part, Proposal};
 use crate::objects::metadata;
 use crate::server::Server;
-use crate::webhook::services;
+use crate::service_resolver as services;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 

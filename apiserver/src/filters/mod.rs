@@ -35,8 +35,9 @@ use crate::metrics::{Endpoint, Filter};
 use crate::request::{Admitted, Authenticated, Authorized, Received, Record, WithDeadline};
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
-use crate::transport::{Arriving, Connection, ConnectionInfo, header_text};
+use crate::transport::{Arriving, Connection, ConnectionInfo};
 use crate::{long_work, nonresource};
+use https::header_text;
 
 /// The audit annotations of authorization.
 const DECISION: &str = "authorization.k8s.io/decision";

@@ -109,7 +109,7 @@ fn audited(options: &Value) -> bytes::Bytes {
             told[member] = value.clone();
         }
     }
-    crate::codec::json::to_vec(&told).into()
+    codec::json::to_vec(&told).into()
 }
 
 impl Call<'_> {

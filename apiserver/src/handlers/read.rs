@@ -16,8 +16,8 @@ use crate::codec::continue_token::ContinueToken;
 use crate::long_work;
 use crate::objects::{Object, ObjectEntry};
 use crate::reply::Reply;
-use crate::request::query::parse_uint;
 use crate::resources::{Resource, field_text, needs_whole};
+use api::strconv::parse_uint;
 use validation::text::go_quote;
 
 /// Said when a list cannot go on where it left off.

@@ -10,7 +10,7 @@ use validation::text::go_quote;
 use super::flags::{self, Kind};
 use super::{duration, values};
 use crate::envtest::Persona;
-use crate::request::query::parse_int;
+use api::strconv::parse_int;
 
 /// How a server was started, which decides the defaults of some flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,7 +99,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn boolean(&mut self, name: &str) -> bool {
-        self.parsed(name, values::boolean).unwrap_or_default()
+        self.parsed(name, api::strconv::parse_bool).unwrap_or_default()
     }
 
     pub(super) fn integer(&mut self, name: &str) -> i64 {
@@ -150,7 +150,7 @@ impl<'a> Reader<'a> {
     fn check(&mut self, name: &str, kind: Kind) {
         for value in self.given(name) {
             let checked = match kind {
-                Kind::Bool => values::boolean(value).map(drop),
+                Kind::Bool => api::strconv::parse_bool(value).map(drop),
                 Kind::Integer => parse_int(value).map(drop),
                 Kind::Float => values::float(value).map(drop),
                 Kind::Duration => duration::parse(value).map(drop),

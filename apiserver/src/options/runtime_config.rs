@@ -2,8 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use super::values;
-
 /// Every version.
 const ALL: &str = "api/all";
 
@@ -26,7 +24,7 @@ impl RuntimeConfig {
         for item in items {
             let (key, value) = item.split_once('=').unwrap_or((item, ""));
             let (key, value) = (key.trim(), value.trim());
-            match values::boolean(if value.is_empty() { "true" } else { value }) {
+            match api::strconv::parse_bool(if value.is_empty() { "true" } else { value }) {
                 Ok(value) => drop(said.insert(key.to_owned(), value)),
                 Err(why) => errors.push(format!("invalid value of {key}: {value}, err: {why}")),
             }

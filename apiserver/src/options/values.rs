@@ -4,8 +4,6 @@ use std::net::IpAddr;
 
 use validation::text::go_quote;
 
-pub(super) use crate::config::parse_bool as boolean;
-
 pub(super) fn float(text: &str) -> Result<f64, String> {
     let quoted = go_quote(text);
     text.parse().map_err(|_| format!("strconv.ParseFloat: parsing {quoted}: invalid syntax"))

@@ -4,17 +4,11 @@ use auth::pem::{self, Block};
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use x509_parser::der_parser::parse_der;
 
-use super::x509::{Certificate, signature};
 use super::{Error, PemFile};
+use https::x509::{Certificate, certificates, signature};
 
 /// The content of `rsaEncryption`, 1.2.840.113549.1.1.1.
 const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
-
-/// The certificate blocks of a text; everything else is skipped.
-pub(crate) fn certificates(text: &str) -> Vec<CertificateDer<'static>> {
-    let blocks = pem::blocks(text).into_iter().flatten();
-    blocks.filter(Block::is_certificate).map(|block| block.der.into()).collect()
-}
 
 impl PemFile {
     fn wrong(&self, why: impl Into<String>) -> Error {

@@ -52,7 +52,7 @@ impl Kubeconfig {
     /// The text of the file.
     #[must_use]
     pub fn to_yaml(&self) -> String {
-        String::from_utf8_lossy(&crate::codec::yaml::to_vec(&self.document())).into_owned()
+        String::from_utf8_lossy(&codec::yaml::to_vec(&self.document())).into_owned()
     }
 
     fn document(&self) -> Value {
@@ -89,7 +89,7 @@ impl Kubeconfig {
 /// A cluster in an existing kubeconfig whose credentials would be lost.
 fn other_cluster(path: &Path) -> Option<String> {
     let text = path.is_file().then(|| api::text::read(path).ok())??;
-    let config = crate::codec::yaml::parse(text.as_bytes()).ok()?.into_value();
+    let config = codec::yaml::parse(text.as_bytes()).ok()?.into_value();
     let mut names = config["clusters"].as_array()?.iter().filter_map(|it| it["name"].as_str());
     names.find(|name| *name != CLUSTER).map(str::to_owned)
 }
@@ -115,7 +115,7 @@ mod tests {
         use std::os::unix::fs::PermissionsExt as _;
         assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
         let text = std::fs::read(&path).unwrap();
-        let read = crate::codec::yaml::parse(&text).unwrap().into_value();
+        let read = codec::yaml::parse(&text).unwrap().into_value();
         assert_eq!(read["current-context"], "admin");
         assert_eq!(read["contexts"][1]["context"]["user"], "robot");
         assert_eq!(read["users"][1]["user"]["token"], "t");

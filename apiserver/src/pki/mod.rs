@@ -13,19 +13,17 @@ mod kubeconfig;
 mod names;
 mod prepare;
 mod store;
-mod x509;
 
 use std::path::PathBuf;
 
 pub use authority::{Authority, Subject};
-pub(crate) use contents::certificates;
+pub(crate) use https::x509::{CaBundle, Certificate, ChainError, Usage, certificates, signature};
 pub use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,
 };
 pub use kubeconfig::{Identity, Kubeconfig};
 pub use names::{hostname, reachable};
 pub use prepare::Pki;
-pub(crate) use x509::{CaBundle, Certificate, ChainError, Usage, signature};
 
 /// A certificate or key cannot be read, made or written.
 #[derive(Debug, thiserror::Error)]

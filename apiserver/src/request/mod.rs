@@ -32,7 +32,7 @@ pub use record::Record;
 pub use self::{Authenticated as Acting, WithDeadline as Bounded};
 
 pub use crate::flow_state::Turn;
-pub use crate::transport::header_text;
+pub use https::header_text;
 
 /// A request as it came in.
 pub struct Received {

@@ -1,6 +1,7 @@
 //! The query of a URL, read as kube-apiserver reads it.
 
 use api::query;
+pub use api::strconv::{parse_int, parse_uint};
 
 /// A query's names and values, decoded, in order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -47,34 +48,6 @@ impl Query {
     pub fn number(&self, name: &str) -> Result<Option<i64>, String> {
         self.first(name).map(parse_int).transpose()
     }
-}
-
-/// Parses a signed number of 64 bits.
-///
-/// # Errors
-///
-/// kube-apiserver's text.
-pub fn parse_int(text: &str) -> Result<i64, String> {
-    text.parse::<i64>().map_err(|error| number_error("ParseInt", text, &error))
-}
-
-/// Parses an unsigned number of 64 bits.
-///
-/// # Errors
-///
-/// kube-apiserver's text.
-pub fn parse_uint(text: &str) -> Result<u64, String> {
-    let parsed = if text.starts_with('+') { "+".parse::<u64>() } else { text.parse::<u64>() };
-    parsed.map_err(|error| number_error("ParseUint", text, &error))
-}
-
-fn number_error(function: &str, text: &str, error: &std::num::ParseIntError) -> String {
-    use std::num::IntErrorKind::{NegOverflow, PosOverflow};
-    let what = match error.kind() {
-        PosOverflow | NegOverflow => "value out of range",
-        _ => "invalid syntax",
-    };
-    format!("strconv.{function}: parsing {}: {what}", validation::text::go_quote(text))
 }
 
 #[cfg(test)]

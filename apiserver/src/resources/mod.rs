@@ -6,8 +6,8 @@ mod convert;
 pub mod custom;
 mod fields;
 mod flowcontrol;
-pub(crate) mod older;
 mod printer;
+mod read_as;
 mod registry;
 mod strategy;
 
@@ -25,67 +25,14 @@ use serde_json::Value;
 
 use crate::codec::body::set_type_meta;
 
+pub use api::meta::GroupVersionKind;
+pub use codec::body::Kinds;
 pub use convert::Convert;
 pub use custom::Reviewed;
 pub use fields::{SelectableFields, field_text, needs_whole};
 pub use printer::Printer;
 pub use registry::Resources;
-pub(crate) use registry::is_in_each_version;
 pub use strategy::Strategy;
-
-/// An API group, version and kind.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct GroupVersionKind {
-    /// The group; empty for the core group.
-    pub group: String,
-    /// The version.
-    pub version: String,
-    /// The kind.
-    pub kind: String,
-}
-
-impl GroupVersionKind {
-    /// A kind by its three names.
-    #[must_use]
-    pub fn new(group: &str, version: &str, kind: &str) -> Self {
-        Self { group: group.to_owned(), version: version.to_owned(), kind: kind.to_owned() }
-    }
-
-    /// `group/version`, or `version` for the core group.
-    #[must_use]
-    pub fn group_version(&self) -> String {
-        if self.group.is_empty() {
-            self.version.clone()
-        } else {
-            format!("{}/{}", self.group, self.version)
-        }
-    }
-
-    /// The group's first part, by which errors name the stored form of a kind.
-    #[must_use]
-    pub fn internal_package(&self) -> &str {
-        match self.group.split('.').next().unwrap_or_default() {
-            "" => "core",
-            package => package,
-        }
-    }
-}
-
-impl fmt::Display for GroupVersionKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.group.is_empty() {
-            write!(f, "/{}, Kind={}", self.version, self.kind)
-        } else {
-            write!(f, "{}/{}, Kind={}", self.group, self.version, self.kind)
-        }
-    }
-}
-
-/// The kinds that are known, served or not.
-pub trait Kinds {
-    /// Whether someone registered the kind.
-    fn is_known(&self, kind: &GroupVersionKind) -> bool;
-}
 
 /// How objects of a kind are written as JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

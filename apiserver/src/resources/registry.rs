@@ -6,9 +6,11 @@ use std::sync::Arc;
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described};
 
-use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol, older};
+use super::{GroupVersionKind, Kinds, Resource, built_in, flowcontrol};
 use crate::codec::protobuf::known::type_of;
 use crate::options::RuntimeConfig;
+use codec::body::is_in_each_version;
+use codec::older_versions;
 
 fn resource(group_version: &GroupVersion, described: Described) -> Option<Resource> {
     match group_version.group.as_str() {
@@ -49,7 +51,7 @@ impl Resources {
             let stored = recorded.resources().into_iter().filter(|kind| kind.storage.is_some());
             list.extend(stored.filter_map(|described| resource(key, described)));
         }
-        for (key, described) in older::flow_control() {
+        for (key, described) in older_versions::flow_control() {
             if config.serves(&key.group, &key.version, false) {
                 list.extend(resource(&key, described));
             }
@@ -145,20 +147,6 @@ impl Kinds for Resources {
             || self.list.iter().any(|resource| known(resource))
             || (!is_in_each_version(&kind.kind) && type_of(kind).is_some())
     }
-}
-
-/// Kinds that kube-apiserver registers anew for each group and version.
-pub(crate) fn is_in_each_version(kind: &str) -> bool {
-    const KINDS: [&str; 7] = [
-        "WatchEvent",
-        "ListOptions",
-        "GetOptions",
-        "DeleteOptions",
-        "CreateOptions",
-        "UpdateOptions",
-        "PatchOptions",
-    ];
-    KINDS.contains(&kind)
 }
 
 fn is_core_list(kind: &GroupVersionKind) -> bool {

@@ -24,7 +24,6 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::pin::Pin;
 
 use auth::authenticate::{Holder, PeerCertificate};
-use http::{HeaderMap, HeaderName};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -86,12 +85,6 @@ pub mod limits {
     pub const BACKLOG: u32 = 4096;
     /// How long the server accepts nothing after it could not, for want of file descriptors.
     pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-}
-
-/// A header as text; empty if it is absent or no text.
-#[must_use]
-pub fn header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> &'a str {
-    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
 }
 
 /// How the server is told to stop. Clones are told together.

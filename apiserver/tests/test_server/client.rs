@@ -25,7 +25,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) async fn connect(kubeconfig: &str) -> Self {
-        let kubeconfig = apiserver::codec::yaml::parse(kubeconfig.as_bytes()).unwrap().into_value();
+        let kubeconfig = codec::yaml::parse(kubeconfig.as_bytes()).unwrap().into_value();
         let (cluster, user) =
             (&kubeconfig["clusters"][0]["cluster"], &kubeconfig["users"][0]["user"]);
         let pem = |data: &Value| STANDARD.decode(data.as_str().unwrap()).unwrap();

@@ -19,6 +19,7 @@ pub mod quote;
 pub mod schema;
 pub mod selector;
 pub mod status;
+pub mod strconv;
 pub mod text;
 pub mod time;
 

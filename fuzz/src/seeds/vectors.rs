@@ -15,10 +15,10 @@ pub(super) fn seeds(repository: &Path, seeds: &mut Seeds) -> io::Result<()> {
         let (path, query) = text("url").split_once('?').unwrap_or((text("url"), ""));
         seeds.insert(("request_info", texts(&[text("method"), path, query])));
     }
-    for case in lines(&repository.join("apiserver/src/codec/yaml/recorded.jsonl"))? {
+    for case in lines(&repository.join("crates/codec/src/yaml/recorded.jsonl"))? {
         seeds.insert(("yaml", case["text"].as_str().unwrap_or_default().into()));
     }
-    for case in lines(&repository.join("apiserver/src/codec/yaml/written.jsonl"))? {
+    for case in lines(&repository.join("crates/codec/src/yaml/written.jsonl"))? {
         seeds.insert(("yaml", case["yaml"].as_str().unwrap_or_default().into()));
     }
     for case in lines(&repository.join("crates/kinds/tests/data/creates.jsonl"))? {

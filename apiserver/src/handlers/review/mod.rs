@@ -122,7 +122,7 @@ pub(super) async fn serve(
     }
     let answer = answer(server, &request, &review, asked, &manager)?;
     let answer = in_form(answer, &kind, accepted.transform)?;
-    let text = crate::codec::json::to_vec(&answer).into();
+    let text = codec::json::to_vec(&answer).into();
     Ok(Reply::Json { code: 201, text, accepted })
 }
 

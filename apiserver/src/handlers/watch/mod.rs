@@ -31,9 +31,9 @@ use crate::flow_control::Seats;
 use crate::metrics::WatchMetrics;
 use crate::objects::{Object, ObjectEntry, ObjectStore};
 use crate::reply::Reply;
-use crate::request::query::parse_uint;
 use crate::resources::Resource;
 use crate::server::Server;
+use api::strconv::parse_uint;
 
 /// How often a watch that wants bookmarks gets one.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);

@@ -10,7 +10,7 @@ use crate::codec::raw::RawTexts;
 use crate::dynamic::Mutated;
 use crate::handlers::failure;
 use crate::objects::{Object, metadata};
-use crate::request::query::parse_uint;
+use api::strconv::parse_uint;
 
 /// How often a generated name is tried.
 const NAME_TRIES: u32 = 8;

@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use super::{StoreError, WriteContext};
 use crate::handlers::failure;
 use crate::objects::metadata;
-use crate::request::query::parse_uint;
+use api::strconv::parse_uint;
 
 impl WriteContext<'_> {
     /// A request may name the uid that the object must have; where there is none, it has no uid.

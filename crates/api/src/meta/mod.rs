@@ -2,6 +2,7 @@
 
 pub mod aggregated;
 pub mod discovery;
+mod group_version_kind;
 mod list;
 mod options;
 pub mod status;
@@ -16,6 +17,7 @@ use crate::Schema;
 use crate::schema::Json;
 use crate::time::Timestamp;
 
+pub use group_version_kind::GroupVersionKind;
 pub use list::{ListMeta, ShardInfo};
 pub use options::{DeleteOptions, Preconditions};
 pub use watch::WatchEvent;

@@ -1,0 +1,33 @@
+//! Request bodies are decoded by the resource that they are sent to.
+
+use api::decode::{Decoded, Tree};
+use api::meta::GroupVersionKind;
+use codec::body::ReadAs;
+use codec::raw::RawTexts;
+use codec::{MediaType, protobuf};
+use serde_json::Value;
+
+use super::Resource;
+
+impl ReadAs for Resource {
+    fn kind(&self) -> &GroupVersionKind {
+        &self.kind
+    }
+
+    fn is_typed(&self) -> bool {
+        self.is_typed()
+    }
+
+    fn decode(&self, tree: Tree) -> Result<Decoded, String> {
+        self.decode(tree)
+    }
+
+    fn raw_texts(&self, text: &[u8], media_type: MediaType, object: &mut Value) -> RawTexts {
+        match media_type {
+            MediaType::Json => RawTexts::of_json(self.raw, text),
+            // kube-apiserver reads YAML into maps, and goes on with those.
+            MediaType::Yaml => RawTexts::canonical(self.raw, object),
+            MediaType::Protobuf => protobuf::raw_texts(text, self.type_def(), self.raw),
+        }
+    }
+}

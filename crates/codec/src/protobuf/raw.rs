@@ -1,0 +1,136 @@
+//! Raw JSON in messages, byte for byte.
+//!
+//! Reading and writing go by values, which forget how raw JSON was spelled. For the few kinds that
+//! have some ([`kinds::raw`]) the messages are walked once more: along the ways to raw JSON only.
+
+use api::schema::{Shape, TypeDef};
+use kinds::raw::{EACH, RawMember};
+
+use super::layout::Layout;
+use super::scalar;
+use super::wire::{BYTES, Cursor, Tag, WireError, put_bytes};
+use crate::raw::{RawTexts, Step};
+
+/// The texts in an object's message.
+pub(super) fn read(type_def: &TypeDef, members: &[RawMember], message: &[u8]) -> RawTexts {
+    let mut texts = RawTexts::default();
+    for member in members {
+        // Bytes that are no message were refused before.
+        let _read = collect(type_def, member.path, message, &mut Vec::new(), &mut texts);
+    }
+    texts
+}
+
+fn collect(
+    type_def: &TypeDef,
+    names: &'static [&'static str],
+    message: &[u8],
+    path: &mut Vec<Step>,
+    texts: &mut RawTexts,
+) -> Result<(), WireError> {
+    let Some((name, rest)) = names.split_first() else { return Ok(()) };
+    let Some(field) = type_def.field(name).filter(|field| field.number != 0) else { return Ok(()) };
+    let mut index = 0;
+    let mut cursor = Cursor::new(message);
+    while let Some(tag) = cursor.tag(&type_def.name)? {
+        if tag != (Tag { number: field.number, wire_type: BYTES }) {
+            cursor.skip(tag)?;
+            continue;
+        }
+        let bytes = cursor.bytes()?;
+        let depth = path.len();
+        path.push(Step::Member(name));
+        match (&field.shape, rest) {
+            (Shape::Struct(inner), rest) => collect(inner, rest, bytes, path, texts)?,
+            (Shape::List(list), [each, rest @ ..]) if *each == EACH => {
+                path.push(Step::Item(index));
+                index += 1;
+                if let Shape::Struct(inner) = &list.item {
+                    collect(inner, rest, bytes, path, texts)?;
+                }
+            }
+            (Shape::Json(_), []) => {
+                let raw = scalar::last_bytes(bytes, "RawExtension", "Raw");
+                if let Some(text) = raw.ok().flatten().and_then(|raw| str::from_utf8(raw).ok()) {
+                    texts.note(path.clone(), text.trim().to_owned());
+                }
+            }
+            _ => {}
+        }
+        path.truncate(depth);
+    }
+    Ok(())
+}
+
+/// The message with these texts in their places.
+pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec<u8> {
+    let ways: Vec<_> = texts.iter().map(|text| (text.path(), text.text())).collect();
+    let mut out = Vec::with_capacity(message.len());
+    match put(&mut out, type_def, message, &ways) {
+        Ok(()) => out,
+        // It was written a moment ago, so that this does not happen.
+        Err(_) => message.to_vec(),
+    }
+}
+
+/// A way from a message to raw JSON, and its text.
+type Way<'t> = (&'t [Step], &'t str);
+
+fn put(
+    out: &mut Vec<u8>,
+    type_def: &TypeDef,
+    message: &[u8],
+    ways: &[Way<'_>],
+) -> Result<(), WireError> {
+    let layout = Layout::of(type_def);
+    let mut seen = vec![0; type_def.fields.len()];
+    let mut cursor = Cursor::new(message);
+    loop {
+        let before = cursor.rest();
+        let Some(tag) = cursor.tag(&type_def.name)? else { return Ok(()) };
+        let found = layout.field(tag.number).filter(|_| tag.wire_type == BYTES);
+        let below = found.map(|(index, field)| {
+            let at = seen.get_mut(index).map(|seen| std::mem::replace(seen, *seen + 1));
+            (&field.shape, below(ways, &field.name, &field.shape, at.unwrap_or_default()))
+        });
+        match below {
+            Some((shape, ways)) if !ways.is_empty() => {
+                let bytes = cursor.bytes()?;
+                let mut inner = Vec::with_capacity(bytes.len());
+                match (shape, ways.iter().find(|(path, _)| path.is_empty())) {
+                    (_, Some((_, text))) => put_bytes(&mut inner, 1, text.as_bytes()),
+                    (Shape::Struct(type_def), None) => put(&mut inner, type_def, bytes, &ways)?,
+                    (Shape::List(list), None) => match &list.item {
+                        Shape::Struct(type_def) => put(&mut inner, type_def, bytes, &ways)?,
+                        _ => inner.extend_from_slice(bytes),
+                    },
+                    _ => inner.extend_from_slice(bytes),
+                }
+                put_bytes(out, tag.number, &inner);
+            }
+            _ => {
+                cursor.skip(tag)?;
+                let length = before.len() - cursor.rest().len();
+                out.extend_from_slice(before.get(..length).unwrap_or_default());
+            }
+        }
+    }
+}
+
+/// The ways that lead through a field, from behind it; `index` is that of an item.
+fn below<'t>(ways: &[Way<'t>], name: &str, shape: &Shape, index: usize) -> Vec<Way<'t>> {
+    let through = ways.iter().filter_map(|(path, text)| {
+        let rest = match path {
+            [Step::Member(member), rest @ ..] if *member == name => rest,
+            _ => return None,
+        };
+        match (shape, rest) {
+            (Shape::List(_), [Step::Item(item), rest @ ..]) if *item == index => {
+                Some((rest, *text))
+            }
+            (Shape::List(_), _) => None,
+            (_, rest) => Some((rest, *text)),
+        }
+    });
+    through.collect()
+}

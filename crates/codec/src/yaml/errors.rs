@@ -1,0 +1,139 @@
+//! What is wrong with YAML, in the words of go-yaml, which clients know.
+
+use super::limits;
+
+/// A text that cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Error {
+    /// From 0.
+    pub line: usize,
+    pub problem: Problem,
+}
+
+/// What is wrong.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Problem {
+    #[error("yaml: {0}")]
+    Encoding(&'static str),
+    #[error("yaml: {0}")]
+    Scanner(&'static str),
+    #[error("yaml: {0}")]
+    Parser(&'static str),
+    #[error("yaml: unknown anchor '{0}' referenced")]
+    UnknownAnchor(String),
+    #[error("yaml: anchor '{0}' value contains itself")]
+    Recursive(String),
+    #[error("yaml: cannot decode !!{found} `{text}` as a !!{wanted}")]
+    WrongTag { found: &'static str, text: String, wanted: String },
+    #[error("yaml: !!binary value contains invalid base64 data")]
+    Binary,
+    #[error("yaml: map merge requires map or sequence of maps as the value")]
+    Merge,
+    #[error("yaml: invalid map key: {0}")]
+    CollectionAsKey(String),
+    #[error("unsupported map key of type: {go_type}, key: {key}, value: {value}")]
+    UnsupportedKey { go_type: &'static str, key: String, value: String },
+    #[error("json: unsupported value: {0}")]
+    NotFinite(&'static str),
+    #[error("yaml: exceeded max depth of {}", limits::DEPTH_MAX)]
+    TooDeep,
+    #[error("yaml: document contains excessive aliasing")]
+    ExcessiveAliasing,
+    #[error(
+        "yaml: document contains excessive aliasing: aliases expand to more than {} MiB",
+        limits::ALIASED_BYTES_MAX >> 20
+    )]
+    AliasesTooLarge,
+    #[error("yaml: text follows the end of the document, and would be lost: put --- before it")]
+    TrailingText,
+}
+
+impl Problem {
+    pub(super) fn at(self, line: usize) -> Error {
+        Error { line, problem: self }
+    }
+}
+
+impl Error {
+    /// go-yaml names no line for the first one, and its parser counts from 0.
+    pub(super) fn go_message(&self) -> String {
+        match (&self.problem, self.line) {
+            (Problem::Scanner(problem), line @ 1..) => {
+                format!("yaml: line {}: {problem}", line + 1)
+            }
+            (Problem::Parser(problem), line @ 1..) => format!("yaml: line {line}: {problem}"),
+            (problem, _) => problem.to_string(),
+        }
+    }
+}
+
+/// What is wrong with bytes that are not UTF-8.
+pub(super) fn no_text(bytes: &[u8], error: &std::str::Utf8Error) -> Error {
+    let at = error.valid_up_to();
+    let first = bytes.get(at).copied().unwrap_or_default();
+    let what = match (first, error.error_len()) {
+        (0x80..=0xbf | 0xf8.., _) => "invalid leading UTF-8 octet",
+        (0xed, Some(_)) if matches!(bytes.get(at + 1), Some(0xa0..=0xbf)) => {
+            "invalid Unicode character"
+        }
+        (_, None) => "incomplete UTF-8 octet sequence",
+        _ => "invalid trailing UTF-8 octet",
+    };
+    Problem::Encoding(what).at(0)
+}
+
+/// Rejects a text with a character that YAML does not allow.
+pub(super) fn check_characters(text: &str) -> Result<(), Error> {
+    let is_control = |character| !matches!(character, '\t' | '\n' | '\r' | ' '..='~' | '\u{85}' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..);
+    let Some(at) = text.find(is_control) else { return Ok(()) };
+    let line = text[..at].matches('\n').count();
+    Err(Problem::Encoding("control characters are not allowed").at(line))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::parse;
+
+    #[test]
+    fn bytes_that_are_no_text_are_refused_before_anything_else() {
+        for (bytes, expected) in [
+            (&b"a: [\xa1"[..], "invalid leading UTF-8 octet"),
+            (b"a: \xc3", "incomplete UTF-8 octet sequence"),
+            (b"a: \xc3(", "invalid trailing UTF-8 octet"),
+            (b"a: \xed\xa0\x80", "invalid Unicode character"),
+            (b"a: [\x01", "control characters are not allowed"),
+        ] {
+            assert_eq!(parse(bytes).unwrap_err(), format!("yaml: {expected}"));
+        }
+    }
+
+    #[test]
+    fn faults_have_the_names_and_lines_that_clients_know() {
+        for (text, expected) in [
+            ("a: [", "line 1: did not find expected node content"),
+            ("a: [1,", "line 1: did not find expected node content"),
+            ("a: [1", "line 1: did not find expected ',' or ']'"),
+            ("x: y\n\n\na: [1\n", "line 4: did not find expected ',' or ']'"),
+            ("a: {", "line 1: did not find expected node content"),
+            ("a: {b: 1", "line 1: did not find expected ',' or '}'"),
+            ("a: 'x", "found unexpected end of stream"),
+            ("b: c\na: \"x\n", "line 3: found unexpected end of stream"),
+            ("a: b: c", "mapping values are not allowed in this context"),
+            ("a: 1\n b: 2", "line 2: mapping values are not allowed in this context"),
+            ("a:\n  - b\n c: d\n", "line 2: did not find expected key"),
+            ("- a\nb: c", "line 1: did not find expected '-' indicator"),
+            ("a:\n\t- b", "line 2: found character that cannot start any token"),
+            ("a: @x", "found character that cannot start any token"),
+            ("a: *x", "unknown anchor 'x' referenced"),
+            ("a: &", "did not find expected alphabetic or numeric character"),
+            ("key: value\nother", "line 3: could not find expected ':'"),
+            ("a: \"\\q\"", "found unknown escape character"),
+            ("a: \"\\u12\"", "did not find expected hexdecimal number"),
+            ("a: \"\\ud800\"", "found invalid Unicode character escape code"),
+            ("'a': 'b' c", "did not find expected key"),
+        ] {
+            let error = parse(text.as_bytes()).unwrap_err();
+            assert_eq!(error, format!("yaml: {expected}"), "{text:?}");
+        }
+    }
+}

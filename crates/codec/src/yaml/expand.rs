@@ -1,0 +1,205 @@
+//! From nodes to the tree that JSON would give: follows aliases and merge keys, within limits.
+
+use std::collections::BTreeMap;
+
+use api::decode::Tree;
+
+use super::errors::{Error, Problem};
+use super::limits;
+use super::node::{Content, Id, Node};
+use super::resolve::Typed;
+
+/// A key that was set twice in one mapping.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RepeatedKey {
+    /// The line of the second value, from 0.
+    pub line: usize,
+    /// As Go shows it.
+    pub key: String,
+    /// One of the two came from a merge key, which exists to be overridden.
+    pub is_merged: bool,
+}
+
+/// The tree of a document, and the keys that stand twice in it.
+pub(super) fn expand(nodes: &[Node]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
+    if nodes.is_empty() {
+        return Ok((Tree::Null, Vec::new()));
+    }
+    let mut expansion = Expansion { nodes, ..Expansion::default() };
+    let tree = expansion.value(0, 0)?;
+    Ok((tree, expansion.repeated))
+}
+
+/// The fields of a mapping by name, and by whether the key was text: `1` and `"1"` differ in YAML.
+type Fields = BTreeMap<(String, bool), Field>;
+
+struct Field {
+    value: Tree,
+    is_merged: bool,
+}
+
+#[derive(Default)]
+struct Expansion<'n> {
+    nodes: &'n [Node],
+    repeated: Vec<RepeatedKey>,
+    /// The aliases that are being followed.
+    following: Vec<Id>,
+    visited: usize,
+    aliased: usize,
+    aliased_bytes: usize,
+}
+
+impl Expansion<'_> {
+    fn value(&mut self, id: Id, depth: usize) -> Result<Tree, Error> {
+        let Node { line, content } = &self.nodes[id];
+        self.count(id, depth)?;
+        match content {
+            Content::Scalar(scalar) => {
+                scalar.typed().and_then(Typed::into_tree).map_err(|problem| problem.at(*line))
+            }
+            Content::Sequence(items) => {
+                let items = items.iter().map(|item| self.value(*item, depth + 1));
+                items.collect::<Result<_, _>>().map(Tree::List)
+            }
+            Content::Mapping(children) => {
+                let mut fields = Fields::new();
+                self.fill(&mut fields, children, depth + 1, false)?;
+                let mut object: Vec<_> =
+                    fields.into_iter().map(|((name, _), field)| (name, field.value)).collect();
+                object.dedup_by(|later, earlier| later.0 == earlier.0);
+                Ok(Tree::Object(object))
+            }
+            Content::Alias { name, target } => {
+                self.follow(id, name, |this| this.value(*target, depth))
+            }
+        }
+    }
+
+    /// Sets keys in their order. The last wins, also if it comes from a merge key.
+    fn fill(
+        &mut self,
+        fields: &mut Fields,
+        children: &[Id],
+        depth: usize,
+        is_merged: bool,
+    ) -> Result<(), Error> {
+        for &[key, value] in children.as_chunks().0 {
+            if matches!(&self.nodes[key].content, Content::Scalar(key) if key.is_merge_key()) {
+                match &self.nodes[value].content {
+                    // The first of a list wins.
+                    Content::Sequence(list) => {
+                        list.iter().rev().try_for_each(|item| self.merge(fields, *item, depth))?;
+                    }
+                    _ => self.merge(fields, value, depth)?,
+                }
+                continue;
+            }
+            let (line, key_line) = (self.nodes[value].line, self.nodes[key].line);
+            let (key, value) = (self.key(key, depth)?, self.value(value, depth)?);
+            let Some(name) = key.name() else { return Err(unsupported(&key, &value).at(key_line)) };
+            let is_text = matches!(key, Typed::Text(_));
+            if let Some(before) = fields.insert((name, is_text), Field { value, is_merged }) {
+                let is_merged = is_merged || before.is_merged;
+                self.repeated.push(RepeatedKey { line, key: key.shown(), is_merged });
+            }
+        }
+        Ok(())
+    }
+
+    fn merge(&mut self, fields: &mut Fields, id: Id, depth: usize) -> Result<(), Error> {
+        self.count(id, depth - 1)?;
+        match &self.nodes[id].content {
+            Content::Mapping(children) => self.fill(fields, children, depth, true),
+            Content::Alias { name, target } => {
+                self.follow(id, name, |this| this.merge(fields, *target, depth))
+            }
+            _ => Err(Problem::Merge.at(self.nodes[id].line)),
+        }
+    }
+
+    fn key(&mut self, id: Id, depth: usize) -> Result<Typed, Error> {
+        let Node { line, content } = &self.nodes[id];
+        self.count(id, 0)?;
+        match content {
+            Content::Scalar(scalar) => scalar.typed().map_err(|problem| problem.at(*line)),
+            Content::Alias { name, target } => {
+                self.follow(id, name, |this| this.key(*target, depth))
+            }
+            _ => Err(Problem::CollectionAsKey(shown(&self.value(id, depth)?)).at(*line)),
+        }
+    }
+
+    fn follow<T>(
+        &mut self,
+        alias: Id,
+        name: &str,
+        target: impl FnOnce(&mut Self) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let line = self.nodes[alias].line;
+        if self.following.contains(&alias) {
+            return Err(Problem::Recursive(name.to_owned()).at(line));
+        }
+        // Merge keys follow aliases without going deeper into the tree.
+        if self.following.len() >= limits::DEPTH_MAX {
+            return Err(Problem::TooDeep.at(line));
+        }
+        self.following.push(alias);
+        let result = target(self);
+        self.following.pop();
+        result
+    }
+
+    /// Counts a node against the limits; `depth` is the number of collections around it.
+    fn count(&mut self, id: Id, depth: usize) -> Result<(), Error> {
+        let Node { line, content } = &self.nodes[id];
+        self.visited += 1;
+        if !self.following.is_empty() {
+            self.aliased += 1;
+            if let Content::Scalar(scalar) = content {
+                self.aliased_bytes += scalar.text.len();
+            }
+        }
+        let is_collection = matches!(content, Content::Sequence(_) | Content::Mapping(_));
+        let problem = if is_collection && depth >= limits::DEPTH_MAX {
+            Problem::TooDeep
+        } else if limits::is_excessive_aliasing(self.aliased, self.visited) {
+            Problem::ExcessiveAliasing
+        } else if self.aliased_bytes > limits::ALIASED_BYTES_MAX {
+            Problem::AliasesTooLarge
+        } else {
+            return Ok(());
+        };
+        Err(problem.at(*line))
+    }
+}
+
+fn unsupported(key: &Typed, value: &Tree) -> Problem {
+    let go_type = if *key == Typed::Null { "%!s(<nil>)" } else { "uint64" };
+    let value = if *value == Tree::Null { "<nil>".to_owned() } else { shown(value) };
+    Problem::UnsupportedKey { go_type, key: key.shown(), value }
+}
+
+/// As Go's `%#v` shows it. People meet this with a template that was not rendered: `{{ name }}`.
+fn shown(tree: &Tree) -> String {
+    let quote = validation::text::go_quote;
+    match tree {
+        Tree::Null => "interface {}(nil)".to_owned(),
+        Tree::Bool(value) => value.to_string(),
+        Tree::Number(number) => number.to_string(),
+        Tree::String(text) => quote(text),
+        Tree::List(items) => {
+            format!(
+                "[]interface {{}}{{{}}}",
+                items.iter().map(shown).collect::<Vec<_>>().join(", ")
+            )
+        }
+        Tree::Object(fields) => {
+            let fields =
+                fields.iter().map(|(name, value)| format!("{}:{}", quote(name), shown(value)));
+            format!(
+                "map[interface {{}}]interface {{}}{{{}}}",
+                fields.collect::<Vec<_>>().join(", ")
+            )
+        }
+    }
+}

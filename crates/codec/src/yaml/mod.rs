@@ -1,0 +1,239 @@
+//! YAML, read and written as Kubernetes does it.
+//!
+//! libyaml parses a text into nodes (`node`, helped by `dialect`). `expand` and `resolve` then give
+//! them the meaning that go-yaml gives them, as the same tree that JSON is read into.
+
+mod dialect;
+mod errors;
+mod expand;
+mod limits;
+mod node;
+mod outline;
+mod resolve;
+mod scalar;
+mod write;
+
+use std::borrow::Cow;
+
+use api::decode::Tree;
+
+use errors::{Error, Problem};
+use expand::RepeatedKey;
+pub use outline::Outline;
+pub use write::to_vec;
+
+/// A document, and what a strict reader has to say of it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Document {
+    /// What it says. Members are in the order of their names, and none stands twice:
+    /// kube-apiserver makes JSON of YAML, and that is how it does.
+    pub tree: Tree,
+    /// What stands twice all the same.
+    pub repeated_keys: RepeatedKeys,
+}
+
+/// The keys that stand twice in a document.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RepeatedKeys {
+    /// One text for each, as `line 8: key "type" already set in map`.
+    pub lines: Vec<String>,
+}
+
+impl RepeatedKeys {
+    /// All of them as one error of kube-apiserver's parser; `None` if there are none.
+    #[must_use]
+    pub fn message(&self) -> Option<String> {
+        let lines = self.lines.join("\n  ");
+        (!lines.is_empty()).then(|| format!("yaml: unmarshal errors:\n  {lines}"))
+    }
+}
+
+/// Reads the first document of a request's body. Scalars have the types of YAML 1.1: `yes`, `no`,
+/// `on` and `off` are booleans, and a leading zero makes a number octal.
+///
+/// # Errors
+///
+/// The message of kube-apiserver's parser.
+pub fn read(text: &[u8]) -> Result<Document, String> {
+    let read = decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all));
+    let (tree, repeated) = read.map_err(|error| error.go_message())?;
+    let message =
+        |RepeatedKey { line, key, .. }| format!("line {}: key {key} already set in map", line + 1);
+    Ok(Document {
+        tree,
+        repeated_keys: RepeatedKeys { lines: repeated.into_iter().map(message).collect() },
+    })
+}
+
+/// UTF-8, or UTF-16 behind a byte order mark.
+fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
+    if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes {
+        return api::text::decode(bytes)
+            .map_err(|_| Problem::Encoding("incomplete UTF-16 character").at(0));
+    }
+    let text = std::str::from_utf8(bytes).map_err(|error| errors::no_text(bytes, &error))?;
+    Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into())
+}
+
+/// Reads one document of a file. Unlike in a body, nothing may follow it.
+pub fn read_manifest(text: &str) -> Result<(Tree, Vec<RepeatedKey>), Error> {
+    let nodes = node::parse(text)?;
+    match nodes.trailing_line {
+        Some(line) => Err(Problem::TrailingText.at(line)),
+        None => expand::expand(&nodes.all),
+    }
+}
+
+/// What a document says.
+///
+/// # Errors
+///
+/// The parser's message.
+pub fn parse(text: &[u8]) -> Result<Tree, String> {
+    read(text).map(|document| document.tree)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use crate::protobuf::generate::Source;
+
+    use super::*;
+
+    #[test]
+    fn plain_scalars_have_the_types_they_look_like() {
+        let tree = parse(b"a: yes\nb: \"yes\"\nc: 5\nd: 1.5\ne: ~\nf: [x, 'y']\n").unwrap();
+        assert_eq!(
+            tree.into_value(),
+            json!({"a": true, "b": "yes", "c": 5, "d": 1.5, "e": null, "f": ["x", "y"]})
+        );
+    }
+
+    /// What kube-apiserver's own parser makes of texts.
+    #[derive(serde::Deserialize)]
+    struct Recorded {
+        text: String,
+        /// The JSON it makes; empty where there is an error.
+        json: String,
+        error: Option<String>,
+        /// What it says if it is strict.
+        strict: Option<String>,
+    }
+
+    #[test]
+    fn documents_are_read_as_kube_apiserver_reads_them() {
+        for line in include_str!("recorded.jsonl").lines() {
+            let Recorded { text, json, error, strict } = serde_json::from_str(line).unwrap();
+            match read(text.as_bytes()) {
+                Ok(Document { tree, repeated_keys }) => {
+                    let expected: serde_json::Value = serde_json::from_str(&json).unwrap();
+                    assert_eq!(tree.into_value(), expected, "{text:?}");
+                    assert_eq!(repeated_keys.message(), strict, "{text:?}");
+                }
+                Err(found) => assert_eq!(Some(found), error, "{text:?}"),
+            }
+        }
+    }
+
+    #[test]
+    fn values_are_written_as_kube_apiserver_writes_them() {
+        #[derive(serde::Deserialize)]
+        struct Written {
+            json: String,
+            yaml: String,
+        }
+        for line in include_str!("written.jsonl").lines() {
+            let Written { json, yaml } = serde_json::from_str(line).unwrap();
+            let value = serde_json::from_str(&json).unwrap();
+            assert_eq!(String::from_utf8(to_vec(&value)).unwrap(), yaml, "{json}");
+        }
+    }
+
+    #[test]
+    fn members_are_in_the_order_of_their_names() {
+        let tree = parse(b"b: 1\na: 2\n10: 3\n9: 4\n").unwrap();
+        assert_eq!(tree.into_value().to_string(), r#"{"10":3,"9":4,"a":2,"b":1}"#);
+    }
+
+    #[test]
+    fn texts_are_read_as_they_were_written() {
+        let mut source = Source::new(1);
+        for _ in 0..1_000 {
+            let text = source.text();
+            for value in [
+                json!(text),
+                json!({ "a": { &text: &text, "b": { "c": text } } }),
+                json!([[{ &text: [text] }]]),
+            ] {
+                let written = to_vec(&value);
+                let shown = String::from_utf8_lossy(&written);
+                assert_eq!(parse(&written).map(Tree::into_value), Ok(value), "{shown}");
+            }
+        }
+    }
+
+    #[test]
+    fn many_keys_are_read_in_time() {
+        let text: String = (0..20_000).map(|number| format!("k{number}: 1\n")).collect();
+        assert!(read(text.as_bytes()).unwrap().repeated_keys.lines.is_empty());
+    }
+
+    #[test]
+    fn what_follows_a_document_is_not_looked_at() {
+        for text in ["{\"a\": 1} x", "\n[é] {} {}"] {
+            assert!(parse(text.as_bytes()).is_ok(), "{text}");
+        }
+    }
+
+    #[test]
+    fn utf_16_is_read_behind_its_byte_order_mark() {
+        let bytes: Vec<_> =
+            "\u{feff}a: \u{e4}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        assert_eq!(parse(&bytes).unwrap().into_value(), json!({ "a": "\u{e4}" }));
+    }
+
+    #[test]
+    fn limits_lie_above_real_documents_and_are_named() {
+        let nested = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
+        let aliased = |anchor: &str, times| format!("a: &a {anchor}\nb: [{}]", "*a,".repeat(times));
+        for text in [nested(127), aliased("1", 10_000), format!("[{}]", "1,".repeat(300_000))] {
+            assert!(parse(text.as_bytes()).is_ok());
+        }
+        let aliasing = "document contains excessive aliasing";
+        for (text, expected) in [
+            (nested(128), "exceeded max depth of 127".to_owned()),
+            ("[".repeat(1_000_000), "exceeded max depth of 127".to_owned()),
+            (aliased(&nested(126), 1), "exceeded max depth of 127".to_owned()),
+            (aliased(&format!("[{}]", "1,".repeat(1_000)), 1_000), aliasing.to_owned()),
+            (
+                aliased(&"x".repeat(100_000), 1_000),
+                format!("{aliasing}: aliases expand to more than 32 MiB"),
+            ),
+        ] {
+            assert_eq!(parse(text.as_bytes()).unwrap_err(), format!("yaml: {expected}"));
+        }
+    }
+
+    #[test]
+    fn json_is_yaml_too() {
+        assert_eq!(
+            parse(br#"{"a":[1,{"b":null}]}"#).unwrap().into_value(),
+            json!({"a": [1, {"b": null}]})
+        );
+    }
+
+    #[test]
+    fn what_is_written_reads_back_the_same() {
+        let value = json!({
+            "text": "a: b", "number like": "12", "bool like": "yes", "time": "2026-11-30T00:00:00Z",
+            "lines": "one\ntwo\n", "no end": "one\ntwo", "empty": "", "spaces": " x ", "quote": "it's",
+            "list": [[], {}, ["a", {"b": 1, "c": [true]}]], "null": null, "float": 1.5,
+            "long": "word ".repeat(40), "hash": "a #b", "tab": "a\tb", "colon:": "x", "- dash": "- y",
+        });
+        let text = to_vec(&value);
+        let back = parse(&text)
+            .unwrap_or_else(|error| panic!("{error}\n{}", String::from_utf8_lossy(&text)));
+        assert_eq!(back.into_value(), value);
+    }
+}

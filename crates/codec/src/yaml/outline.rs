@@ -1,0 +1,82 @@
+//! On which line of a document each field stands.
+
+use std::collections::BTreeMap;
+
+use super::node::{self, Content, Id, Node};
+use super::resolve::Typed;
+
+/// A value and what is inside it. Aliases are not followed: what they bring has the alias's line.
+#[derive(Debug, Default)]
+pub struct Outline {
+    /// The line of its key, or of itself if it has none; from 0.
+    pub line: usize,
+    /// Its type in JSON.
+    kind: &'static str,
+    fields: BTreeMap<String, Self>,
+    items: Vec<Self>,
+}
+
+impl Outline {
+    /// The outline of YAML or JSON; `None` if it cannot be parsed.
+    pub fn of(text: &str) -> Option<Self> {
+        let nodes = node::parse(text).ok()?.all;
+        Some(Self::of_node(&nodes, 0, nodes.first()?.line))
+    }
+
+    fn of_node(nodes: &[Node], id: Id, line: usize) -> Self {
+        let outline = |kind| Self { line, kind, ..Self::default() };
+        match &nodes[id].content {
+            Content::Scalar(scalar) => {
+                outline(scalar.typed().and_then(Typed::into_tree).map_or("", |tree| tree.kind()))
+            }
+            Content::Alias { .. } => outline(""),
+            Content::Sequence(items) => {
+                let items = items.iter().map(|item| Self::of_node(nodes, *item, nodes[*item].line));
+                Self { items: items.collect(), ..outline("array") }
+            }
+            Content::Mapping(children) => {
+                let fields = children.as_chunks().0.iter().filter_map(|&[key, value]| {
+                    let Content::Scalar(name) = &nodes[key].content else { return None };
+                    Some((name.typed().ok()?.name()?, Self::of_node(nodes, value, nodes[key].line)))
+                });
+                Self { fields: fields.collect(), ..outline("object") }
+            }
+        }
+    }
+
+    /// An item of a List.
+    pub fn list_item(&self, index: usize) -> Option<&Self> {
+        self.fields.get("items")?.items.get(index)
+    }
+
+    /// The value at a path such as `spec.ports[0].name` or `data[a.b]`. Of one that is missing,
+    /// the nearest value around it.
+    pub fn nearest(&self, path: &str) -> &Self {
+        let path = path.strip_prefix('.').unwrap_or(path);
+        let step = match path.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            Some((key, rest)) => {
+                let item = key.parse().ok().and_then(|index: usize| self.items.get(index));
+                item.or_else(|| self.fields.get(key)).map(|inner| (inner, rest))
+            }
+            // A name may have dots of its own.
+            None => (path.match_indices(['.', '[']).map(|(at, _)| at).chain([path.len()]))
+                .take(64)
+                .find_map(|at| Some((self.fields.get(&path[..at])?, &path[at..]))),
+        };
+        step.map_or(self, |(inner, rest)| inner.nearest(rest))
+    }
+
+    /// The first value of a JSON type at a path as Go's decoder names it: without indexes and
+    /// map keys, and with the names of embedded structs.
+    pub fn of_type(&self, names: &[&str], kind: &str) -> Option<&Self> {
+        let in_items = || self.items.iter().find_map(|item| item.of_type(names, kind));
+        match names.split_first() {
+            None if self.kind == kind => Some(self),
+            None => self.fields.values().chain(&self.items).find(|inner| inner.kind == kind),
+            Some((name, rest)) if name.starts_with(char::is_uppercase) => self.of_type(rest, kind),
+            Some((name, rest)) => {
+                self.fields.get(*name).and_then(|inner| inner.of_type(rest, kind)).or_else(in_items)
+            }
+        }
+    }
+}

@@ -1,0 +1,154 @@
+//! The HTTPS client for admission webhooks, conversion webhooks and token issuers.
+//!
+//! hyper-util pools the connections and hyper-rustls encrypts them. This module makes them behave
+//! as Go's `net/http` does, which is what those servers are tested with.
+
+mod connect;
+mod error;
+mod proxy;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod verifier;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION};
+use http::uri::Authority;
+use http::{Method, Request, Response, StatusCode, Uri};
+use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper_util::client::legacy;
+use hyper_util::rt::{TokioExecutor, TokioTimer};
+use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
+use rustls_pki_types::ServerName;
+
+pub use error::{Cause, Error};
+use proxy::Proxies;
+pub use verifier::Roots;
+
+/// How long an unused connection is kept.
+const IDLE_MAX: Duration = Duration::from_secs(90);
+/// How many unused connections to one host are kept.
+const IDLE_CONNECTIONS_MAX: usize = 25;
+/// How many requests one call may take by redirects.
+const REQUESTS_MAX: usize = 10;
+
+/// Calls servers whose certificates chain to the same roots. Clones share their connections.
+#[derive(Clone)]
+pub struct Client {
+    pool: legacy::Client<connect::Connector, Full<Bytes>>,
+    response_bytes_max: usize,
+}
+
+/// A request extension: the address at which the host of the request's URL is reached.
+#[derive(Debug, Clone)]
+pub struct Address(pub(crate) Authority);
+
+impl Client {
+    /// A client that uses the proxies of the environment.
+    pub fn new(roots: Roots, response_bytes_max: usize) -> Result<Self, rustls::Error> {
+        Self::build(roots, None, Proxies::from_environment(), response_bytes_max)
+    }
+
+    /// A client for a Service, which is called at an [`Address`] and must be certified for `name`.
+    /// It uses no proxy, since none would know that address.
+    pub(crate) fn for_service(
+        roots: Roots,
+        name: ServerName<'static>,
+        response_bytes_max: usize,
+    ) -> Result<Self, rustls::Error> {
+        Self::build(roots, Some(name), Proxies::default(), response_bytes_max)
+    }
+
+    fn build(
+        roots: Roots,
+        name: Option<ServerName<'static>>,
+        proxies: Proxies,
+        response_bytes_max: usize,
+    ) -> Result<Self, rustls::Error> {
+        let pool = legacy::Client::builder(TokioExecutor::new())
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_MAX)
+            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+            .http1_title_case_headers(true)
+            .build(connect::connector(verifier::client_config(roots)?, name, proxies));
+        Ok(Self { pool, response_bytes_max })
+    }
+
+    /// Sends a request, follows redirects and reads the whole response. The caller limits the time.
+    pub async fn send(&self, request: &Request<Bytes>) -> Result<Response<Bytes>, Error> {
+        let mut next = request.clone();
+        let mut url = request.uri().to_string();
+        for _ in 0..REQUESTS_MAX {
+            let is_same_host = is_same_host(next.uri(), request.uri());
+            let address = request.extensions().get().filter(|_| is_same_host);
+            let response = self.exchange(next.clone(), address).await;
+            let response = response.map_err(|cause| Error::new(request.method(), &url, cause))?;
+            let Some(location) = location(&response) else { return Ok(response) };
+            let Some(target) = resolve(next.uri(), &location) else {
+                return Err(Error::new(request.method(), &url, Cause::Location(location)));
+            };
+            redirect(&mut next, target, response.status());
+            url = location;
+        }
+        Err(Error::new(request.method(), &url, Cause::TooManyRedirects))
+    }
+
+    async fn exchange(
+        &self,
+        mut request: Request<Bytes>,
+        address: Option<&Address>,
+    ) -> Result<Response<Bytes>, Cause> {
+        if let Some(Address(address)) = address {
+            // The pool tells connections apart by the URL's host, so that becomes the address.
+            let mut parts = request.uri().clone().into_parts();
+            let host = parts.authority.replace(address.clone());
+            request
+                .headers_mut()
+                .extend(host.and_then(|it| Some((HOST, it.as_str().parse().ok()?))));
+            *request.uri_mut() = Uri::from_parts(parts).map_err(|error| Cause::of(&error))?;
+        }
+        let response = self.pool.request(request.map(Full::new)).await;
+        let (head, body) = response.map_err(|error| Cause::of(&error))?.into_parts();
+        match Limited::new(body, self.response_bytes_max).collect().await {
+            Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
+            Err(error) if error.is::<LengthLimitError>() => {
+                Err(Cause::TooLarge(self.response_bytes_max))
+            }
+            Err(_) => Err(Cause::BodyCutOff),
+        }
+    }
+}
+
+fn is_same_host(one: &Uri, other: &Uri) -> bool {
+    let port = |uri: &Uri| connect::port(uri);
+    (one.scheme(), one.host(), port(one)) == (other.scheme(), other.host(), port(other))
+}
+
+/// Where a response redirects to.
+fn location(response: &Response<Bytes>) -> Option<String> {
+    let redirects = matches!(response.status().as_u16(), 301..=303 | 307 | 308);
+    let location = response.headers().get(LOCATION).filter(|it| redirects && !it.is_empty())?;
+    Some(String::from_utf8_lossy(location.as_bytes()).into_owned())
+}
+
+fn resolve(base: &Uri, location: &str) -> Option<Uri> {
+    let base = base.to_string();
+    let target =
+        UriReferenceStr::new(location).ok()?.resolve_against(UriAbsoluteStr::new(&base).ok()?);
+    target.to_string().parse().ok()
+}
+
+/// Only 307 and 308 keep the method and the body, and a token is sent to no other host.
+fn redirect(request: &mut Request<Bytes>, target: Uri, status: StatusCode) {
+    if !matches!(status, StatusCode::TEMPORARY_REDIRECT | StatusCode::PERMANENT_REDIRECT) {
+        *request.method_mut() = Method::GET;
+        *request.body_mut() = Bytes::new();
+        request.headers_mut().remove(CONTENT_TYPE);
+    }
+    if !is_same_host(request.uri(), &target) {
+        request.headers_mut().remove(AUTHORIZATION);
+    }
+    *request.uri_mut() = target;
+}

@@ -1,0 +1,138 @@
+use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+use tokio::net::{TcpListener, TcpStream};
+
+use super::*;
+use crate::testing::{Mock, response};
+use crate::x509::{self, CaBundle};
+
+const BYTES_MAX: usize = 100;
+
+fn roots(mock: &Mock) -> Roots {
+    Roots::Only(CaBundle::of_parsable(x509::certificates(&mock.certificate)))
+}
+
+fn client(mock: &Mock) -> Client {
+    Client::build(roots(mock), None, Proxies::default(), BYTES_MAX).unwrap()
+}
+
+fn post(url: &str) -> Request<Bytes> {
+    Request::post(url).header(AUTHORIZATION, "secret").body("review".into()).unwrap()
+}
+
+/// The body of the response, or the cause of the failure.
+async fn outcome(client: &Client, request: &Request<Bytes>) -> String {
+    match client.send(request).await {
+        Ok(response) => String::from_utf8(response.into_body().into()).unwrap(),
+        Err(error) => error.cause.to_string(),
+    }
+}
+
+#[tokio::test]
+async fn calls_one_after_another_share_a_connection() {
+    let mock = Mock::start(|seen| response("200 OK", &seen.connection.to_string())).await;
+    let client = client(&mock);
+    for _ in 0..20 {
+        assert_eq!(outcome(&client, &post(&mock.url("/"))).await, "0");
+    }
+}
+
+#[tokio::test]
+async fn a_body_may_end_with_its_connection_unless_it_announced_more() {
+    for (sent, expected) in [
+        ("HTTP/1.0 200 OK\r\n\r\nall".to_owned(), "all"),
+        ("HTTP/1.0 200 OK\r\nContent-Length: 9\r\n\r\nhalf".to_owned(), "unexpected EOF"),
+        (String::new(), "EOF"),
+        (
+            response("200 OK", &"x".repeat(101)),
+            "the response is larger than the limit of 100 bytes",
+        ),
+    ] {
+        let mock = Mock::start(move |_| sent.clone()).await;
+        assert_eq!(outcome(&client(&mock), &post(&mock.url("/"))).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn redirects_are_followed_as_by_go() {
+    let mock = Mock::start(|seen| match seen.target() {
+        "/loop" => response("308 Again\r\nLocation: loop", ""),
+        "/end?a=b" => {
+            let method = seen.head.split(' ').next().unwrap();
+            response(
+                "200 OK",
+                &format!("{method} {:?} {:?}", seen.body, seen.header("Authorization")),
+            )
+        }
+        target => response(&format!("{} Moved\r\nLocation: ../end?a=b", &target[3..]), ""),
+    })
+    .await;
+    for (path, expected) in [
+        ("/a/307", r#"POST "review" Some("secret")"#),
+        ("/a/308", r#"POST "review" Some("secret")"#),
+        ("/a/302", r#"GET "" Some("secret")"#),
+        ("/loop", "stopped after 10 redirects"),
+    ] {
+        assert_eq!(outcome(&client(&mock), &post(&mock.url(path))).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_token_does_not_follow_a_redirect_to_another_server() {
+    let other =
+        Mock::start(|seen| response("200 OK", &format!("{:?}", seen.header("Authorization"))))
+            .await;
+    let moved = response(&format!("307 Moved\r\nLocation: {}", other.url("/")), "");
+    let mock = Mock::start(move |_| moved.clone()).await;
+    let both = x509::certificates(&format!("{}{}", mock.certificate, other.certificate));
+    let client = Client::build(
+        Roots::Only(CaBundle::of_parsable(both)),
+        None,
+        Proxies::default(),
+        BYTES_MAX,
+    );
+    assert_eq!(outcome(&client.unwrap(), &post(&mock.url("/"))).await, "None");
+}
+
+#[tokio::test]
+async fn a_service_is_called_at_its_address_under_its_own_name_also_after_a_redirect() {
+    let mock = Mock::start(|seen| match seen.target() {
+        "/" => response("308 Moved\r\nLocation: https://hook.default.svc/there", ""),
+        _ => response("200 OK", seen.header("Host").unwrap()),
+    })
+    .await;
+    let mut request = post("https://hook.default.svc:443/");
+    request.extensions_mut().insert(Address(format!("127.0.0.1:{}", mock.port).parse().unwrap()));
+    let other_name = "tls: failed to verify certificate: x509: certificate is valid for \
+                      hook.default.svc, not other.default.svc";
+    for (name, expected) in
+        [("hook.default.svc", "hook.default.svc"), ("other.default.svc", other_name)]
+    {
+        let client =
+            Client::for_service(roots(&mock), name.try_into().unwrap(), BYTES_MAX).unwrap();
+        assert_eq!(outcome(&client, &request).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn a_proxy_gets_a_connect_with_its_credentials() {
+    let mock = Mock::start(|_| response("200 OK", "through")).await;
+    let (proxy, port) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), mock.port);
+    let https = format!("http://a:b@{}", proxy.local_addr().unwrap());
+    let tunnel = tokio::spawn(async move {
+        let (mut client, mut head) =
+            (BufReader::new(proxy.accept().await.unwrap().0), String::new());
+        while !head.ends_with("\r\n\r\n") {
+            client.read_line(&mut head).await.unwrap();
+        }
+        client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").await.unwrap();
+        let mut server = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+        tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+        head.to_lowercase()
+    });
+    let client =
+        Client::build(roots(&mock), None, Proxies { https, ..Proxies::default() }, BYTES_MAX);
+    assert_eq!(outcome(&client.unwrap(), &post("https://hook.default.svc/")).await, "through");
+    let head = tunnel.await.unwrap();
+    assert!(head.starts_with("connect hook.default.svc:443 "), "{head}");
+    assert!(head.contains("proxy-authorization: basic ytpi"), "{head}");
+}

@@ -1,0 +1,17 @@
+//! TLS and outgoing requests: the crypto provider, certificate verification by Go's rules, one
+//! pooled HTTPS client, and webhook calls on top of it.
+
+pub mod client;
+pub mod crypto;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod webhook;
+pub mod x509;
+
+use http::{HeaderMap, header};
+
+/// A header as text; empty if it is absent or no text.
+#[must_use]
+pub fn header_text<'a>(headers: &'a HeaderMap, name: &header::HeaderName) -> &'a str {
+    headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}

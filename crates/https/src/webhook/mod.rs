@@ -1,0 +1,219 @@
+//! Calls admission and conversion webhooks as client-go does.
+
+mod response;
+mod target;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
+use http::{Method, Request, Response};
+use serde_json::Value;
+
+use crate::client::{self, Cause};
+
+pub use response::decode;
+pub use target::{ConfigError, Target};
+
+/// How large a response may be.
+const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// How often a call is repeated when the webhook asks for that with `Retry-After`.
+const RETRIES_MAX: usize = 10;
+
+/// Knows where services are.
+pub trait Services: Send + Sync {
+    /// Host and port by which a port of a service can be reached.
+    ///
+    /// # Errors
+    ///
+    /// Why it cannot, in words.
+    fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
+}
+
+/// Why a webhook returned no review.
+#[derive(Debug, thiserror::Error)]
+#[error(transparent)]
+pub struct CallError(Failure);
+
+#[derive(Debug, thiserror::Error)]
+enum Failure {
+    #[error(transparent)]
+    Call(client::Error),
+    #[error("unexpected error when reading response body. Please retry. Original error: {0}")]
+    Body(Cause),
+    /// The message for a response that is no success.
+    #[error("{0}")]
+    Response(String),
+}
+
+/// A webhook that can be called. It keeps its connections.
+pub struct Webhook {
+    target: Target,
+    client: client::Client,
+    timeout: Duration,
+}
+
+impl Webhook {
+    /// The webhook of a `clientConfig`. `timeout` covers a call with all its retries.
+    ///
+    /// # Errors
+    ///
+    /// If the configuration cannot be used.
+    pub fn new(client_config: &Value, timeout: Duration) -> Result<Self, ConfigError> {
+        let target = Target::parse(client_config)?;
+        let roots = target::roots(client_config)?;
+        let client = match target.service_name()? {
+            Some(name) => client::Client::for_service(roots, name, RESPONSE_BYTES_MAX),
+            None => client::Client::new(roots, RESPONSE_BYTES_MAX),
+        };
+        let client = client.map_err(|error| ConfigError::Authorities(error.to_string()))?;
+        Ok(Self { target, client, timeout })
+    }
+
+    /// Sends a JSON document and returns the body of the response.
+    ///
+    /// # Errors
+    ///
+    /// If the webhook cannot be reached, is too slow, or responds with no success.
+    pub async fn call(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, CallError> {
+        // Boxed, or the client's large future would be part of that of every write.
+        let sending = Box::pin(self.send(services, document));
+        let response = tokio::time::timeout(self.timeout, sending).await;
+        let failure = match response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline))) {
+            Ok(response) => match response::successful_body(response) {
+                Ok(body) => return Ok(body),
+                Err(message) => Failure::Response(message),
+            },
+            Err(error) if error.cause == Cause::BodyCutOff => Failure::Body(error.cause),
+            Err(error) => Failure::Call(error),
+        };
+        Err(CallError(failure))
+    }
+
+    fn url(&self) -> String {
+        self.target.url(self.timeout.as_secs())
+    }
+
+    fn failed(&self, cause: Cause) -> client::Error {
+        client::Error::new(&Method::POST, &self.url(), cause)
+    }
+
+    async fn send(
+        &self,
+        services: &dyn Services,
+        document: Bytes,
+    ) -> Result<Response<Bytes>, client::Error> {
+        let mut request = Request::post(self.url())
+            .header(USER_AGENT, "kube-apiserver-admission")
+            .header(CONTENT_TYPE, "application/json")
+            .header(ACCEPT, "application/json, */*")
+            .body(document)
+            .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
+        let address =
+            self.target.address(services).map_err(|why| self.failed(Cause::Other(why)))?;
+        if let Some(address) = address {
+            request.extensions_mut().insert(address);
+        }
+        let mut response = self.client.send(&request).await?;
+        for _ in 0..RETRIES_MAX {
+            let Some(pause) = response::retry_after(&response) else { break };
+            tokio::time::sleep(pause).await;
+            response = self.client.send(&request).await?;
+        }
+        Ok(response)
+    }
+}
+
+impl std::fmt::Debug for Webhook {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Webhook").field(&self.url()).finish()
+    }
+}
+
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::testing::{Answering, NoServices};
+    use super::*;
+    use crate::testing::{Mock, response};
+
+    const TIMEOUT: Duration = Duration::from_secs(10);
+
+    #[tokio::test]
+    async fn a_webhook_is_asked_over_tls_and_answers() {
+        let answering = Answering::start(|asked| json!({ "got": asked })).await;
+        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let answer = webhook.call(&NoServices, Bytes::from_static(b"{\"a\":1}")).await.unwrap();
+        assert_eq!(answer.as_ref(), br#"{"got":{"a":1}}"#);
+    }
+
+    #[tokio::test]
+    async fn nobody_is_trusted_but_the_authorities_that_are_named() {
+        let answering = Answering::start(|asked| asked).await;
+        let other = Answering::start(|asked| asked).await;
+        let mut config = answering.client_config();
+        config["caBundle"] = other.client_config()["caBundle"].clone();
+        let webhook = Webhook::new(&config, TIMEOUT).unwrap();
+        let error = webhook.call(&NoServices, Bytes::from_static(b"{}")).await.unwrap_err();
+        let why =
+            "tls: failed to verify certificate: x509: certificate signed by unknown authority";
+        assert!(error.to_string().ends_with(why), "{error}");
+    }
+
+    /// The body or the error of a call, and the number of requests that it took.
+    async fn outcome(responses: &[String]) -> (String, usize) {
+        let responses = parking_lot::Mutex::new(Vec::from(responses).into_iter().cycle());
+        let answering = Answering(Mock::start(move |_| responses.lock().next().unwrap()).await);
+        let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
+        let called = webhook.call(&NoServices, Bytes::new()).await;
+        let text =
+            called.map_or_else(|it| it.to_string(), |it| String::from_utf8(it.into()).unwrap());
+        (text, answering.0.seen.lock().len())
+    }
+
+    #[tokio::test]
+    async fn failures_have_the_messages_of_kube_apiserver() {
+        let on_the_server = |text| {
+            format!("an error on the server (\"{text}\") has prevented the request from succeeding")
+        };
+        let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"mine"}"#;
+        for (head, body, expected) in [
+            ("201 Created", "{}", "{}".to_owned()),
+            ("500 Oops", "out of order\n", on_the_server("out of order")),
+            ("502 Oops\r\nContent-Type: application/json", "{}", on_the_server("unknown")),
+            ("500 Oops", status, "mine".to_owned()),
+            ("403 No\r\nContent-Type: text/plain", "not you", "not you".to_owned()),
+            ("404 No", "?", "the server could not find the requested resource".to_owned()),
+            ("200 OK", "", "0-length response with status code: 200 and content type: ".to_owned()),
+        ] {
+            assert_eq!(outcome(&[response(head, body)]).await, (expected, 1));
+        }
+    }
+
+    #[tokio::test]
+    async fn a_call_is_repeated_up_to_ten_times_if_the_webhook_asks_for_it() {
+        let again = |code: u16| response(&format!("{code} No\r\nRetry-After: 0"), "");
+        assert_eq!(
+            outcome(&[again(429), again(503), response("200 OK", "{}")]).await,
+            ("{}".to_owned(), 3)
+        );
+        assert_eq!(outcome(&[again(503)]).await.1, 11);
+        assert_eq!(outcome(&[again(400)]).await.1, 1);
+    }
+
+    #[tokio::test]
+    async fn a_webhook_that_is_not_there_is_named_with_its_url() {
+        let config = json!({ "url": "https://127.0.0.1:1/convert" });
+        let webhook = Webhook::new(&config, TIMEOUT).unwrap();
+        let error = webhook.call(&NoServices, Bytes::new()).await.unwrap_err().to_string();
+        assert_eq!(
+            error,
+            "Post \"https://127.0.0.1:1/convert?timeout=10s\": dial tcp 127.0.0.1:1: connect: \
+             connection refused"
+        );
+    }
+}

@@ -1,0 +1,92 @@
+//! What an HTTP response of a webhook means, as client-go reads it.
+
+use std::time::Duration;
+
+use api::decode::{Tree, parse_json};
+use bytes::Bytes;
+use http::Response;
+use http::header::{CONTENT_TYPE, RETRY_AFTER};
+use serde_json::Value;
+use validation::text::go_quote;
+
+use crate::header_text;
+use codec::{MediaType, body};
+
+/// How much of a failed response is quoted.
+const QUOTED_BYTES_MAX: usize = 2048;
+
+/// How long to wait before the next try, if the response asks for one.
+pub(super) fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
+    let seconds: i64 = header_text(response.headers(), &RETRY_AFTER).parse().ok()?;
+    matches!(response.status().as_u16(), 429 | 500..)
+        .then(|| Duration::from_secs(seconds.max(0).unsigned_abs()))
+}
+
+/// The body of a successful response, or the message for a failed one.
+pub(super) fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
+    let content_type = header_text(response.headers(), &CONTENT_TYPE);
+    match response.status().as_u16() {
+        code @ 200..=206 if response.body().is_empty() => Err(format!(
+            "0-length response with status code: {code} and content type: {content_type}"
+        )),
+        200..=206 => Ok(response.into_body()),
+        code => Err(status_message(response.body())
+            .unwrap_or_else(|| generic_message(code, &text(content_type, response.body())))),
+    }
+}
+
+/// A review in JSON or YAML, whatever the content type says.
+pub fn decode(text: &[u8]) -> Result<Value, String> {
+    let is_json = text.trim_ascii_start().starts_with(b"{");
+    body::parse(text, if is_json { MediaType::Json } else { MediaType::Yaml }).map(Tree::into_value)
+}
+
+/// The message of a body that is a Status.
+fn status_message(body: &[u8]) -> Option<String> {
+    let status = parse_json(body).ok()?;
+    let is_failure =
+        [status.text_member("kind")?, status.text_member("status")?] == ["Status", "Failure"];
+    is_failure.then(|| status.text_member("message").unwrap_or_default().to_owned())
+}
+
+/// Only a body that says it is text is shown.
+fn text(content_type: &str, body: &[u8]) -> String {
+    if !content_type.is_empty() && !content_type.to_ascii_lowercase().starts_with("text/") {
+        return "unknown".to_owned();
+    }
+    String::from_utf8_lossy(&body[..body.len().min(QUOTED_BYTES_MAX)]).trim().to_owned()
+}
+
+fn generic_message(code: u16, text: &str) -> String {
+    let fixed = match code {
+        400 => "the server rejected our request for an unknown reason",
+        401 => "the server has asked for the client to provide credentials",
+        404 => "the server could not find the requested resource",
+        405 => "the server does not allow this method on the requested resource",
+        406 if matches!(text, "" | "unknown") => {
+            "the server was unable to respond with a content type that the client supports"
+        }
+        403 | 406 | 415 => text,
+        409 => "the server reported a conflict",
+        422 => "the server rejected our request due to an error in our request",
+        429 => "the server has received too many requests and has asked us to try again later",
+        503 => "the server is currently unable to handle the request",
+        504 => {
+            "the server was unable to return a response in the time allotted, but may still be \
+             processing the request"
+        }
+        500.. => {
+            let text = go_quote(text);
+            return format!(
+                "an error on the server ({text}) has prevented the request from succeeding"
+            );
+        }
+        _ => {
+            return format!(
+                "the server responded with the status code {code} but did not return more \
+                 information"
+            );
+        }
+    };
+    fixed.to_owned()
+}

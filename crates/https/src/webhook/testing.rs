@@ -1,0 +1,35 @@
+//! A webhook for tests.
+
+#![allow(clippy::unwrap_used, missing_docs, reason = "only tests enable this module")]
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::Services;
+use crate::testing::{Mock, response};
+
+/// A cluster without services.
+pub struct NoServices;
+
+impl Services for NoServices {
+    fn address(&self, _: &str, name: &str, _: u16) -> Result<String, String> {
+        Err(format!("service {name:?} not found"))
+    }
+}
+
+/// A webhook that responds for as long as it is kept.
+pub struct Answering(pub Mock);
+
+impl Answering {
+    /// Responds to documents with documents.
+    pub async fn start(answer: impl Fn(Value) -> Value + Send + Sync + 'static) -> Self {
+        let review = move |body: &str| answer(serde_json::from_str(body).unwrap_or_default());
+        Self(Mock::start(move |seen| response("200 OK", &review(&seen.body).to_string())).await)
+    }
+
+    /// How a configuration names it.
+    pub fn client_config(&self) -> Value {
+        json!({ "url": self.0.url("/convert"), "caBundle": STANDARD.encode(&self.0.certificate) })
+    }
+}
