@@ -14,21 +14,19 @@ use auth::authenticate::{
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
 use auth::authorize::rbac::bootstrap::{self, BootstrapError};
-use auth::authorize::{
-    Attributes, AuthorizationMode, Authorizer as _, ResourceTarget, Target, Union,
-};
+use auth::authorize::{AuthorizationMode, Union};
 use auth::impersonate::ConstrainedImpersonation;
-use auth::user::{ServiceAccountName, User};
+use auth::user::ServiceAccountName;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
 use crate::authentication::{AuthenticationConfig, Issuers, Reload};
 use crate::authorization_config;
-use crate::catalog::Catalog;
 use crate::config::{Config, IssuerFlags};
-use crate::objects::Stores;
 use crate::pki::{self, Pki};
+use registry::catalog::Catalog;
+use registry::objects::Stores;
 
 /// The service account that the kubeconfig has a token of.
 const ACCOUNT: ServiceAccountName<'_> =
@@ -58,12 +56,6 @@ pub struct Access {
 }
 
 impl Access {
-    /// Whether a user may do something that is not what their request asks for, but part of it.
-    pub(crate) fn allows(&self, user: &User, verb: &str, target: ResourceTarget<'_>) -> bool {
-        let attributes = Attributes { user, verb, target: Target::Resource(target) };
-        self.authorizer.authorize(&attributes).is_allowed()
-    }
-
     /// Reads what the flags name.
     ///
     /// # Errors
@@ -247,6 +239,16 @@ impl TokenKeys {
             warn_after_seconds: None,
         };
         self.issue(&spec, now).map(|issued| issued.token)
+    }
+}
+
+impl registry::documents::PublishedIssuer for TokenKeys {
+    fn issuer(&self) -> &str {
+        self.issuer()
+    }
+
+    fn public_keys(&self) -> &[PublicKey] {
+        &self.verifying
     }
 }
 

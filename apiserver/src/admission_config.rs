@@ -12,10 +12,9 @@ use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_label, dns_subdomain};
 
-use crate::codec::json;
 use crate::config::Config;
 use crate::config_file::{self, Expected};
-use crate::handlers::Admission;
+use codec::json;
 
 const POD_SECURITY: &str = "PodSecurity";
 const FILE: Expected =
@@ -116,7 +115,7 @@ struct PodSecurityExemptions {
 /// # Errors
 ///
 /// One line with everything that is wrong.
-pub(crate) fn complete(config: &Config) -> Result<Admission, String> {
+pub(crate) fn complete(config: &Config) -> Result<admission::Config, String> {
     let mut admission = config.admission.clone();
     if let Some(path) = &config.admission_config {
         let read = config_file::read(path).map_err(|error| format!("{FLAG} {error}"))?;

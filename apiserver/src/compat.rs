@@ -1,5 +1,10 @@
 //! Module paths of release 0.1.0 whose contents have moved. Code in this crate does not use them.
 
+pub use admission::dynamic;
+pub use codec;
+pub use https::webhook;
+pub use registry::{catalog, objects, resources};
+
 /// Now [`crate::transport`].
 pub mod connection {
     pub use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};

@@ -8,9 +8,9 @@ use api::decode::decode;
 use api::schema::Described;
 use serde::de::DeserializeOwned;
 
-use crate::codec::body::no_kind;
-use crate::codec::yaml;
-use crate::resources::GroupVersionKind;
+use codec::body::no_kind;
+use codec::yaml;
+use registry::resources::GroupVersionKind;
 
 /// What a text must be.
 #[derive(Debug, Clone, Copy)]

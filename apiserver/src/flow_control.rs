@@ -20,7 +20,6 @@ use auth::User;
 use auth::request_info::RequestInfo;
 
 use crate::config::Config;
-pub(crate) use crate::flow_state::Sending;
 use crate::flow_state::Turn;
 pub use crate::flow_state::{LastRequest, Seats};
 use crate::metrics::{Counting, Metrics};

@@ -12,8 +12,8 @@ use apf::estimate::{ObjectStatistics, ObjectStatisticsSource};
 use arc_swap::ArcSwap;
 use tokio::time::Instant;
 
-use crate::catalog::Catalog;
 use crate::metrics::Metrics;
+use registry::catalog::Catalog;
 
 /// Counts that are older than this are not believed.
 const FRESH_FOR: Duration = Duration::from_secs(3 * 60);
@@ -108,17 +108,17 @@ mod tests {
 
     use super::*;
     use crate::metrics::tests::metrics;
-    use crate::nonresource::AboutServer;
-    use crate::resources::Resources;
-    use crate::resources::custom::Compiled;
-    use crate::resources::custom::testing::definition;
+    use registry::documents::AboutServer;
+    use registry::resources::Resources;
+    use registry::resources::custom::Compiled;
+    use registry::resources::custom::testing::definition;
 
     const MINUTE: Duration = Duration::from_secs(60);
     const GROUP: &str = "flowcontrol.apiserver.k8s.io";
 
     async fn catalog() -> Arc<Catalog> {
         let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-        let built_in = Resources::built_in(&crate::options::RuntimeConfig::default());
+        let built_in = Resources::built_in(&registry::RuntimeConfig::default());
         let about = AboutServer::default();
         Arc::new(Catalog::open(&backend, built_in, about).await.unwrap())
     }

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::config::Config;
-use crate::crypto;
 use crate::pki::Pki;
 use crate::transport::{Authorities, Listener, Reloader, Tls, TlsError};
+use https::crypto;
 
 /// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);

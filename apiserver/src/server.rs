@@ -13,24 +13,26 @@ use validation::flowcontrol::Gates;
 use crate::access::{Access, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
-use crate::catalog::Catalog;
 use crate::config::{Config, OBJECTS};
-use crate::controllers;
+use crate::controller_manager::ControllerManager;
 use crate::draining::Draining;
-use crate::dynamic::DynamicAdmission;
 use crate::filters::Service;
 use crate::flow_control::FlowControl;
-use crate::handlers::QuotaLocks;
-use crate::handlers::allocation::ServiceNetwork;
 use crate::health::Health;
 use crate::load::{Loader, ManifestError, Plan};
 use crate::metrics::{About, Counting};
 use crate::nonresource::{AboutServer, build_info};
 use crate::object_counts::ObjectCounts;
 use crate::pki::{self, Kubeconfig, Pki};
-use crate::resources::Resources;
 use crate::secure_serving;
 use crate::transport::{ConnectionInfo, Listener, Shutdown, Workers};
+use admission::QuotaLocks;
+use admission::dynamic::DynamicAdmission;
+use registry::Registry;
+use registry::catalog::Catalog;
+use registry::hooks::Hooks;
+use registry::hooks::services::ServiceNetwork;
+use registry::resources::Resources;
 
 pub use crate::state::Server;
 
@@ -106,7 +108,7 @@ pub(crate) async fn start_with(
     setup: Setup,
 ) -> Result<Ready, StartError> {
     let Setup { clock, workers, tokens } = setup;
-    crate::crypto::install_default();
+    https::crypto::install_default();
     for flag in &config.without_effect {
         tracing::warn!("--{flag} is accepted for compatibility and does nothing");
     }
@@ -143,21 +145,35 @@ pub(crate) async fn start_with(
     let metrics = Arc::new(metrics);
     let mut access = Access::new(config, &keys, &catalog)?;
     access.authenticator.tokens.extend(tokens);
+    let mut admission = admission_config::complete(config)?;
+    admission.plugins.set("NodeRestriction", config.restricts_nodes);
+    let (dynamic, quota_locks) = (DynamicAdmission::default(), QuotaLocks::default());
+    let services = ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports);
+    let gates =
+        Gates { declarative_beta: config.feature_gates.enabled("DeclarativeValidationBeta") };
+    let registry = Registry {
+        catalog: Arc::clone(&catalog),
+        clock: Arc::clone(&clock),
+        authorizer: Arc::new(access.authorizer.clone()),
+        gates,
+        validation_observer: Arc::new(metrics.validation_observer()),
+        admission: admission::chain(&admission, &dynamic, &quota_locks),
+        hooks: Hooks::built_in(services.clone(), access.rbac.is_some()),
+    };
     let server = Arc::new(Server {
         runtimes: workers.handles().cloned().chain([Handle::current()]).collect(),
-        admission: admission_config::complete(config)?,
-        dynamic: DynamicAdmission::default(),
-        services: ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports),
-        quota_locks: QuotaLocks::default(),
+        registry: Arc::new(registry),
+        admission,
+        dynamic,
+        services,
+        quota_locks,
         access,
         catalog,
         flow_control,
         object_counts,
         keys,
         clock: Arc::clone(&clock),
-        gates: Gates {
-            declarative_beta: config.feature_gates.enabled("DeclarativeValidationBeta"),
-        },
+        gates,
         request_timeout: config.request_timeout,
         min_request_timeout: config.min_request_timeout,
         health: Health::new(config.priority_and_fairness),
@@ -188,12 +204,7 @@ async fn populate(
     port: u16,
     plan: Plan,
 ) -> Result<(), StartError> {
-    let known = controllers::Known {
-        port,
-        client_authorities: &pki.client_authorities.text,
-        front_proxy_authorities: pki.front_proxy_authorities.as_ref().map(|file| &*file.text),
-        root_certificate: &pki.server_authority,
-    };
+    let controllers = ControllerManager::new(server, config, pki, port);
     let administrator =
         pki.administrator().ok_or_else(|| "the administrator has no certificate".to_owned())?;
     let loader = Loader {
@@ -202,13 +213,13 @@ async fn populate(
         catalog: &server.catalog,
         controllers: &config.controllers,
     };
-    controllers::bootstrap(server, config, &known).await?;
+    controllers.bootstrap().await?;
     loader.apply(&plan.foundations).await?;
-    controllers::start(server, config, &known).await?;
+    controllers.start().await?;
     loader.settle(&plan.foundations).await?;
     loader.apply(&plan.objects).await?;
     loader.settle(&plan.objects).await?;
-    Ok(controllers::enforce(server).await?)
+    Ok(controllers.enforce().await?)
 }
 
 impl Ready {

@@ -11,18 +11,20 @@ use validation::flowcontrol::{Context, Gates};
 
 use crate::access::{Access, TokenKeys};
 use crate::audit::Audit;
-use crate::catalog::{Catalog, Served};
 use crate::draining::Draining;
-use crate::dynamic::DynamicAdmission;
 use crate::flow_control::FlowControl;
-use crate::handlers::allocation::ServiceNetwork;
-use crate::handlers::{Admission, QuotaLocks};
 use crate::health::Health;
 use crate::metrics::{Metrics, ValidationObserver};
 use crate::object_counts::ObjectCounts;
+use admission::QuotaLocks;
+use admission::dynamic::DynamicAdmission;
+use registry::catalog::{Catalog, Served};
+use registry::hooks::services::ServiceNetwork;
 
 /// Everything that answers requests.
 pub struct Server {
+    /// Creates, updates and deletes objects.
+    pub registry: Arc<registry::Registry>,
     /// The kinds that are served, their objects and documents.
     pub catalog: Arc<Catalog>,
     /// Who senders are and what they may do.
@@ -30,7 +32,7 @@ pub struct Server {
     /// What service accounts' tokens are signed with.
     pub keys: TokenKeys,
     /// What is looked at before it is stored.
-    pub admission: Admission,
+    pub admission: admission::Config,
     /// Who else looks at it: webhooks and policies.
     pub dynamic: DynamicAdmission,
     /// Where services get their addresses and ports from.

@@ -9,49 +9,24 @@ use std::path::{Path, PathBuf};
 
 /// The modules of `apiserver`, lowest layer first.
 const MODULES: &[&str] = &[
-    "os output_file shell exit codec crypto selector long_work",
-    "resources",
-    "config config_file descriptors flow_state manifests objects",
-    "admission_config authorization_config catalog logging metrics pki",
-    "https object_counts transport",
-    "audit authentication envtest secure_serving webhook",
+    "os output_file shell exit selector",
+    "config config_file descriptors flow_state manifests",
+    "admission_config authorization_config logging metrics pki",
+    "object_counts transport",
+    "audit authentication envtest secure_serving",
     "access request",
-    "access_log dynamic response",
+    "access_log response",
     "draining flow_control",
     "health",
     "state",
     "handlers",
-    "commands controllers nonresource",
+    "commands controller_manager nonresource",
     "filters options",
     "load",
     "server",
     "test_server",
     "cli",
     "compat",
-];
-
-/// Upward imports that go away when the write path has its own crates. This list only shrinks.
-const EXCEPTIONS: &[&str] = &[
-    "admission_config -> handlers",
-    "catalog -> handlers",
-    "catalog -> nonresource",
-    "codec -> resources",
-    "commands -> options",
-    "config -> handlers",
-    "config -> options",
-    "controllers -> options",
-    "controllers -> server",
-    "handlers -> options",
-    "handlers -> reply",
-    "handlers -> server",
-    "long_work -> handlers",
-    "nonresource -> reply",
-    "resources -> catalog",
-    "resources -> objects",
-    "resources -> options",
-    "resources -> webhook",
-    "state -> handlers",
-    "webhook -> request",
 ];
 
 /// The crates of the workspace, lowest layer first.
@@ -279,8 +254,7 @@ fn modules_use_only_lower_layers() {
         .flat_map(|from| uses(&root.join(from), 1).into_iter().map(|to| (from.clone(), to)));
     let arrows: Arrows = arrows.collect();
     assert!(arrows.contains(&("filters".to_owned(), "request".to_owned())), "{arrows:?}");
-    let mut found = violations(MODULES, &names, &arrows);
-    found.retain(|violation| !EXCEPTIONS.contains(&violation.as_str()));
+    let found = violations(MODULES, &names, &arrows);
     assert!(found.is_empty(), "{found:#?}");
 }
 

@@ -12,7 +12,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::parts::{Part, Parts};
-use crate::codec::json;
+use codec::json;
 
 /// What is noted about one request.
 #[derive(Debug)]

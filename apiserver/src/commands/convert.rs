@@ -10,13 +10,13 @@ use validation::text::go_quote;
 
 use super::inputs::{self, Inputs};
 use super::{Findings, output};
-use crate::codec::body::set_type_meta;
-use crate::codec::{json, yaml};
 use crate::exit::Exit;
 use crate::manifests::documents::{Document, Text};
 use crate::manifests::objects::{self, Object};
-use crate::options::RuntimeConfig;
-use crate::resources::Resources;
+use codec::body::set_type_meta;
+use codec::{json, yaml};
+use registry::RuntimeConfig;
+use registry::resources::Resources;
 
 pub(super) const NAME: &str = "convert";
 

@@ -7,8 +7,8 @@ use validation::rules::{DescribedRule, describe};
 
 use super::Findings;
 use crate::exit::Exit;
-use crate::options::RuntimeConfig;
-use crate::resources::{Resource, Resources};
+use registry::RuntimeConfig;
+use registry::resources::{Resource, Resources};
 
 pub(super) const NAME: &str = "explain-validation";
 

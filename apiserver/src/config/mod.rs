@@ -14,8 +14,8 @@ use auth::authorize::AuthorizationMode;
 use kinds::services::{Network, NodePorts};
 use storage::BackendKind;
 
-use crate::handlers::Admission;
-use crate::options::{Controllers, RuntimeConfig};
+use controllers::Controllers;
+use registry::RuntimeConfig;
 
 pub use self::audit::{
     AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, LogPath, Rotation,
@@ -113,7 +113,7 @@ pub struct Config {
     /// Who decides what a user may do, in order.
     pub authorization_modes: Vec<AuthorizationMode>,
     /// What is looked at before it is stored, but for what the file says.
-    pub admission: Admission,
+    pub admission: admission::Config,
     /// A file with an `AdmissionConfiguration`.
     pub admission_config: Option<PathBuf>,
     /// What the server does by itself.

@@ -111,7 +111,7 @@ mod tests {
     fn spoken(names: &[&str]) -> Vec<String> {
         let cipher_suites = CipherSuites::named(names).unwrap();
         let protocol = Protocol { cipher_suites, ..Protocol::default() };
-        let suites = protocol.restrict(crate::crypto::provider()).cipher_suites;
+        let suites = protocol.restrict(https::crypto::provider()).cipher_suites;
         suites.iter().filter(|suite| suite.tls13().is_none()).map(name).collect()
     }
 

@@ -32,12 +32,13 @@ use crate::flow_control::Applicant;
 use crate::flow_state::Seats;
 use crate::handlers::{self, Route, route};
 use crate::metrics::{Endpoint, Filter};
+use crate::nonresource;
 use crate::request::{Admitted, Authenticated, Authorized, Received, Record, WithDeadline};
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
 use crate::transport::{Arriving, Connection, ConnectionInfo};
-use crate::{long_work, nonresource};
 use https::header_text;
+use registry::blocking;
 
 /// The audit annotations of authorization.
 const DECISION: &str = "authorization.k8s.io/decision";
@@ -396,9 +397,9 @@ async fn dispatch(
                 let watching = server.metrics.requests.watching(endpoint, Instant::now());
                 *request.record.watching.lock() = Some(watching);
             }
-            let is_long = long_work::is_write(&place, request.body.announced_bytes());
+            let is_long = place.may_block(request.body.announced_bytes());
             let serving = pin!(handlers::serve(server, request, place));
-            if is_long { long_work::drive(serving).await } else { serving.await }
+            if is_long { blocking::drive(serving).await } else { serving.await }
         }
         Route::UnknownInGroup => Err(Status::unknown_resource().into()),
         Route::GroupVersion { group, version } => {

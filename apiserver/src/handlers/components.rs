@@ -7,7 +7,7 @@ use api::status::{GroupResource, Status};
 use http::Method;
 use kinds::table;
 use openapi::recorded;
-use openapi::resource::{GroupVersion, Resource as Described};
+use openapi::resource::GroupVersion;
 use serde_json::{Value, json};
 use storage::cache::Entry;
 use storage::{Key, Revision};
@@ -16,12 +16,12 @@ use validation::flowcontrol::Context;
 
 use super::present::{ListMeta, Presenter};
 use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
-use crate::codec::accept;
-use crate::objects::Object;
-use crate::reply::Reply;
 use crate::request::Authorized;
-use crate::resources::{Resource, Strategy};
-use crate::server::Server;
+use crate::response::Reply;
+use crate::state::Server;
+use codec::accept;
+use registry::objects::Object;
+use registry::resources::{Resource, Strategy};
 
 const PLURAL: &str = "componentstatuses";
 /// What kube-apiserver calls the kind where there is none.
@@ -49,11 +49,6 @@ impl Strategy for Computed {
     fn validate_update(&self, _: &Value, _: &Value, _: Context<'_>) -> ErrorList {
         ErrorList::default()
     }
-}
-
-/// The kind, for discovery and OpenAPI.
-pub(crate) fn described() -> Option<&'static Described> {
-    RESOURCE.as_ref().map(|resource| &resource.described)
 }
 
 /// The name that a path asks for, empty for all of them; `None` for other paths.

@@ -6,43 +6,47 @@ use std::sync::Arc;
 use api::status::Status;
 use serde_json::Value;
 
-use super::options::{Write, WriteOptions};
-use super::write::Conversions;
-use super::{Call, Origin, Spelling, WriteContext, body_type};
-use crate::codec::raw::RawTexts;
-use crate::codec::{accept, body};
-use crate::objects::metadata;
-use crate::reply::Reply;
+use super::options::{Write, WriteQuery};
+use super::{Call, body_type};
 use crate::request::read_body;
+use crate::response::Reply;
+use codec::raw::RawTexts;
+use codec::{accept, body};
+use registry::objects::metadata;
+use registry::write::Conversions;
+use registry::write::RawJson;
+use registry::write::WriteContext;
+use registry::write::WriteOptions;
 
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = WriteOptions::read(&call.request.query, Write::Create)?;
+    let options = WriteQuery::read(&call.request.query, Write::Create)?;
     let (mut object, raw) = call.read_object(&options).await?;
     if let Some(warning) = drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
-    let written = call.context(&options, "").spelled(Spelling::sent(raw)).create(object).await?;
+    let written =
+        call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await?;
     call.presenter(accepted)?.object(201, &written)
 }
 
 impl Call<'_> {
     /// Where and by whom something is written.
-    pub(super) fn context<'a>(&'a self, options: &WriteOptions, name: &'a str) -> WriteContext<'a> {
+    pub(super) fn context<'a>(&'a self, options: &WriteQuery, name: &'a str) -> WriteContext<'a> {
         WriteContext {
-            server: self.server,
+            registry: &self.server.registry,
             resource: &self.resource,
             store: &self.store,
             namespace: &self.namespace,
             name,
-            part: self.part,
-            origin: Origin {
+            subresource: self.subresource,
+            options: WriteOptions {
                 manager: self.request.field_manager(&options.field_manager),
                 user: Some(Arc::clone(&self.request.user)),
                 dry_run: options.dry_run,
-                record: Some(Arc::clone(&self.request.record)),
+                recorder: Some(Arc::clone(&self.request.record) as _),
                 is_admitted: false,
-                spelling: Spelling::Stored,
+                raw_json: RawJson::Stored,
                 conversions: Conversions::default(),
             },
         }
@@ -51,7 +55,7 @@ impl Call<'_> {
     /// The object in the body, with defaults, and its raw JSON.
     pub(super) async fn read_object(
         &mut self,
-        options: &WriteOptions,
+        options: &WriteQuery,
     ) -> Result<(Value, RawTexts), Status> {
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::codec::{MediaType, protobuf};
+use codec::{MediaType, protobuf};
 
 /// The content type of a watch's answer.
 pub(super) fn content_type(media_type: MediaType) -> &'static str {

@@ -2,28 +2,19 @@
 
 mod action;
 mod admission;
-pub(crate) mod allocation;
-pub(crate) mod components;
+mod components;
 mod create;
 mod delete;
-mod failure;
 mod frame;
-mod grants;
-mod node_restriction;
-pub(crate) mod options;
-mod parameters;
-mod part;
+mod options;
 mod patch;
 mod present;
 mod read;
 mod review;
 mod route;
-mod signers;
 mod update;
-mod versions;
 mod watch;
 mod web_socket;
-mod write;
 
 use std::sync::Arc;
 
@@ -32,24 +23,19 @@ use http::header::CONTENT_TYPE;
 use http::{HeaderMap, Method};
 use kinds::deprecation::Deprecation;
 use openapi::resource::Verb;
+use registry::Subresource;
 use validation::format::path_segment;
 use validation::text::go_quote;
 
-use crate::codec::MediaType;
-use crate::codec::accept::check_route;
-use crate::objects::ObjectStore;
-use crate::reply::{Failure, Reply};
 use crate::request::{Authorized, Record};
-use crate::resources::Resource;
-use crate::server::Server;
+use crate::response::{Failure, Reply};
+use crate::state::Server;
+use codec::MediaType;
+use codec::accept::check_route;
+use registry::objects::ObjectStore;
+use registry::resources::Resource;
 
-pub(crate) use admission::{Admission, QuotaLocks};
-pub(crate) use delete::{Deleted, Deletion};
-pub(crate) use options::{DeleteOptions, Propagation};
-pub(crate) use part::Part;
-pub(crate) use review::Review;
 pub(crate) use route::{Place, Route, route};
-pub(crate) use write::{Origin, Proposal, Spelling, WriteContext, generated_start};
 
 /// A request for objects of one resource.
 pub(crate) struct Call<'a> {
@@ -62,7 +48,7 @@ pub(crate) struct Call<'a> {
     /// Empty for collections.
     pub(crate) name: String,
     /// What of the object it is for.
-    pub(crate) part: Part,
+    pub(crate) subresource: Subresource,
 }
 
 const OBJECT_TYPES: [&str; 3] =
@@ -96,8 +82,12 @@ pub(crate) async fn serve(
     };
     note_deprecation(&request.record, &resource);
     let method = request.parts.method.clone();
-    let part = if let route::Kind::Part(part) = kind { part } else { Part::WHOLE };
-    let call = Call { server, request, resource, store, namespace, name, part };
+    let subresource = if let route::Kind::Subresource(subresource) = kind {
+        subresource
+    } else {
+        Subresource::NONE
+    };
+    let call = Call { server, request, resource, store, namespace, name, subresource };
     if !call.offers(kind, &method) {
         return call.unoffered();
     }
@@ -117,17 +107,17 @@ pub(crate) async fn serve(
             call.check_accept(&OBJECT_TYPES)?;
             Ok(Box::pin(delete::delete_collection(call)).await?)
         }
-        (route::Kind::Object | route::Kind::Part(_), &Method::GET) => {
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::GET) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
             Ok(read::get(&call).await?)
         }
-        (route::Kind::Object | route::Kind::Part(_), &Method::PUT) => {
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::PUT) => {
             call.check_accept(&OBJECT_TYPES)?;
             call.check_named()?;
             Ok(Box::pin(update::update(call)).await?)
         }
-        (route::Kind::Object | route::Kind::Part(_), &Method::PATCH) => {
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::PATCH) => {
             let patch_type = patch::PatchType::of(&call.request, &call.resource)?;
             call.check_accept(&OBJECT_TYPES)?;
             call.check_name()?;
@@ -244,7 +234,7 @@ impl Call<'_> {
             (route::Kind::Object, &Method::PUT) => described.offers(Verb::Update),
             (route::Kind::Object, &Method::PATCH) => described.offers(Verb::Patch),
             (route::Kind::Object, &Method::DELETE) => described.offers(Verb::Delete),
-            (route::Kind::Part(part), method) => {
+            (route::Kind::Subresource(subresource), method) => {
                 let verb = match *method {
                     Method::GET => Verb::Get,
                     Method::PUT => Verb::Update,
@@ -252,7 +242,7 @@ impl Call<'_> {
                     _ => return true,
                 };
                 let known = described.subresources.iter();
-                let mut known = known.filter(|known| known.name == part.subresource);
+                let mut known = known.filter(|known| known.name == subresource.name);
                 known.any(|known| known.verbs.contains(&verb))
             }
             _ => true,
@@ -270,7 +260,7 @@ pub(crate) fn check_accept(request: &Authorized, produces: &[&str]) -> Result<()
 
 /// The media type of a body.
 pub(crate) fn body_type(headers: &HeaderMap) -> Result<MediaType, Status> {
-    let content_type = crate::request::header_text(headers, &CONTENT_TYPE);
+    let content_type = https::header_text(headers, &CONTENT_TYPE);
     if content_type.is_empty() {
         return Ok(MediaType::Json);
     }

@@ -7,17 +7,18 @@ use patch::{Patched, go_text};
 use serde_json::Value;
 
 use super::create::drop_repeated_owners;
-use super::options::{Write, WriteOptions};
+use super::options::{Write, WriteQuery};
 use super::update::update_or_create;
-use super::write::{Proposal, Spelling, WriteContext, asked_for};
-use super::{Call, failure, unknown_format};
-use crate::codec::body::{FieldValidation, no_kind, not_text};
-use crate::codec::yaml::{self, RepeatedKeys};
-use crate::codec::{accept, json, raw};
-use crate::objects::metadata;
-use crate::reply::Reply;
+use super::{Call, unknown_format};
 use crate::request::{Authorized, read_body};
-use crate::resources::{GroupVersionKind, Resource};
+use crate::response::Reply;
+use codec::body::{FieldValidation, no_kind, not_text};
+use codec::yaml::{self, RepeatedKeys};
+use codec::{accept, json, raw};
+use registry::errors;
+use registry::objects::metadata;
+use registry::resources::{GroupVersionKind, Resource};
+use registry::write::{RawJson, UpdatedObject, WriteContext};
 use validation::text::go_quote;
 
 /// How a patch is written.
@@ -61,7 +62,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     let write = if patch_type == PatchType::Apply { Write::Apply } else { Write::Patch };
-    let options = WriteOptions::read(&call.request.query, write)?;
+    let options = WriteQuery::read(&call.request.query, write)?;
     if patch_type == PatchType::Apply {
         let applied = applied(&text)?;
         call.request.record.audit.note_request(|| sorted(&applied.object));
@@ -70,9 +71,9 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
     let tree =
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
     call.request.record.audit.note_request_text(|| text.clone());
-    let context = call.context(&options, &call.name).spelled(match patch_type {
-        PatchType::Json | PatchType::Merge => Spelling::Answered,
-        PatchType::Strategic | PatchType::Apply => Spelling::Maps,
+    let context = call.context(&options, &call.name).with_raw_json(match patch_type {
+        PatchType::Json | PatchType::Merge => RawJson::Compact,
+        PatchType::Strategic | PatchType::Apply => RawJson::Maps,
     });
     let warnings = parking_lot::Mutex::new(Vec::new());
     let written = context
@@ -84,7 +85,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
                 call.request.record.warn(warning);
             }
             context.check_name(&object)?;
-            Ok(Proposal { object, applied: false, uid: None })
+            Ok(UpdatedObject { object, applied: false, uid: None })
         })
         .await;
     // What the patch made may be refused for other reasons as well.
@@ -125,7 +126,7 @@ fn patched(
     live: &Value,
     patch_type: PatchType,
     patch: &Tree,
-    options: &WriteOptions,
+    options: &WriteQuery,
 ) -> Result<(Value, Vec<String>), Status> {
     let Patched { value, mut problems } = merged(context, live, patch_type, patch)?;
     // Written only for errors, which are rare and know the live object still.
@@ -153,7 +154,7 @@ fn merged(
         PatchType::Merge => patch::merge_patch(live, asked),
         PatchType::Strategic | PatchType::Apply => patch::strategic(type_def, live, asked),
     }
-    .map_err(failure::patch)?;
+    .map_err(errors::patch)?;
     let raw_members = context.resource.raw;
     if patch_type == PatchType::Merge && !raw_members.is_empty() {
         raw::sort_merged(raw_members, &mut patched.value, &patch.clone().into_value());
@@ -251,18 +252,18 @@ pub(super) fn undecodable(document: &str, why: &str) -> Status {
 
 async fn apply(
     call: Call<'_>,
-    options: &WriteOptions,
+    options: &WriteQuery,
     applied: Applied,
     accepted: accept::Accepted,
 ) -> Result<Reply, Status> {
     let Applied { object: applied, repeated_keys } = &applied;
-    let context = call.context(options, &call.name).spelled(Spelling::Maps);
+    let context = call.context(options, &call.name).with_raw_json(RawJson::Maps);
     // What is wrong with the name or the text comes after what is wrong with what it says.
     let apply = |live: Option<&Value>| {
-        let proposal = context.applied(live, applied, options.force)?;
-        context.check_name(&proposal.object)?;
+        let updated = context.applied(live, applied, options.force)?;
+        context.check_name(&updated.object)?;
         check_repeated(repeated_keys, options, &call.request)?;
-        Ok(proposal)
+        Ok(updated)
     };
     let create = || async {
         context.check_may_create()?;
@@ -277,7 +278,7 @@ async fn apply(
         }
         context.create_applied(object).await
     };
-    let create = call.part.is_whole().then_some(create);
+    let create = call.subresource.is_none().then_some(create);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     call.presenter(accepted)?.object(code, &written)
 }
@@ -285,7 +286,7 @@ async fn apply(
 /// Refuses keys that stand twice, or warns of them.
 fn check_repeated(
     repeated_keys: &RepeatedKeys,
-    options: &WriteOptions,
+    options: &WriteQuery,
     request: &Authorized,
 ) -> Result<(), Status> {
     match (options.field_validation, repeated_keys.message()) {
@@ -297,40 +298,5 @@ fn check_repeated(
             Ok(())
         }
         (FieldValidation::Strict | FieldValidation::Warn | FieldValidation::Ignore, _) => Ok(()),
-    }
-}
-
-impl WriteContext<'_> {
-    /// What an apply makes of the live object.
-    pub(crate) fn applied(
-        &self,
-        live: Option<&Value>,
-        applied: &Value,
-        force: bool,
-    ) -> Result<Proposal, Status> {
-        let mut object = self
-            .with_endpoint(|endpoint, writer| {
-                patch::managed::apply(endpoint, live, applied, writer, force)
-            })
-            .map_err(failure::apply)?;
-        if self.resource.is_typed() {
-            (object, _) = self.decode(object).map_err(Status::other)?;
-        } else {
-            // Metadata has a type, whatever the rest has.
-            let only = serde_json::json!({ "metadata": object["metadata"].take() });
-            let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
-            object["metadata"] = decoded.value["metadata"].take();
-            // Defaults that only this version has are never stored, and would be new each time.
-            if live.is_none_or(|live| asked_for(live, false) != asked_for(&object, false)) {
-                self.resource.strategy.fill_defaults(&mut object);
-            }
-        }
-        // The stored version is a condition only if the body names one: that of the object as it
-        // was found always holds.
-        let named = |object: &Value| Some(metadata::text(object, "resourceVersion").to_owned());
-        let version = named(applied).filter(|version| !version.is_empty());
-        let version = version.or_else(|| live.and_then(named));
-        metadata::set(&mut object, "resourceVersion", version.map_or(Value::Null, Value::from));
-        Ok(Proposal { object, applied: true, uid: None })
     }
 }

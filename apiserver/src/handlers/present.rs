@@ -6,13 +6,13 @@ use api::status::{Reason, Status};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
-use crate::codec::{MediaType, json as text, protobuf};
-use crate::objects::{Object, ObjectEntry};
-use crate::reply::Reply;
 use crate::request::Authorized;
-use crate::resources::{GroupVersionKind, Resource};
+use crate::response::Reply;
 use api::time::Timestamp;
+use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
+use codec::{MediaType, json as text, protobuf};
+use registry::objects::{Object, ObjectEntry};
+use registry::resources::{GroupVersionKind, Resource};
 
 /// What of an object stands in the rows of a Table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

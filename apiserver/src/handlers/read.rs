@@ -10,14 +10,15 @@ use storage::cache::{Freshness, List, ReadError};
 use super::Call;
 use super::options::{ListOptions, Match};
 use super::present::{ListMeta, Presenter};
-use super::{failure, versions};
-use crate::codec::accept::{self, Accepted};
-use crate::codec::continue_token::ContinueToken;
-use crate::long_work;
-use crate::objects::{Object, ObjectEntry};
-use crate::reply::Reply;
-use crate::resources::{Resource, field_text, needs_whole};
+use crate::response::Reply;
 use api::strconv::parse_uint;
+use codec::accept::{self, Accepted};
+use codec::continue_token::ContinueToken;
+use registry::blocking;
+use registry::conversion;
+use registry::errors;
+use registry::objects::{Object, ObjectEntry};
+use registry::resources::{Resource, field_text, needs_whole};
 use validation::text::go_quote;
 
 /// Said when a list cannot go on where it left off.
@@ -59,8 +60,8 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     call.check_fields(&options)?;
     let presenter = call.presenter(accepted)?;
     let page = call.page(&options).await?;
-    let is_long = page.entries.len() >= long_work::LONG_OBJECTS_MIN;
-    long_work::run(is_long, || presenter.list(&page.entries, &page.meta))
+    let is_long = page.entries.len() >= blocking::LONG_OBJECTS_MIN;
+    blocking::run(is_long, || presenter.list(&page.entries, &page.meta))
 }
 
 /// A part of a list.
@@ -93,13 +94,13 @@ impl Call<'_> {
     pub(super) async fn entry(&self, freshness: Freshness) -> Result<ObjectEntry, Status> {
         let key = self.resource.key(&self.namespace, &self.name);
         let found = self.store.cache.get(&key, freshness).await;
-        let found = found.map_err(|error| failure::read(&error))?;
+        let found = found.map_err(|error| errors::read(&error))?;
         let found = self.as_served(found.into_iter().collect()).await?.pop();
         found.ok_or_else(|| Status::not_found(self.resource.group_resource(), &self.name))
     }
 
     async fn as_served(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
-        versions::as_served(self.server, &self.resource, entries).await
+        conversion::as_served(&self.server.registry, &self.resource, entries).await
     }
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
@@ -218,7 +219,7 @@ impl Call<'_> {
             None if version.is_empty() => cache.list(Freshness::Consistent).await,
             None => cache.list(Freshness::Any).await,
         };
-        Ok((list.map_err(|error| failure::read(&error))?, None, true))
+        Ok((list.map_err(|error| errors::read(&error))?, None, true))
     }
 
     async fn continued(
@@ -238,7 +239,7 @@ impl Call<'_> {
                 status.metadata.continue_token = inconsistent.encode();
                 Err(status)
             }
-            Err(error) => Err(failure::read(&error)),
+            Err(error) => Err(errors::read(&error)),
         }
     }
 }

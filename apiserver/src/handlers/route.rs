@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::action::Action;
 use super::components;
-use super::part::Part;
 use super::review::Review;
 use crate::metrics::Target;
-use crate::resources::{Resource, Resources};
+use registry::Subresource;
+use registry::resources::{Resource, Resources};
 
 /// Where a path leads.
 #[derive(Debug)]
@@ -56,7 +56,7 @@ pub(crate) enum Kind {
     Everywhere,
     Object,
     /// A part of an object.
-    Part(Part),
+    Subresource(Subresource),
     /// What is done with an object beside reading and writing it.
     Action(Action),
     /// The old way to watch: `…/watch/…`.
@@ -71,6 +71,23 @@ impl Place {
         match self {
             Self::Stored { resource, namespace, name, kind } => (resource, namespace, name, kind),
             other => unreachable!("{other:?} is not stored"),
+        }
+    }
+}
+
+/// The groups whose objects hold patterns and expressions, which are slow to compile.
+const COMPILED_GROUPS: [&str; 2] = ["apiextensions.k8s.io", "admissionregistration.k8s.io"];
+
+impl Place {
+    /// Whether a request with a body of that size, if it is known, may block its thread for long.
+    pub(crate) fn may_block(&self, body_bytes: Option<usize>) -> bool {
+        match (body_bytes, self) {
+            (None | Some(registry::blocking::LONG_BYTES_MIN..), _) => true,
+            (Some(1..), Self::Stored { resource, .. }) => {
+                resource.strategy.has_expressions()
+                    || COMPILED_GROUPS.contains(&&*resource.kind.group)
+            }
+            _ => false,
         }
     }
 }
@@ -182,18 +199,22 @@ fn stored(resources: &Resources, group: &str, version: &str, parts: &[&str]) -> 
 /// What a subresource that the kind has leads to.
 fn within(resource: &Resource, subresource: &str) -> Option<Kind> {
     resource.described.subresources.iter().find(|known| known.name == subresource)?;
-    Part::find(subresource).map(Kind::Part).or_else(|| Action::find(subresource).map(Kind::Action))
+    Subresource::find(subresource)
+        .map(Kind::Subresource)
+        .or_else(|| Action::find(subresource).map(Kind::Action))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::options::RuntimeConfig;
+    use registry::RuntimeConfig;
 
     fn kind(path: &str) -> String {
         match route(&Resources::built_in(&RuntimeConfig::default()), path) {
-            Route::Objects(Place::Stored { name, kind: Kind::Part(part), .. }) => {
-                format!("{} {name}", part.subresource)
+            Route::Objects(Place::Stored {
+                name, kind: Kind::Subresource(subresource), ..
+            }) => {
+                format!("{} {name}", subresource.name)
             }
             Route::Objects(Place::Stored { name, kind, .. }) => format!("{kind:?} {name}"),
             other => format!("{other:?}"),

@@ -3,25 +3,26 @@
 use api::status::{Reason, Status};
 use serde_json::Value;
 
+use super::Call;
 use super::create::drop_repeated_owners;
-use super::options::{Write, WriteOptions};
-use super::write::{Proposal, Spelling, WriteContext, Written};
-use super::{Call, failure};
-use crate::codec::accept;
-use crate::objects::metadata;
-use crate::reply::Reply;
+use super::options::{Write, WriteQuery};
+use crate::response::Reply;
+use codec::accept;
+use registry::errors;
+use registry::objects::metadata;
+use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
 
 /// How often an object is looked at that others make and delete.
 const TRIES: u32 = 10;
 
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
-    let options = WriteOptions::read(&call.request.query, Write::Update)?;
+    let options = WriteQuery::read(&call.request.query, Write::Update)?;
     let (mut object, raw) = call.read_object(&options).await?;
     if let Some(warning) = drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
-    let context = call.context(&options, &call.name).spelled(Spelling::sent(raw));
+    let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
     let (code, written) = put(&context, &object).await?;
@@ -31,8 +32,9 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
 /// Changes the object, or makes it where updates do that.
 async fn put(context: &WriteContext<'_>, object: &Value) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
-    let propose =
-        |_live: &Value| Ok(Proposal { object: object.clone(), applied: false, uid: uid.clone() });
+    let propose = |_live: &Value| {
+        Ok(UpdatedObject { object: object.clone(), applied: false, uid: uid.clone() })
+    };
     let create = || async {
         context.check_uid(&Value::Null, uid.as_deref())?;
         context.check_may_create()?;
@@ -40,7 +42,8 @@ async fn put(context: &WriteContext<'_>, object: &Value) -> Result<(u16, Written
         metadata::set(&mut new, "resourceVersion", Value::Null);
         context.create(new).await
     };
-    let creates = context.part.is_whole() && context.resource.strategy.allows_create_on_update();
+    let creates =
+        context.subresource.is_none() && context.resource.strategy.allows_create_on_update();
     update_or_create(context, propose, creates.then_some(create)).await
 }
 
@@ -48,7 +51,7 @@ async fn put(context: &WriteContext<'_>, object: &Value) -> Result<(u16, Written
 /// somebody else makes or deletes it meanwhile, it is looked at again.
 pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>>(
     context: &WriteContext<'_>,
-    propose: impl Fn(&Value) -> Result<Proposal, Status>,
+    propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
     create: Option<impl Fn() -> F>,
 ) -> Result<(u16, Written), Status> {
     for _ in 0..TRIES {
@@ -68,5 +71,5 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
         }
     }
     let resource = context.resource.group_resource();
-    Err(Status::conflict(resource, context.name, failure::MODIFIED))
+    Err(Status::conflict(resource, context.name, errors::MODIFIED))
 }

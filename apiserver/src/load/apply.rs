@@ -13,11 +13,11 @@ use validation::text::go_quote;
 
 use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
-use crate::catalog::Catalog;
 use crate::filters::Service;
-use crate::objects::metadata;
-use crate::options::{Controller, Controllers};
 use crate::transport::{Arriving, Connection as _, ConnectionInfo};
+use controllers::{Controller, Controllers};
+use registry::catalog::Catalog;
+use registry::objects::metadata;
 
 const FIELD_MANAGER: &str = "apiserver-load";
 

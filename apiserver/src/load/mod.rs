@@ -17,7 +17,7 @@ pub(crate) use apply::Loader;
 pub(crate) use order::Plan;
 
 use crate::config::ManifestSource;
-use crate::objects::metadata;
+use registry::objects::metadata;
 
 /// A manifest that cannot be read or that the server rejects.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

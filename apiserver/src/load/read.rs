@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
 use crate::manifests::documents::{Remark, Text};
 use crate::manifests::{files, objects};
-use crate::objects::metadata;
+use registry::objects::metadata;
 
 /// The objects of all sources, in the order in which they stand.
 pub(super) fn all(sources: &[ManifestSource]) -> Result<Vec<Manifest>, ManifestError> {

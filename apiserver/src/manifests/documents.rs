@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use api::decode::Tree;
 use api::text::{self, EncodingError};
 
-use crate::codec::yaml::{self, Outline};
+use codec::yaml::{self, Outline};
 
 /// A file's text.
 pub(crate) struct Text<'b> {

@@ -208,12 +208,11 @@ mod tests {
     use super::*;
     use crate::handlers::route;
     use crate::request::query::Query;
-    use crate::resources::Resources;
+    use registry::resources::Resources;
 
     fn text(method: &str, path: &str, query: &str) -> String {
         let info = RequestInfo::resolve(method, path, Some(query)).unwrap();
-        let route =
-            route(&Resources::built_in(&crate::options::RuntimeConfig::default()), &info.path);
+        let route = route(&Resources::built_in(&registry::RuntimeConfig::default()), &info.path);
         let endpoint =
             Endpoint::of(&info, Query::parse(query).all("dryRun"), false, route.metrics_target());
         let values: Vec<_> = endpoint

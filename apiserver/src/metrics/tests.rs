@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::handlers::route;
 use crate::request::query::Query;
-use crate::resources::Resources;
+use registry::resources::Resources;
 
 fn in_flight() -> Arc<InFlight> {
     Arc::new(InFlight::new(Moment::now()))
@@ -27,7 +27,7 @@ pub(crate) fn metrics() -> Metrics {
 
 fn endpoint(path: &str, query: &str) -> Endpoint {
     let info = RequestInfo::resolve("GET", path, Some(query)).unwrap();
-    let route = route(&Resources::built_in(&crate::options::RuntimeConfig::default()), &info.path);
+    let route = route(&Resources::built_in(&registry::RuntimeConfig::default()), &info.path);
     Endpoint::of(&info, Query::parse(query).all("dryRun"), false, route.metrics_target())
 }
 

@@ -5,10 +5,10 @@
 use serde_json::{Value, json};
 
 use super::plain;
-use crate::objects::{ObjectEntry, ObjectStore};
 use crate::request::Authorized;
 use crate::response::{Failure, Reply};
 use crate::state::Server;
+use registry::objects::{ObjectEntry, ObjectStore};
 
 const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
 

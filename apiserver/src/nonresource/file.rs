@@ -13,7 +13,7 @@ use http::{HeaderMap, Response, StatusCode};
 use jiff::fmt::rfc2822::DateTimeParser;
 
 use super::documents::{insert, raw};
-use crate::request::header_text;
+use https::header_text;
 
 /// A document as it was at some time.
 #[derive(Debug, Clone)]
@@ -36,8 +36,8 @@ enum Wanted {
 }
 
 impl File {
-    pub(super) fn new(bytes: Vec<u8>, etag: String, modified: Timestamp) -> Self {
-        Self { bytes: bytes.into(), etag, modified }
+    pub(super) fn new(bytes: Bytes, etag: String, modified: Timestamp) -> Self {
+        Self { bytes, etag, modified }
     }
 
     /// Whether a client that sends these headers gets all of it.
@@ -154,7 +154,7 @@ mod tests {
 
     fn wanted(headers: &[(HeaderName, &str)]) -> Wanted {
         let modified = Timestamp::from_unix_seconds(1_000_000_000).unwrap();
-        let file = File::new(b"0123456789".into(), "\"tag\"".to_owned(), modified);
+        let file = File::new("0123456789".into(), "\"tag\"".to_owned(), modified);
         let mut map = HeaderMap::new();
         headers.iter().for_each(|(name, value)| insert(&mut map, name.clone(), value));
         file.wanted(&map)

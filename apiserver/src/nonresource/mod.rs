@@ -12,17 +12,18 @@ use api::status::Status;
 use http::{HeaderName, Method};
 use serde_json::Value;
 
-use crate::codec::accept::{self, Accepted};
-use crate::codec::json;
 use crate::handlers::check_accept;
 use crate::request::Authorized;
 use crate::response::{self, Failure, Reply};
 use crate::state::Server;
+use codec::accept::{self, Accepted};
+use codec::json;
 
 #[doc(hidden)]
 pub use crate::health::Health;
 pub(crate) use documents::build_info;
-pub use documents::{AboutServer, Documents};
+#[doc(hidden)]
+pub use registry::documents::{AboutServer, Documents};
 pub(crate) use router::serve;
 
 const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
@@ -34,7 +35,7 @@ fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     request.record.audit.hide_response();
     Ok(Reply::Json {
         code: 200,
-        text: json::to_vec(&server.served().documents.root(&server.health)).into(),
+        text: json::to_vec(&documents::root(&server.served().documents, &server.health)).into(),
         accepted: Accepted { pretty: true, ..Accepted::JSON },
     })
 }
@@ -52,12 +53,12 @@ fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
 
 fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     check_accept(request, &["application/jwk-set+json"])?;
-    Ok(server.served().documents.json_web_keys())
+    Ok(documents::cacheable("application/jwk-set+json", server.served().documents.json_web_keys()))
 }
 
 fn openid_configuration(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     check_accept(request, &["application/json"])?;
-    Ok(server.served().documents.openid_configuration())
+    Ok(documents::cacheable("application/json", server.served().documents.openid_configuration()))
 }
 
 fn server_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
@@ -136,10 +137,10 @@ fn plain(request: &Authorized, document: Option<Value>) -> Result<Reply, Failure
 fn discovery(
     request: &Authorized,
     plain_document: Value,
-    whole: &documents::Aggregated,
+    whole: &registry::documents::Aggregated,
 ) -> Result<Reply, Failure> {
     if let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) {
-        return Ok(whole.answer(request, accepted));
+        return Ok(documents::aggregated(whole, request, accepted));
     }
     plain(request, Some(plain_document))
 }

@@ -16,6 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tower::ServiceExt as _;
 
+use super::openapi;
 use crate::health::{Endpoint, Probed};
 use crate::request::Authorized;
 use crate::response::{Failure, Reply};
@@ -126,17 +127,19 @@ fn dump(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
 
 async fn openapi_v2(call: Routed) {
     let (served, now) = (call.server.served(), call.server.clock.timestamp());
-    call.finish(served.documents.openapi.v2(&call.request, now).await);
+    call.finish(openapi::v2(&served.documents.openapi, &call.request, now).await);
 }
 
 async fn openapi_v3_index(call: Routed) {
     let (served, now) = (call.server.served(), call.server.clock.timestamp());
-    call.finish(served.documents.openapi.v3_index(&call.request, now).await);
+    call.finish(openapi::v3_index(&served.documents.openapi, &call.request, now).await);
 }
 
 async fn openapi_v3(call: Routed) {
     let (served, now) = (call.server.served(), call.server.clock.timestamp());
-    call.finish(served.documents.openapi.v3(&call.request, tail(&call.request, 2), now).await);
+    call.finish(
+        openapi::v3(&served.documents.openapi, &call.request, tail(&call.request, 2), now).await,
+    );
 }
 
 #[cfg(test)]

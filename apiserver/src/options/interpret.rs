@@ -18,7 +18,6 @@ use super::{
 };
 use crate::config::ManifestSource;
 use crate::envtest::Persona;
-use crate::handlers::Admission;
 
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";
@@ -235,12 +234,16 @@ fn runtime_config(reader: &mut Reader<'_>) -> RuntimeConfig {
     })
 }
 
-fn admission(reader: &mut Reader<'_>) -> Admission {
+fn admission(reader: &mut Reader<'_>) -> admission::Config {
     let tolerations = TolerationSeconds {
         not_ready: reader.integer("default-not-ready-toleration-seconds"),
         unreachable: reader.integer("default-unreachable-toleration-seconds"),
     };
-    Admission { plugins: admission_plugins(reader), tolerations, ..Admission::default() }
+    admission::Config {
+        plugins: admission_plugins(reader),
+        tolerations,
+        ..admission::Config::default()
+    }
 }
 
 fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {

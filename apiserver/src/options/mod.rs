@@ -3,9 +3,7 @@
 //! `flags` is the one table of all flags; from it come the parser and `--help`. `interpret` turns
 //! what was given into a [`Config`], and says everything that is wrong at once.
 
-mod admission;
 mod audit_flags;
-mod controllers;
 pub mod duration;
 mod flags;
 mod identity_flags;
@@ -13,7 +11,6 @@ mod interpret;
 mod life_flags;
 mod parser;
 mod reader;
-mod runtime_config;
 mod serving_flags;
 mod values;
 
@@ -29,7 +26,7 @@ use crate::envtest::{Etcd, Persona};
 
 pub use admission::AdmissionPlugins;
 pub use controllers::{Controller, Controllers};
-pub use runtime_config::RuntimeConfig;
+pub use registry::RuntimeConfig;
 
 #[doc(hidden)]
 pub use crate::config::{

@@ -10,7 +10,7 @@ use rcgen::{
 };
 
 use super::{Error, Pair, inspect, store};
-use crate::crypto::{CertificateSigner, generate_key};
+use https::crypto::{CertificateSigner, generate_key};
 
 /// How long certificates are valid.
 const VALID_DAYS: u32 = 365;

@@ -14,14 +14,13 @@ use auth::request_info::RequestInfo;
 use http::request::Parts;
 use http::{HeaderMap, Request, header};
 use patch::managed::manager_from_user_agent;
-use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::audit::Audited;
-use crate::codec::accept::{Accepted, Offer, negotiate};
 use crate::flow_state::Seats;
 use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
+use codec::accept::{Accepted, Offer, negotiate};
 use query::Query;
 
 use authorization::Allowed;
@@ -165,19 +164,4 @@ fn accept_header(headers: &HeaderMap) -> String {
         all.push_str(value);
         all
     })
-}
-
-/// A user as reviews tell of one: a `UserInfo`.
-pub(crate) fn user_info(user: &User) -> Value {
-    let mut info = json!({ "username": user.name });
-    if !user.uid.is_empty() {
-        info["uid"] = json!(user.uid);
-    }
-    if !user.groups.is_empty() {
-        info["groups"] = json!(user.groups);
-    }
-    if !user.extra.is_empty() {
-        info["extra"] = json!(user.extra);
-    }
-    info
 }

@@ -10,10 +10,10 @@ use uuid::Uuid;
 
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
-use crate::codec::accept::{self, Accepted};
 use crate::flow_state::{AUDIT_ID, Seats, Turn};
 use crate::metrics::{Endpoint, Watching};
 use crate::request::query::Query;
+use codec::accept::{self, Accepted};
 
 /// How many bytes the texts of all warnings may have; beyond that each is cut.
 const WARNINGS_BYTES_MAX: usize = 4096;
@@ -133,6 +133,16 @@ impl Record {
             let is_wanted = quality.is_none_or(|quality: f32| quality > 0.0);
             is_wanted && name.trim().eq_ignore_ascii_case("gzip")
         })
+    }
+}
+
+impl registry::admission::Recorder for Record {
+    fn warn(&self, text: String) {
+        self.warn(text);
+    }
+
+    fn annotate(&self, key: String, value: String) {
+        self.annotate(key, value);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Failure, Reply};
 use crate::audit::{Ending, Level, Notes};
-use crate::codec::json;
+use codec::json;
 
 /// How the text of a Status begins.
 const STATUS: &[u8] = br#"{"kind":"Status","#;
@@ -51,7 +51,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::codec::accept::Accepted;
+    use codec::accept::Accepted;
 
     #[test]
     fn the_text_of_an_answer_is_kept_only_where_it_is_told() {

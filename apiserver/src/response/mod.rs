@@ -21,10 +21,10 @@ use hyper::body::{Frame, SizeHint};
 use serde_json::Value;
 
 use self::headers::{insert_audit_id, insert_classification, insert_usual};
-use crate::codec::accept::Accepted;
-use crate::codec::{MediaType, json, protobuf, yaml};
-use crate::long_work;
 use crate::request::Record;
+use codec::accept::Accepted;
+use codec::{MediaType, json, protobuf, yaml};
+use registry::blocking;
 
 /// Bodies from this size on are compressed for clients that take it.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
@@ -213,13 +213,13 @@ pub fn write_panic(record: &Record) -> Response<Body> {
 fn render(record: &Record, reply: Reply) -> Response<Body> {
     match reply {
         Reply::Json { code, text, accepted } => {
-            long_work::run(text.len() >= long_work::LONG_BYTES_MIN, || {
+            blocking::run(text.len() >= blocking::LONG_BYTES_MIN, || {
                 let (content_type, body) = in_form(record, text, accepted);
                 compressed(record, code, content_type, body)
             })
         }
         Reply::Protobuf { code, body, .. } => {
-            long_work::run(body.len() >= long_work::LONG_BYTES_MIN, || {
+            blocking::run(body.len() >= blocking::LONG_BYTES_MIN, || {
                 compressed(record, code, MediaType::Protobuf.name(), body)
             })
         }

@@ -84,7 +84,7 @@ impl Tls {
         key: &PemFile,
         authorities: Authorities<'_>,
     ) -> Result<Self, TlsError> {
-        Self::with_provider(crate::crypto::provider(), protocol, certificate, key, authorities)
+        Self::with_provider(https::crypto::provider(), protocol, certificate, key, authorities)
     }
 
     pub(crate) fn with_provider(

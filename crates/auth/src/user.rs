@@ -45,6 +45,22 @@ pub struct User {
 }
 
 impl User {
+    /// The `UserInfo` that reviews carry.
+    #[must_use]
+    pub fn info(&self) -> serde_json::Value {
+        let mut info = serde_json::json!({ "username": self.name });
+        if !self.uid.is_empty() {
+            info["uid"] = serde_json::json!(self.uid);
+        }
+        if !self.groups.is_empty() {
+            info["groups"] = serde_json::json!(self.groups);
+        }
+        if !self.extra.is_empty() {
+            info["extra"] = serde_json::json!(self.extra);
+        }
+        info
+    }
+
     /// A user with a name and nothing else.
     #[must_use]
     pub fn new(name: impl Into<String>) -> Self {

@@ -1,7 +1,7 @@
 //! The line of the field that an error is about.
 
 use super::report::Problem;
-use crate::codec::yaml::Outline;
+use codec::yaml::Outline;
 
 /// The line within its document, from 0. `items` are the object's indexes in the Lists around it.
 pub(super) fn of(problem: &Problem, document: &Outline, items: &[usize]) -> usize {

@@ -6,9 +6,9 @@ use validation::flowcontrol::{Context, Gates};
 use validation::lifecycle::Silent;
 
 use super::report::Problem;
-use crate::handlers::generated_start;
-use crate::objects::metadata;
-use crate::resources::Resource;
+use registry::objects::metadata;
+use registry::resources::Resource;
+use registry::write::generated_start;
 
 /// What stands for the random end of a generated name.
 const SUFFIX: &str = "xxxxx";

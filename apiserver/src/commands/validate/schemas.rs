@@ -8,9 +8,9 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use crate::manifests::objects::Object;
-use crate::options::RuntimeConfig;
-use crate::resources::custom::Compiled;
-use crate::resources::{Resource, Resources};
+use registry::RuntimeConfig;
+use registry::resources::custom::Compiled;
+use registry::resources::{Resource, Resources};
 
 /// Why an object has no resource.
 pub(super) enum NoSchema {

@@ -9,7 +9,7 @@ use crate::commands::inputs::Input;
 use crate::manifests::documents::{Document, Remark, Text};
 use crate::manifests::files::STDIN;
 use crate::manifests::objects::{self, Object};
-use crate::objects::metadata;
+use registry::objects::metadata;
 
 const NO_OBJECTS: &str = "no objects to validate";
 

@@ -5,14 +5,14 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
 use super::super::Call;
+use super::super::admission::SubresourceRequest;
 use super::super::options::Write;
-use super::super::part::Part;
-use super::super::write::Proposal;
 use super::{Asked, done};
-use crate::dynamic::{Objects, Operation};
-use crate::objects::metadata;
-use crate::reply::Reply;
-use crate::resources::GroupVersionKind;
+use crate::response::Reply;
+use registry::Subresource;
+use registry::objects::metadata;
+use registry::resources::GroupVersionKind;
+use registry::write::UpdatedObject;
 
 const KINDS: [&str; 2] = ["Node", "<empty>"];
 const REFUSED: GroupResource<'static> = GroupResource { group: "", resource: "pods/binding" };
@@ -31,13 +31,12 @@ pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
         return Err(Status::bad_request("Name parameter required."));
     }
     named.clone_into(&mut call.name);
-    let objects = Objects::new(&binding);
-    let admitted = call.admit_action(Operation::Create, "binding", kind, objects, options.dry_run);
-    let binding = admitted.await?.unwrap_or(binding);
+    let request = SubresourceRequest::create("binding", &kind, &binding);
+    let binding = call.admit(&request, options.dry_run).await?.unwrap_or(binding);
     check(&binding)?;
     let mut context = call.context(&options, &call.name);
-    context.part = Part::BINDING;
-    context.origin.is_admitted = true;
+    context.subresource = Subresource::BINDING;
+    context.options.is_admitted = true;
     let now = call.server.clock.timestamp().to_string();
     let uid = metadata::uid(&binding);
     let propose = |live: &Value| {
@@ -49,7 +48,7 @@ pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
         let mut object = live.clone();
         assign(&mut object, &binding, &now);
         // Nobody is noted as the manager of what a binding sets.
-        Ok(Proposal { object, applied: true, uid: uid.clone() })
+        Ok(UpdatedObject { object, applied: true, uid: uid.clone() })
     };
     context.update(propose).await?;
     Ok(done(accepted))

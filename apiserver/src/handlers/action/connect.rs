@@ -4,15 +4,16 @@
 use api::status::{GroupResource, Status};
 use axum::body::Body;
 use http::{Method, Response, StatusCode};
+use registry::admission::Operation;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 use validation::text::go_quote;
 
 use super::super::Call;
-use crate::dynamic::{Objects, Operation};
-use crate::reply::Reply;
+use super::super::admission::SubresourceRequest;
 use crate::request::query::Query;
-use crate::resources::GroupVersionKind;
+use crate::response::Reply;
+use registry::resources::GroupVersionKind;
 
 const NODES: GroupResource<'static> = GroupResource { group: "", resource: "nodes" };
 /// How nodes are addressed, most liked first (upstream: `--kubelet-preferred-address-types`).
@@ -120,8 +121,8 @@ pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Sta
         }
         let (subresource, kind) = connect.described(&call.resource.kind.kind);
         let options = connect.options(&kind, &call.request.query);
-        let objects = Objects::new(&options);
-        call.admit_action(Operation::Connect, subresource, kind, objects, false).await?;
+        let request = SubresourceRequest::create(subresource, &kind, &options);
+        call.admit(&SubresourceRequest { operation: Operation::Connect, ..request }, false).await?;
     }
     match (connect, call.resource.described.plural.as_str()) {
         (Connect::Proxy, "nodes") => proxy_to_node(&call),
@@ -155,7 +156,7 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
 async fn object(call: &Call<'_>, name: &str) -> Result<Value, Status> {
     let key = call.resource.key(&call.namespace, name);
     let found = call.store.cache.get(&key, Freshness::Consistent).await;
-    let found = found.map_err(|error| super::super::failure::read(&error))?;
+    let found = found.map_err(|error| registry::errors::read(&error))?;
     let found = found.ok_or_else(|| Status::not_found(call.resource.group_resource(), name))?;
     Ok(found.object.value(&call.resource))
 }

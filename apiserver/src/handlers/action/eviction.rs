@@ -3,20 +3,21 @@
 use std::sync::Arc;
 
 use api::status::{Cause, Details, Reason, Status};
-use auth::authorize::node::restriction::Operation;
 use kinds::eviction;
 use serde_json::Value;
 use storage::cache::Freshness;
 
-use super::super::options::{DeleteOptions, Write};
-use super::super::part::Part;
-use super::super::write::{Origin, Proposal, WriteContext};
-use super::super::{Call, failure};
+use super::super::Call;
+use super::super::admission::SubresourceRequest;
+use super::super::options::Write;
 use super::done;
-use crate::dynamic::{Objects, Operation as Admitted};
-use crate::objects::{ObjectEntry, ObjectStore, metadata};
-use crate::reply::Reply;
-use crate::resources::GroupVersionKind;
+use crate::response::Reply;
+use registry::Subresource;
+use registry::errors;
+use registry::objects::{ObjectEntry, ObjectStore, metadata};
+use registry::options::DeleteOptions;
+use registry::resources::GroupVersionKind;
+use registry::write::{UpdatedObject, WriteContext};
 
 /// Who is noted in budgets that were charged.
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -32,14 +33,12 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     if metadata::text(&asked.object, "name") != call.name {
         return Err(Status::bad_request("name in URL does not match name in Eviction object"));
     }
-    call.check_node("eviction", Operation::Create, &asked.object)?;
+    let request = SubresourceRequest::create("eviction", &kind, &asked.object);
+    call.restrict(&request)?;
     let mut options = DeleteOptions::read(asked.object["deleteOptions"].clone())?;
     options.dry_run |= asked.options.dry_run;
-    let objects = Objects::new(&asked.object);
     let dry_run = options.dry_run;
-    if let Some(changed) =
-        call.admit_action(Admitted::Create, "eviction", kind, objects, dry_run).await?
-    {
+    if let Some(changed) = call.admit(&request, dry_run).await? {
         options = DeleteOptions::read(changed["deleteOptions"].clone())?;
         options.dry_run |= dry_run;
     }
@@ -54,7 +53,7 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
             other => return other.map(|()| done(asked.accepted)),
         }
     }
-    Err(Status::conflict(call.resource.group_resource(), &call.name, failure::MODIFIED))
+    Err(Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED))
 }
 
 impl Call<'_> {
@@ -68,7 +67,7 @@ impl Call<'_> {
             return Ok(true);
         };
         let seen = store.cache.wait_until(Freshness::Consistent).await;
-        seen.map_err(|error| failure::read(&error))?;
+        seen.map_err(|error| errors::read(&error))?;
         let prefix = format!("{}{}/", store.resource.key_prefix(), self.namespace);
         let budgets = store.cache.peek_list();
         let budgets = budgets.below(&prefix).iter().map(|each| each.object.value(&store.resource));
@@ -93,20 +92,15 @@ impl Call<'_> {
         name: &str,
         dry_run: bool,
     ) -> Result<(), Status> {
-        let context = WriteContext {
-            server: self.server,
-            resource: &store.resource,
-            store,
-            namespace: &self.namespace,
-            name,
-            part: Part::STATUS,
-            origin: Origin { dry_run, ..Origin::own(FIELD_MANAGER) },
-        };
+        let (registry, budget) = (&self.server.registry, (&*self.namespace, name));
+        let mut context =
+            WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
+        context.options.dry_run = dry_run;
         let now = self.server.clock.timestamp().to_string();
         let propose = |live: &Value| {
             let mut object = live.clone();
             eviction::charge(&mut object, &self.name, &now).map_err(refused)?;
-            Ok(Proposal { object, applied: false, uid: None })
+            Ok(UpdatedObject { object, applied: false, uid: None })
         };
         context.update(propose).await.map(drop)
     }
@@ -134,15 +128,14 @@ impl Call<'_> {
 
     /// Gives the resource version that the pod then has.
     async fn mark_evicted(&self, expected: Option<&str>) -> Result<String, Status> {
-        let context = WriteContext {
-            server: self.server,
-            resource: &self.resource,
-            store: &self.store,
-            namespace: &self.namespace,
-            name: &self.name,
-            part: Part::EVICTION,
-            origin: Origin { is_admitted: true, ..Origin::own(FIELD_MANAGER) },
-        };
+        let (registry, pod) = (&self.server.registry, (&*self.namespace, &*self.name));
+        let context = WriteContext::internal(
+            registry,
+            &self.store,
+            FIELD_MANAGER,
+            pod,
+            Subresource::EVICTION,
+        );
         let now = self.server.clock.timestamp().to_string();
         let propose = |live: &Value| {
             let mut object = live.clone();
@@ -151,7 +144,7 @@ impl Call<'_> {
             }
             eviction::mark(&mut object, &now);
             // Nobody is noted as the manager of the condition.
-            Ok(Proposal { object, applied: true, uid: None })
+            Ok(UpdatedObject { object, applied: true, uid: None })
         };
         let written = context.update(propose).await?;
         Ok(written.metadata.resource_version.clone())

@@ -11,16 +11,16 @@ use api::status::{Details, Status};
 use http::Method;
 use serde_json::Value;
 
-use super::options::{Write, WriteOptions};
+use super::options::{Write, WriteQuery};
 use super::{Call, OBJECT_TYPES, body_type};
-use crate::codec::accept::{self, Accepted};
-use crate::codec::body;
-use crate::codec::json;
-use crate::codec::protobuf::known;
-use crate::reply::Reply;
 use crate::request::read_body;
-use crate::resources::GroupVersionKind;
+use crate::response::Reply;
+use codec::accept::{self, Accepted};
+use codec::body;
+use codec::json;
+use codec::protobuf::known;
 pub(crate) use connect::Connect;
+use registry::resources::GroupVersionKind;
 
 /// What is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,14 +87,14 @@ pub(super) async fn serve(call: Call<'_>, action: Action) -> Result<Reply, Statu
 /// A request's body, read as an object of the kind that the subresource takes.
 struct Asked {
     object: Value,
-    options: WriteOptions,
+    options: WriteQuery,
     accepted: Accepted,
 }
 
 impl Call<'_> {
     /// What a body names as its namespace must be that of the request.
     fn check_given_namespace(&self, object: &Value) -> Result<(), Status> {
-        match crate::objects::metadata::text(object, "namespace") {
+        match registry::objects::metadata::text(object, "namespace") {
             "" => Ok(()),
             namespace if namespace == self.namespace => Ok(()),
             _ => Err(Status::bad_request(
@@ -115,7 +115,7 @@ impl Call<'_> {
         write: Write,
         accepted: Accepted,
     ) -> Result<Asked, Status> {
-        let options = WriteOptions::read(&self.request.query, write)?;
+        let options = WriteQuery::read(&self.request.query, write)?;
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
         let Some(type_def) = known::type_of(kind) else { return Err(Status::unknown_resource()) };

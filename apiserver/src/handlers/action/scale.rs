@@ -2,25 +2,27 @@
 
 use api::decode::{Decoded, Tree, decode};
 use api::status::Status;
+use registry::admission::Operation;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 
-use super::super::options::{Write, WriteOptions};
-use super::super::part::Part;
+use super::super::Call;
+use super::super::admission::SubresourceRequest;
+use super::super::options::{Write, WriteQuery};
 use super::super::patch::{PatchType, undecodable};
 use super::super::review::in_form;
-use super::super::write::{Proposal, WriteContext};
-use super::super::{Call, failure};
 use super::answer;
-use crate::codec::accept::{self, Accepted};
-use crate::codec::body::FieldValidation;
-use crate::codec::protobuf::known;
-use crate::codec::{json as json_text, yaml};
-use crate::dynamic::{Objects, Operation};
-use crate::objects::metadata;
-use crate::reply::Reply;
 use crate::request::read_body;
-use crate::resources::{GroupVersionKind, Resource};
+use crate::response::Reply;
+use codec::accept::{self, Accepted};
+use codec::body::FieldValidation;
+use codec::protobuf::known;
+use codec::{json as json_text, yaml};
+use registry::Subresource;
+use registry::errors;
+use registry::objects::metadata;
+use registry::resources::{GroupVersionKind, Resource};
+use registry::write::{UpdatedObject, WriteContext};
 
 fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
@@ -53,9 +55,9 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let live = current(&call).await?;
     let decided = admit(&call, &asked.object, &live, &asked.options).await?;
     let scale = with_replicas(asked.object, decided);
-    context.origin.is_admitted = true;
-    let books = books(&call, &asked.options);
-    let written = context.update(|live| Ok(scaled(&books, live, &scale))).await?;
+    context.options.is_admitted = true;
+    let tracked = scale_context(&call, &asked.options);
+    let written = context.update(|live| Ok(scaled(&tracked, live, &scale))).await?;
     respond(scale_of(&call.resource, &written.value(&call.resource)), asked.accepted)
 }
 
@@ -68,7 +70,7 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     if patch_type == PatchType::Apply {
         return apply(&call, &text, accepted).await;
     }
-    let options = WriteOptions::read(&call.request.query, Write::Patch)?;
+    let options = WriteQuery::read(&call.request.query, Write::Patch)?;
     let patch =
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
     let mut context = call.context(&options, &call.name);
@@ -77,12 +79,12 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     let unknown = check_members(&scale, options.field_validation)?;
     unknown.into_iter().for_each(|warning| call.request.record.warn(warning));
     let decided = admit(&call, &scale, &live, &options).await?;
-    context.origin.is_admitted = true;
-    let books = books(&call, &options);
+    context.options.is_admitted = true;
+    let tracked = scale_context(&call, &options);
     let propose = |live: &Value| {
         let scale = patched(scale_of(&call.resource, live), patch_type, patch.clone())?;
         context.check_name(&scale)?;
-        Ok(scaled(&books, live, &with_replicas(scale, decided)))
+        Ok(scaled(&tracked, live, &with_replicas(scale, decided)))
     };
     let written = context.update(propose).await?;
     respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
@@ -90,7 +92,7 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
 
 /// Whoever applies a Scale owns the count in the object itself.
 async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply, Status> {
-    let options = WriteOptions::read(&call.request.query, Write::Apply)?;
+    let options = WriteQuery::read(&call.request.query, Write::Apply)?;
     let yaml::Document { tree, .. } = yaml::read(text)
         .map_err(|why| Status::bad_request(format!("error encoding patch: {why}")))?;
     let scale = tree.into_value();
@@ -102,13 +104,13 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
     let live = current(call).await?;
     let wished = patched(live.clone(), PatchType::Merge, Tree::from(scale.clone()))?;
     let scale = with_replicas(scale, admit(call, &wished, &live, &options).await?);
-    context.origin.is_admitted = true;
+    context.options.is_admitted = true;
     let applied = applied(&call.resource, &scale);
-    let books = books(call, &options);
+    let tracked = scale_context(call, &options);
     let propose = |live: &Value| {
-        let mut proposal = books.applied(Some(live), &applied, options.force)?;
-        forget_times(&mut proposal.object);
-        Ok(Proposal { uid: metadata::uid(&scale), ..proposal })
+        let mut updated = tracked.applied(Some(live), &applied, options.force)?;
+        forget_times(&mut updated.object);
+        Ok(UpdatedObject { uid: metadata::uid(&scale), ..updated })
     };
     let written = context.update(propose).await?;
     respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
@@ -138,8 +140,8 @@ fn applied(resource: &Resource, scale: &Value) -> Value {
 }
 
 /// The same place to write to, as the managed fields know it.
-fn books<'a>(call: &'a Call<'_>, options: &WriteOptions) -> WriteContext<'a> {
-    WriteContext { part: Part::SCALE, ..call.context(options, &call.name) }
+fn scale_context<'a>(call: &'a Call<'_>, options: &WriteQuery) -> WriteContext<'a> {
+    WriteContext { subresource: Subresource::SCALE, ..call.context(options, &call.name) }
 }
 
 /// The Scale of the stored object.
@@ -153,15 +155,21 @@ async fn admit(
     call: &Call<'_>,
     scale: &Value,
     live: &Value,
-    options: &WriteOptions,
+    options: &WriteQuery,
 ) -> Result<Option<i64>, Status> {
     let mut shown = scale.clone();
     if let Some(said) = shown.get_mut("spec") {
         *said = spec(replicas(scale));
     }
-    let objects = Objects { object: Some(&shown), old: Some(live) };
-    let changed =
-        call.admit_action(Operation::Update, "scale", kind(), objects, options.dry_run).await?;
+    let (operation, kind) = (Operation::Update, &kind());
+    let request = SubresourceRequest {
+        operation,
+        subresource: "scale",
+        kind,
+        object: &shown,
+        old: Some(live),
+    };
+    let changed = call.admit(&request, options.dry_run).await?;
     Ok(changed.as_ref().map(replicas).filter(|decided| *decided != replicas(scale)))
 }
 
@@ -189,7 +197,7 @@ fn patched(scale: Value, patch_type: PatchType, patch: Tree) -> Result<Value, St
             ::patch::merge_patch(scale, patch)
         }
     };
-    Ok(patched.map_err(failure::patch)?.value)
+    Ok(patched.map_err(errors::patch)?.value)
 }
 
 /// Refuses what is no Scale; what Scales do not have is refused or gives warnings.
@@ -208,16 +216,16 @@ fn check_members(scale: &Value, validation: FieldValidation) -> Result<Vec<Strin
 }
 
 /// The object with as many replicas as the Scale says.
-fn scaled(books: &WriteContext<'_>, live: &Value, scale: &Value) -> Proposal {
+fn scaled(tracked: &WriteContext<'_>, live: &Value, scale: &Value) -> UpdatedObject {
     let mut object = live.clone();
-    set_replicas(books.resource, &mut object, json!(replicas(scale)));
-    let mut object = books.keep_books(Some(live), object);
-    settle_entries(&mut object, live, &replicas_path(books.resource));
+    set_replicas(tracked.resource, &mut object, json!(replicas(scale)));
+    let mut object = tracked.track_fields(Some(live), object);
+    settle_entries(&mut object, live, &replicas_path(tracked.resource));
     let version = &scale["metadata"]["resourceVersion"];
     if version.as_str().is_some_and(|version| !version.is_empty()) {
         metadata::set(&mut object, "resourceVersion", version.clone());
     }
-    Proposal { object, applied: true, uid: metadata::uid(scale) }
+    UpdatedObject { object, applied: true, uid: metadata::uid(scale) }
 }
 
 /// The names of the members that lead to the count.
@@ -264,7 +272,7 @@ fn forget_times(object: &mut Value) {
 }
 
 fn is_of_scale(entry: &Value) -> bool {
-    entry["subresource"] == Part::SCALE.subresource
+    entry["subresource"] == Subresource::SCALE.name
 }
 
 fn set_replicas(resource: &Resource, object: &mut Value, replicas: Value) {

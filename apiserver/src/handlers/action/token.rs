@@ -3,21 +3,20 @@
 use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use auth::authenticate::service_account::{BoundObject, ObjectRef, TokenSpec};
-use auth::authorize::node::restriction::Operation;
 use patch::managed::Writer;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Path};
 
 use super::super::Call;
+use super::super::admission::SubresourceRequest;
 use super::super::options::Write;
-use super::super::write::keep_books_of_unstored;
 use super::answer;
 use crate::access::Issued;
-use crate::dynamic::{Objects, Operation as Admitted};
-use crate::objects::{Object, metadata};
-use crate::reply::Reply;
-use crate::resources::GroupVersionKind;
+use crate::response::Reply;
+use registry::objects::{Object, metadata};
+use registry::resources::GroupVersionKind;
+use registry::write::track_fields_of_unstored;
 
 /// What the audit log says of a new token.
 const ISSUED: &str = "authentication.kubernetes.io/issued-credential-id";
@@ -32,14 +31,13 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
     let asked = call.asked(&kind, Write::Create).await?;
     let account = call.entry(Freshness::Consistent).await?;
-    call.check_node("token", Operation::Create, &asked.object)?;
+    let request = SubresourceRequest::create("token", &kind, &asked.object);
+    call.restrict(&request)?;
     check_given(&call, &asked.object)?;
     let uid = account.object.metadata.uid.clone();
     check_given_uid(&call, &asked.object, &uid)?;
     let dry_run = asked.options.dry_run;
-    let objects = Objects::new(&asked.object);
-    let changed =
-        call.admit_action(Admitted::Create, "token", kind.clone(), objects, dry_run).await?;
+    let changed = call.admit(&request, dry_run).await?;
     let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
     let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
     check_seconds(seconds)?;
@@ -61,7 +59,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     call.request.record.annotate(ISSUED, format!("JTI={id}"));
     let manager = call.request.field_manager(&asked.options.field_manager);
     let mut object = sent(&asked.object, seconds);
-    object = keep_books_of_unstored(&kind, "token", object, Writer { manager: &manager, now });
+    object = track_fields_of_unstored(&kind, "token", object, Writer { manager: &manager, now });
     for (member, value) in [
         ("name", json!(name)),
         ("namespace", json!(call.namespace)),

@@ -1,3 +1,6 @@
+use registry::options::DeleteOptions;
+use serde_json::Value;
+
 use super::*;
 
 fn list(query: &str) -> String {
@@ -76,7 +79,7 @@ fn objects_that_cannot_be_read_are_deleted_alone_and_with_nothing_else_said() {
 
 #[test]
 fn dry_run_knows_one_value() {
-    let error = WriteOptions::read(&Query::parse("dryRun=Some"), Write::Create).unwrap_err();
+    let error = WriteQuery::read(&Query::parse("dryRun=Some"), Write::Create).unwrap_err();
     assert_eq!(
         error.message,
         "CreateOptions.meta.k8s.io \"\" is invalid: dryRun: Unsupported value: [\"Some\"]: \

@@ -12,16 +12,16 @@ use http::Method;
 use patch::managed::Writer;
 use serde_json::{Value, json};
 
-use super::write::keep_books_of_unstored;
 use super::{body_type, options};
-use crate::codec::accept::{self, Transform};
-use crate::codec::body::{self, Body, Typed};
-use crate::codec::protobuf::known;
-use crate::objects::metadata;
-use crate::reply::Reply;
-use crate::request::{Authorized, read_body, user_info};
-use crate::resources::GroupVersionKind;
-use crate::server::Server;
+use crate::request::{Authorized, read_body};
+use crate::response::Reply;
+use crate::state::Server;
+use codec::accept::{self, Transform};
+use codec::body::{self, Body, Typed};
+use codec::protobuf::known;
+use registry::objects::metadata;
+use registry::resources::GroupVersionKind;
+use registry::write::track_fields_of_unstored;
 
 const AUTHENTICATION: &str = "authentication.k8s.io";
 const AUTHORIZATION: &str = "authorization.k8s.io";
@@ -46,7 +46,7 @@ pub(crate) enum Review {
 
 impl Review {
     pub(crate) fn has_group(group: &str) -> bool {
-        group == AUTHENTICATION || group == AUTHORIZATION
+        registry::catalog::REVIEW_GROUPS.contains(&group)
     }
 
     pub(crate) fn has_version(group: &str, version: &str) -> bool {
@@ -102,7 +102,7 @@ pub(super) async fn serve(
         return Err(Status::method_not_allowed());
     }
     let accepted = request.negotiate(&accept::ANSWER)?;
-    let options = options::WriteOptions::read(&request.query, options::Write::Create)?;
+    let options = options::WriteQuery::read(&request.query, options::Write::Create)?;
     let media_type = body_type(&request.parts.headers)?;
     let text = read_body(&mut request.body).await?;
     let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
@@ -184,7 +184,7 @@ fn answer(
             "kind": review.kind(),
             "apiVersion": review.group_version(),
             "metadata": { "creationTimestamp": now.to_string() },
-            "status": { "userInfo": user_info(&request.user) },
+            "status": { "userInfo": request.user.info() },
         }));
     }
     let mut answer = with_managed_fields(review, asked, Writer { manager, now });
@@ -239,7 +239,7 @@ fn with_managed_fields(review: &Review, mut question: Value, writer: Writer<'_>)
         members.shift_remove("status");
     }
     let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
-    keep_books_of_unstored(&kind, "", question, writer)
+    track_fields_of_unstored(&kind, "", question, writer)
 }
 
 fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
@@ -247,7 +247,7 @@ fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
     match server.access.authenticator.review_token(token, &texts(&spec["audiences"]), now) {
         Ok(found) => json!({
             "authenticated": true,
-            "user": user_info(&found.user),
+            "user": found.user.info(),
             "audiences": &*found.audiences,
         }),
         Err(why) => json!({ "user": {}, "error": why.to_string() }),

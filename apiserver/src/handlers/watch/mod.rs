@@ -23,17 +23,19 @@ use super::frame::Framing;
 use super::options::ListOptions;
 use super::present::{IncludeObject, Presenter};
 use super::read::{selects, wrong_version};
-use super::{Call, failure, frame, versions, web_socket};
-use crate::codec::accept::{self, Accepted, Transform};
-use crate::codec::{MediaType, json};
+use super::{Call, frame, web_socket};
 use crate::draining::Running;
-use crate::flow_control::Seats;
+use crate::flow_state::Seats;
 use crate::metrics::WatchMetrics;
-use crate::objects::{Object, ObjectEntry, ObjectStore};
-use crate::reply::Reply;
-use crate::resources::Resource;
-use crate::server::Server;
+use crate::response::Reply;
+use crate::state::Server;
 use api::strconv::parse_uint;
+use codec::accept::{self, Accepted, Transform};
+use codec::{MediaType, json};
+use registry::conversion;
+use registry::errors;
+use registry::objects::{Object, ObjectEntry, ObjectStore};
+use registry::resources::Resource;
 
 /// How often a watch that wants bookmarks gets one.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
@@ -201,7 +203,7 @@ impl Watcher {
         };
         let mut subscription = match subscription {
             Ok(subscription) => Some(subscription),
-            Err(error @ ReadError::Store(_)) => return Err(failure::read(&error)),
+            Err(error @ ReadError::Store(_)) => return Err(errors::read(&error)),
             Err(error) => {
                 pending.push_back(Pending::Error(Box::new(refusal(&error))));
                 None
@@ -241,7 +243,9 @@ impl Watcher {
     ) -> Result<(), Status> {
         if let (true, Some(list)) = (wants_state, subscription.initial.take()) {
             let entries = list.entries.to_vec();
-            for entry in versions::as_served(&self.server, &self.resource, entries).await? {
+            for entry in
+                conversion::as_served(&self.server.registry, &self.resource, entries).await?
+            {
                 if self.takes(&entry.object) {
                     pending.push_back(Pending::Object("ADDED", entry));
                 }
@@ -266,7 +270,8 @@ impl Watcher {
 
     /// What a change is to this watch.
     async fn change(&self, event: Arc<Event<Object>>) -> Result<Option<Pending>, Status> {
-        let event = versions::event_as_served(&self.server, &self.resource, event).await?;
+        let event =
+            conversion::event_as_served(&self.server.registry, &self.resource, event).await?;
         Ok(self.matched(&event))
     }
 
@@ -341,7 +346,7 @@ fn refusal(error: &ReadError) -> Status {
         ReadError::TooOld { requested, oldest } => {
             Status::expired(format!("too old resource version: {requested} ({oldest})"))
         }
-        other => failure::read(other),
+        other => errors::read(other),
     }
 }
 

@@ -11,8 +11,8 @@ use storage::cache::Event;
 use tokio::time::Instant;
 
 use super::{Pending, Watcher};
-use crate::flow_control::{Seats, Sending};
-use crate::objects::Object;
+use crate::flow_state::{Seats, Sending};
+use registry::objects::Object;
 
 /// A bookmark that came at a bad moment is tried again after this.
 const BOOKMARK_RETRY: Duration = Duration::from_millis(100);

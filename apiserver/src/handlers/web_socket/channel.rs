@@ -13,7 +13,7 @@ use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
 use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{Error, Message, Utf8Bytes};
 
-use crate::codec::MediaType;
+use codec::MediaType;
 
 /// Bytes of a client's message: what it says is not read, only thrown away.
 const HEARD_BYTES_MAX: usize = 64 * 1024;

@@ -8,7 +8,7 @@ use http::header::{
 use http::{HeaderMap, Response, StatusCode};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
-use crate::request::header_text;
+use https::header_text;
 
 /// The only version there is.
 const VERSION: &str = "13";

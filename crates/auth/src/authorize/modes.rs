@@ -72,6 +72,7 @@ impl Authorizer for AlwaysDeny {
 
 /// Authorizers in order: the first that allows or denies decides. Before all of them, group
 /// `system:masters` is allowed everything.
+#[derive(Clone)]
 pub struct Union {
     authorizers: Vec<Arc<dyn Authorizer>>,
 }

@@ -1,0 +1,137 @@
+//! Starts the controllers in three steps, and hands each what it needs. Manifests from `--load`
+//! are applied between the steps.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use controllers::flow_control::{EventCounter, consumer, producer};
+use controllers::system_objects::{self, ClusterInfo};
+use controllers::{
+    Client, api_service_availability, crd, dynamic_admission, identity, node_graph, rbac,
+};
+use registry::resources::Resource;
+use tokio::time::Instant;
+
+use crate::access;
+use crate::config::Config;
+use crate::metrics::{Endpoint, Metrics};
+use crate::pki::{self, Pki};
+use crate::state::Server;
+
+/// What the three steps share.
+pub(crate) struct ControllerManager<'a> {
+    server: &'a Arc<Server>,
+    config: &'a Config,
+    client: Client,
+    cluster: ClusterInfo<'a>,
+    root_ca: &'a str,
+}
+
+impl<'a> ControllerManager<'a> {
+    pub(crate) fn new(
+        server: &'a Arc<Server>,
+        config: &'a Config,
+        pki: &'a Pki,
+        port: u16,
+    ) -> Self {
+        let front_proxy = config.front_proxy.as_ref().zip(pki.front_proxy_authorities.as_ref());
+        let cluster = ClusterInfo {
+            address: system_objects::advertised_address(
+                config.advertise_address,
+                config.bind_address,
+            ),
+            port,
+            service_address: config.service_address,
+            services: &server.services,
+            client_ca: &pki.client_authorities.text,
+            front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
+        };
+        let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
+        Self { server, config, client, cluster, root_ca: &pki.server_authority }
+    }
+
+    /// Creates the objects that every cluster has.
+    pub(crate) async fn bootstrap(&self) -> Result<(), String> {
+        // On another core, if there is one.
+        let client = self.client.clone();
+        let flow_control = tokio::spawn(async move { producer::start(&client).await });
+        // Some default roles are namespaced, so the namespaces come first.
+        system_objects::start(&self.client, &self.cluster).await?;
+        if self.server.access.rbac.is_some() {
+            rbac::create_defaults(&self.client, access::default_policy()).await?;
+        }
+        flow_control.await.map_err(|error| error.to_string())??;
+        self.server.health.set_bootstrapped();
+        Ok(())
+    }
+
+    /// Serves the stored CRDs, and starts the controllers that write objects.
+    pub(crate) async fn start(&self) -> Result<(), String> {
+        let Self { server, config, client, cluster, root_ca } = self;
+        crd::start(client).await?;
+        api_service_availability::start(client)?;
+        controllers::start_enabled(client, &config.controllers, root_ca, &server.quota_locks)
+            .await?;
+        if config.feature_gates.enabled("APIServerIdentity") {
+            let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
+            match pki::hostname() {
+                Some(hostname) => identity::start(client, hostname, address)?,
+                None => {
+                    tracing::warn!("this machine has no host name, so there is no identity Lease");
+                }
+            }
+        }
+        if !config.compaction_interval.is_zero() {
+            client.spawn(server.keep_compacting(config.compaction_interval));
+        }
+        Ok(())
+    }
+
+    /// Puts the stored RBAC, flow control and admission configuration in force, and follows it.
+    /// This is the last step, so that loaded manifests hold from the first request on.
+    pub(crate) async fn enforce(&self) -> Result<(), String> {
+        let (server, client) = (self.server, &self.client);
+        let noted = Arc::clone(server);
+        client
+            .spawn(async move { noted.flow_control.keep_noting_watermarks(&noted.metrics).await });
+        let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
+        if let Some(authorizer) = &server.access.rbac {
+            rbac::start(client, authorizer).await?;
+        }
+        // The first count includes custom resources: after a restart every client lists them.
+        let counted = Arc::clone(server);
+        client.spawn(async move { counted.object_counts.keep_counting(&counted.metrics).await });
+        dynamic_admission::start(client, server.dynamic.clone())?;
+        if let Some(authorizer) = &server.access.node {
+            node_graph::start(client, authorizer);
+        }
+        if let Some(reload) = server.access.reload.clone() {
+            let issuers = Arc::clone(&server.access.issuers);
+            client.spawn(async move { issuers.keep_reloading(reload).await });
+        }
+        flow_control.await.map_err(|error| error.to_string())?
+    }
+}
+
+async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), String> {
+    if let Some(controller) = server.flow_control.controller() {
+        let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
+        consumer::start(&client, Arc::clone(controller), &count).await?;
+        let adjusted = Arc::clone(&server);
+        client.spawn(async move { adjusted.flow_control.keep_adjusting().await });
+    }
+    server.health.set_consumer_synced();
+    Ok(())
+}
+
+fn count_watch(metrics: &Metrics, resource: &Resource, initial: usize) -> EventCounter {
+    let (kind, plural) = (&resource.kind, &resource.described.plural);
+    let endpoint = Endpoint::watch_of(&kind.group, &kind.version, plural);
+    let watching = metrics.requests.watching(&endpoint, Instant::now());
+    let events = metrics.watch(&kind.group, &kind.version, plural);
+    events.begins_with(initial);
+    Box::new(move |bytes| {
+        let _open = &watching;
+        events.sent(bytes);
+    })
+}

@@ -1,0 +1,134 @@
+//! The four plugins that run webhooks and policies.
+
+use std::sync::Arc;
+
+use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
+use serde_json::Value;
+
+use super::request::{Objects, Request, sender};
+use super::round::Round;
+use super::{
+    Compiled, DynamicAdmission, mutating_policies, mutating_webhooks, validating_policies,
+    validating_webhooks,
+};
+
+pub(crate) struct MutatingPolicy(pub(crate) DynamicAdmission);
+pub(crate) struct MutatingWebhook(pub(crate) DynamicAdmission);
+pub(crate) struct ValidatingPolicy(pub(crate) DynamicAdmission);
+pub(crate) struct ValidatingWebhook(pub(crate) DynamicAdmission);
+
+/// What a mutating plugin keeps between its passes. A round refers to webhooks and policies by
+/// position, so both passes must use the same configuration.
+struct Progress<K> {
+    compiled: Arc<Compiled>,
+    round: Round<K>,
+}
+
+impl DynamicAdmission {
+    fn progress<K: Ord + Send + 'static>(
+        &self,
+        pass: &mut Pass,
+        object: &Value,
+    ) -> Box<Progress<K>> {
+        match pass.state.take().and_then(|state| state.downcast::<Progress<K>>().ok()) {
+            Some(mut progress) => {
+                progress.round.next(object);
+                progress
+            }
+            None => Box::new(Progress { compiled: self.0.load_full(), round: Round::default() }),
+        }
+    }
+}
+
+impl Plugin for MutatingPolicy {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutations.is_empty()
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        attributes: &'a Attributes<'a>,
+        object: &'a mut Value,
+        pass: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        Box::pin(async move {
+            let Some(request) = Request::of(attributes) else { return Ok(Mutated::Unchanged) };
+            let mut progress = self.0.progress(pass, object);
+            let (policies, round) = (&progress.compiled.mutations, &mut progress.round);
+            let mut changed = Some(object.take()).filter(|object| !object.is_null());
+            let mutated = mutating_policies::apply_policies(
+                policies,
+                &request,
+                &mut changed,
+                attributes.old,
+                round,
+            )
+            .await?;
+            *object = changed.unwrap_or_default();
+            pass.state = Some(progress);
+            Ok(mutated)
+        })
+    }
+}
+
+impl Plugin for MutatingWebhook {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutating.is_empty()
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        attributes: &'a Attributes<'a>,
+        object: &'a mut Value,
+        pass: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        Box::pin(async move {
+            let Some(request) = Request::of(attributes) else { return Ok(Mutated::Unchanged) };
+            let mut progress = self.0.progress(pass, object);
+            let (webhooks, round) = (&progress.compiled.mutating, &mut progress.round);
+            let mut changed = Some(object.take()).filter(|object| !object.is_null());
+            let mutated =
+                mutating_webhooks::mutate(webhooks, &request, &mut changed, attributes.old, round)
+                    .await?;
+            *object = changed.unwrap_or_default();
+            pass.state = Some(progress);
+            Ok(mutated)
+        })
+    }
+}
+
+impl Plugin for ValidatingPolicy {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Validate
+            && sender(request).is_some()
+            && !self.0.0.load().policies.is_empty()
+    }
+
+    fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        Box::pin(async move {
+            let Some(request) = Request::of(attributes) else { return Ok(()) };
+            let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
+            validating_policies::check_policies(&compiled.policies, &request, objects).await
+        })
+    }
+}
+
+impl Plugin for ValidatingWebhook {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Validate
+            && sender(request).is_some()
+            && !self.0.0.load().validating.is_empty()
+    }
+
+    fn validate<'a>(&'a self, attributes: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        Box::pin(async move {
+            let Some(request) = Request::of(attributes) else { return Ok(()) };
+            let (compiled, objects) = (self.0.0.load_full(), objects(attributes, object));
+            validating_webhooks::validate(&compiled.validating, &request, objects).await
+        })
+    }
+}
+
+fn objects<'a>(attributes: &Attributes<'a>, object: &'a Value) -> Objects<'a> {
+    Objects { object: Some(object).filter(|object| !object.is_null()), old: attributes.old }
+}

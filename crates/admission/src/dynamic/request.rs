@@ -1,0 +1,273 @@
+//! A request, as webhooks and policies are asked about it.
+
+use std::sync::Arc;
+
+use api::status::{GroupResource, Status};
+use expressions::admission::ResourceAccess;
+use serde_json::{Map, Value, json};
+use validation::format::qualified_name;
+
+use super::rules::Target;
+use super::sender::Sender;
+use auth::User;
+use registry::admission::{Attributes, Operation, Recorder};
+use registry::catalog::Catalog;
+use registry::objects::metadata;
+use registry::options::DeleteOptions;
+use registry::resources::{GroupVersionKind, Resource};
+
+const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: "namespaces" };
+
+/// A request without its objects.
+pub(crate) struct Request<'a> {
+    pub(crate) catalog: &'a Catalog,
+    /// What is addressed, in the version of the request.
+    pub(crate) resource: &'a Arc<Resource>,
+    /// Empty for objects themselves.
+    pub(crate) subresource: &'a str,
+    /// What the object is; of subresources it can be another kind than the resource's.
+    pub(crate) kind: GroupVersionKind,
+    pub(crate) operation: Operation,
+    /// Empty for what belongs to the whole cluster.
+    pub(crate) namespace: &'a str,
+    /// Empty as long as it is to be generated.
+    pub(crate) name: &'a str,
+    /// Who asks.
+    pub(crate) sender: Sender<'a>,
+    pub(crate) dry_run: bool,
+    /// Who is warned.
+    pub(crate) record: Option<&'a dyn Recorder>,
+    /// The options, such as a `CreateOptions`.
+    pub(crate) options: Value,
+}
+
+/// The object as it is to be, none if it is deleted; and as it is stored, none if it is new.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Objects<'a> {
+    pub(crate) object: Option<&'a Value>,
+    pub(crate) old: Option<&'a Value>,
+}
+
+impl<'a> Request<'a> {
+    /// `None` for the server's own writes and for those that carry out an admitted request, which
+    /// webhooks and policies do not see.
+    pub(super) fn of(attributes: &Attributes<'a>) -> Option<Self> {
+        let Attributes { registry, operation, dry_run, field_manager, .. } = *attributes;
+        Some(Self {
+            catalog: &registry.catalog,
+            resource: attributes.resource,
+            subresource: attributes.subresource,
+            kind: attributes.kind.clone(),
+            operation,
+            namespace: attributes.namespace,
+            name: attributes.name,
+            sender: Sender { user: sender(attributes)?, authorizer: &*registry.authorizer },
+            dry_run,
+            record: attributes.recorder,
+            options: match operation {
+                Operation::Create => options("CreateOptions", field_manager, dry_run),
+                Operation::Update => options("UpdateOptions", field_manager, dry_run),
+                Operation::Delete => attributes.delete_options.map_or(Value::Null, delete_options),
+                Operation::Connect => Value::Null,
+            },
+        })
+    }
+}
+
+/// The user, if webhooks and policies see the request.
+pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
+    attributes.user.filter(|_| !attributes.is_admitted)
+}
+
+impl Request<'_> {
+    /// The request as rules see it, were it made for `resource`.
+    pub(super) fn target<'t>(&'t self, resource: &'t Resource) -> Target<'t> {
+        Target {
+            operation: self.operation.name(),
+            group: &resource.kind.group,
+            version: &resource.kind.version,
+            resource: &resource.described.plural,
+            subresource: self.subresource,
+            namespace: self.namespace_name(),
+            name: self.name,
+        }
+    }
+
+    /// The namespace; that of a namespace is itself.
+    fn namespace_name(&self) -> &str {
+        let kind = &self.resource.kind;
+        let is_namespace = kind.group.is_empty() && kind.kind == "Namespace";
+        if is_namespace { self.name } else { self.namespace }
+    }
+
+    /// Whether the object is of the resource's kind, and not of one of the subresource's own.
+    pub(super) fn is_of_own_kind(&self) -> bool {
+        self.kind == self.resource.kind
+    }
+
+    /// Whether webhooks and policies must leave it alone: nobody could take away one that refuses
+    /// that it is taken away.
+    pub(super) fn is_exempt(&self) -> bool {
+        const KINDS: [&str; 6] = [
+            "ValidatingWebhookConfiguration",
+            "MutatingWebhookConfiguration",
+            "ValidatingAdmissionPolicy",
+            "ValidatingAdmissionPolicyBinding",
+            "MutatingAdmissionPolicy",
+            "MutatingAdmissionPolicyBinding",
+        ];
+        let kind = &self.resource.kind;
+        kind.group == "admissionregistration.k8s.io" && KINDS.contains(&kind.kind.as_str())
+    }
+
+    /// The namespace that selectors look at; `None` where there is none.
+    pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
+        let name = self.namespace_name();
+        let is_namespace = self.target(self.resource).is_namespace() && self.subresource.is_empty();
+        let own = objects.object.filter(|_| is_namespace);
+        if own.is_some() || name.is_empty() {
+            return Ok(own.cloned());
+        }
+        let served = self.catalog.now();
+        let found = served.stores.peek("", "namespaces", "", name);
+        let found = found.zip(served.stores.find("", "namespaces"));
+        let (entry, store) = found.ok_or_else(|| Status::not_found(NAMESPACES, name))?;
+        Ok(Some(entry.object.value(&store.resource)))
+    }
+
+    /// The namespace that the object is in, for expressions.
+    pub(super) fn surrounding_namespace(&self, objects: Objects<'_>) -> Option<Value> {
+        if self.target(self.resource).is_namespace() {
+            return None;
+        }
+        self.namespace_of(objects).ok().flatten()
+    }
+
+    /// The members of a review's request that tell of the request, had it been made for `resource`.
+    pub(super) fn described(&self, resource: &Resource) -> Map<String, Value> {
+        let own = self.is_of_own_kind();
+        let mut members = Map::new();
+        let sent = if own { &resource.kind } else { &self.kind };
+        members.insert("kind".to_owned(), kind_json(sent));
+        members.insert("resource".to_owned(), resource_json(resource));
+        members.insert("requestKind".to_owned(), kind_json(&self.kind));
+        members.insert("requestResource".to_owned(), resource_json(self.resource));
+        let namespace = self.namespace_name();
+        for (member, text) in [
+            ("subResource", self.subresource),
+            ("requestSubResource", self.subresource),
+            ("name", self.name),
+            ("namespace", namespace),
+        ] {
+            if !text.is_empty() {
+                members.insert(member.to_owned(), json!(text));
+            }
+        }
+        members.insert("operation".to_owned(), json!(self.operation.name()));
+        members.insert("userInfo".to_owned(), self.sender.user.info());
+        members.insert("dryRun".to_owned(), json!(self.dry_run));
+        members.insert("options".to_owned(), self.options.clone());
+        members
+    }
+
+    /// An object of the version of `from` as `to` has it, written as clients get it.
+    pub(super) async fn converted(
+        &self,
+        object: &Value,
+        from: &Resource,
+        to: &Resource,
+    ) -> Result<Value, String> {
+        if !self.is_of_own_kind() {
+            return Ok(object.clone());
+        }
+        let mut object = object.clone();
+        if from.kind != to.kind {
+            object = match &to.reviewed {
+                Some(reviewed) => {
+                    let converted = reviewed.to_served(self.catalog, vec![object]).await;
+                    converted.map_err(|error| error.to_string())?.pop().unwrap_or_default()
+                }
+                None => to.to_served(from.to_stored(object)),
+            };
+        }
+        to.drop_empty(&mut object);
+        to.set_type_meta(&mut object);
+        Ok(object)
+    }
+
+    /// What the request is about, for expressions that ask who may do it.
+    pub(super) fn addressed(&self) -> ResourceAccess {
+        ResourceAccess {
+            group: self.resource.kind.group.clone(),
+            resource: self.resource.described.plural.clone(),
+            subresource: self.subresource.to_owned(),
+            namespace: self.namespace_name().to_owned(),
+            name: self.name.to_owned(),
+            ..ResourceAccess::default()
+        }
+    }
+
+    /// Adds an annotation to the request's audit events.
+    pub(super) fn annotate(&self, key: String, value: String) {
+        // What is no key of an annotation is not taken.
+        let is_key = key.contains('/') && qualified_name(&key).is_empty();
+        if let Some(record) = self.record.filter(|_| is_key) {
+            record.annotate(key, value);
+        }
+    }
+
+    /// What an object is called of which the name may not be known yet.
+    pub(super) fn shown_name<'s>(&'s self, object: Option<&'s Value>) -> &'s str {
+        let of = |member| object.map_or("", |object| metadata::text(object, member));
+        let names = [self.name, of("name"), of("generateName")];
+        names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown!")
+    }
+
+    pub(super) fn warn(&self, text: &str) {
+        if let Some(record) = self.record {
+            record.warn(text.to_owned());
+        }
+    }
+}
+
+fn kind_json(kind: &GroupVersionKind) -> Value {
+    json!({ "group": kind.group, "version": kind.version, "kind": kind.kind })
+}
+
+fn resource_json(resource: &Resource) -> Value {
+    let kind = &resource.kind;
+    json!({ "group": kind.group, "version": kind.version, "resource": resource.described.plural })
+}
+
+/// The options of a request, as reviews show them.
+fn options(kind: &str, manager: Option<&str>, dry_run: bool) -> Value {
+    let mut options = json!({ "kind": kind, "apiVersion": "meta.k8s.io/v1" });
+    if let Some(manager) = manager {
+        options["fieldManager"] = json!(manager);
+    }
+    if dry_run {
+        options["dryRun"] = json!(["All"]);
+    }
+    options
+}
+
+/// The options of a deletion as webhooks and policies see them.
+fn delete_options(asked: &DeleteOptions) -> Value {
+    let propagation = asked.propagation.filter(|_| asked.orphans_asked.is_none());
+    let mut shown = options("DeleteOptions", None, asked.dry_run);
+    for (member, value) in [("uid", &asked.uid), ("resourceVersion", &asked.resource_version)] {
+        if let Some(value) = value {
+            shown["preconditions"][member] = json!(value);
+        }
+    }
+    for (member, value) in [
+        ("gracePeriodSeconds", json!(asked.grace_period_seconds)),
+        ("orphanDependents", json!(asked.orphans_asked)),
+        ("propagationPolicy", json!(propagation)),
+    ] {
+        if !value.is_null() {
+            shown[member] = value;
+        }
+    }
+    shown
+}

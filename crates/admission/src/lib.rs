@@ -1,0 +1,81 @@
+//! The admission plugins and their order.
+//!
+//! A plugin implements [`registry::admission::Plugin`] and has one row in `PLUGINS`. Decisions
+//! that need no other object are pure functions in [`kinds::admission`].
+
+pub mod dynamic;
+mod enabled;
+mod plugins;
+#[cfg(test)]
+mod tests;
+
+use kinds::admission::TolerationSeconds;
+use kinds::admission::pod_security::PodSecurity;
+use registry::admission::{Chain, Plugin};
+
+use self::dynamic::DynamicAdmission;
+pub use self::enabled::AdmissionPlugins;
+pub use self::plugins::resource_quota::QuotaLocks;
+use self::plugins::{
+    certificates, defaults, namespace_lifecycle, node_restriction, pod_security, resource_quota,
+    service_account,
+};
+
+/// The admission settings from flags and `--admission-control-config-file`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Config {
+    /// The enabled plugins.
+    pub plugins: AdmissionPlugins,
+    /// How long pods stay on a node that is not ready or unreachable.
+    pub tolerations: TolerationSeconds,
+    /// The defaults and exemptions of PodSecurity.
+    pub pod_security: PodSecurity,
+}
+
+/// What plugins are built from.
+struct Inputs<'a> {
+    config: &'a Config,
+    dynamic: &'a DynamicAdmission,
+    quota_locks: &'a QuotaLocks,
+}
+
+type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
+
+/// Every implemented plugin, in kube-apiserver's order.
+const PLUGINS: [(&str, Build); 21] = [
+    ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
+    ("LimitRanger", |_| defaults::limit_ranger()),
+    ("ServiceAccount", |_| Box::new(service_account::ServiceAccount)),
+    ("NodeRestriction", |_| Box::new(node_restriction::NodeRestriction)),
+    ("TaintNodesByCondition", |_| defaults::taint_nodes()),
+    ("PodSecurity", |inputs| Box::new(pod_security::Enforcer(inputs.config.pod_security.clone()))),
+    ("Priority", |_| defaults::priority()),
+    ("DefaultTolerationSeconds", |inputs| defaults::tolerations(inputs.config.tolerations)),
+    ("DefaultStorageClass", |_| defaults::storage_class()),
+    ("StorageObjectInUseProtection", |_| defaults::storage_protection()),
+    ("RuntimeClass", |_| defaults::runtime_class()),
+    ("CertificateApproval", |_| certificates::approval()),
+    ("CertificateSigning", |_| certificates::signing()),
+    ("ClusterTrustBundleAttest", |_| certificates::attestation()),
+    ("CertificateSubjectRestriction", |_| certificates::subject_restriction()),
+    ("DefaultIngressClass", |_| defaults::ingress_class()),
+    ("MutatingAdmissionPolicy", |inputs| Box::new(dynamic::MutatingPolicy(inputs.dynamic.clone()))),
+    ("MutatingAdmissionWebhook", |inputs| {
+        Box::new(dynamic::MutatingWebhook(inputs.dynamic.clone()))
+    }),
+    ("ValidatingAdmissionPolicy", |inputs| {
+        Box::new(dynamic::ValidatingPolicy(inputs.dynamic.clone()))
+    }),
+    ("ValidatingAdmissionWebhook", |inputs| {
+        Box::new(dynamic::ValidatingWebhook(inputs.dynamic.clone()))
+    }),
+    ("ResourceQuota", |inputs| Box::new(resource_quota::ResourceQuota(inputs.quota_locks.clone()))),
+];
+
+/// The chain of the enabled plugins. Controllers share `dynamic` and `quota_locks` with it.
+#[must_use]
+pub fn chain(config: &Config, dynamic: &DynamicAdmission, quota_locks: &QuotaLocks) -> Chain {
+    let inputs = Inputs { config, dynamic, quota_locks };
+    let enabled = PLUGINS.iter().filter(|(name, _)| config.plugins.has(name));
+    enabled.map(|(_, build)| build(&inputs)).collect()
+}

@@ -1,0 +1,166 @@
+//! CertificateApproval, CertificateSigning, ClusterTrustBundleAttest and
+//! CertificateSubjectRestriction: who may act in the name of a signer.
+
+use api::status::Status;
+use auth::User;
+use auth::authenticate::requested_subject;
+use auth::authorize::ResourceTarget;
+use registry::admission::{Admitting, Attributes, Phase, Plugin};
+use serde_json::Value;
+use validation::text::go_quote;
+
+const GROUP: &str = "certificates.k8s.io";
+const REQUEST: &str = "CertificateSigningRequest";
+/// The signer of the client certificates that the API server accepts.
+const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
+const MASTERS: &str = "system:masters";
+
+/// A check of clients' writes to one kind and subresource.
+struct SignerCheck {
+    kind: &'static str,
+    subresource: &'static str,
+    check: fn(&Attributes<'_>, &User, &Value) -> Result<(), Status>,
+}
+
+impl Plugin for SignerCheck {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        (phase, request.subresource) == (Phase::Validate, self.subresource)
+            && request.group_kind() == (GROUP, self.kind)
+            && request.writes_object()
+    }
+
+    fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        let checked = request.user.map_or(Ok(()), |user| (self.check)(request, user, object));
+        Box::pin(std::future::ready(checked))
+    }
+}
+
+pub(crate) fn approval() -> Box<dyn Plugin> {
+    Box::new(SignerCheck {
+        kind: REQUEST,
+        subresource: "approval",
+        check: |request, user, object| {
+            authorize(
+                request,
+                user,
+                "approve",
+                request.old.unwrap_or(object),
+                "approve requests with",
+            )
+        },
+    })
+}
+
+pub(crate) fn signing() -> Box<dyn Plugin> {
+    Box::new(SignerCheck {
+        kind: REQUEST,
+        subresource: "status",
+        check: |request, user, object| {
+            let stored = request.old.unwrap_or(object);
+            let (new, old) = (&object["status"], &stored["status"]);
+            if new["certificate"] == old["certificate"] && conditions(new) == conditions(old) {
+                return Ok(());
+            }
+            authorize(request, user, "sign", stored, "sign requests with")
+        },
+    })
+}
+
+pub(crate) fn attestation() -> Box<dyn Plugin> {
+    Box::new(SignerCheck {
+        kind: "ClusterTrustBundle",
+        subresource: "",
+        check: |request, user, object| {
+            let is_unchanged = request.old.is_some_and(|old| old["spec"] == object["spec"]);
+            if is_unchanged || object["spec"]["signerName"].as_str().is_none_or(str::is_empty) {
+                return Ok(());
+            }
+            authorize(request, user, "attest", object, "attest for")
+        },
+    })
+}
+
+/// Nobody may request a client certificate for `system:masters`.
+pub(crate) fn subject_restriction() -> Box<dyn Plugin> {
+    Box::new(SignerCheck {
+        kind: REQUEST,
+        subresource: "",
+        check: |request, _, object| {
+            if request.old.is_some() || object["spec"]["signerName"] != CLIENT_SIGNER {
+                return Ok(());
+            }
+            let why = match names_masters(object["spec"]["request"].as_str().unwrap_or_default()) {
+                Ok(false) => return Ok(()),
+                Ok(true) => {
+                    format!("use of {CLIENT_SIGNER} signer with {MASTERS} group is not allowed")
+                }
+                Err(why) => format!("failed to parse CSR: {why}"),
+            };
+            Err(request.forbidden(object, &why))
+        },
+    })
+}
+
+/// Requires the permission `verb` on the object's signer, or on all signers of its domain.
+fn authorize(
+    request: &Attributes<'_>,
+    user: &User,
+    verb: &str,
+    object: &Value,
+    action: &str,
+) -> Result<(), Status> {
+    let signer = object["spec"]["signerName"].as_str().unwrap_or_default();
+    let domain = signer.split('/').next().unwrap_or_default();
+    let may = |name: &str| {
+        let target = ResourceTarget {
+            group: GROUP,
+            version: "*",
+            resource: "signers",
+            name,
+            ..ResourceTarget::default()
+        };
+        request.registry.allows(user, verb, target)
+    };
+    if may(signer) || may(&format!("{domain}/*")) {
+        return Ok(());
+    }
+    let why = format!("user not permitted to {action} signerName {}", go_quote(signer));
+    Err(request.forbidden(object, &why))
+}
+
+/// No conditions may be written as an empty list or not at all.
+fn conditions(status: &Value) -> &[Value] {
+    status["conditions"].as_array().map(Vec::as_slice).unwrap_or_default()
+}
+
+/// Whether a request, which is PEM in base64, asks for the group that may do everything.
+fn names_masters(request: &str) -> Result<bool, String> {
+    Ok(requested_subject(request)?.is_in(MASTERS))
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+    use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
+
+    use super::*;
+
+    fn request(organization: &str) -> String {
+        let mut params = CertificateParams::default();
+        params.distinguished_name = DistinguishedName::new();
+        params.distinguished_name.push(DnType::CommonName, "alice");
+        params.distinguished_name.push(DnType::OrganizationName, organization);
+        let request = params.serialize_request(&KeyPair::generate().unwrap()).unwrap();
+        STANDARD.encode(request.pem().unwrap())
+    }
+
+    #[test]
+    fn the_group_that_may_do_everything_is_found_in_the_subject() {
+        assert_eq!(names_masters(&request("system:masters")), Ok(true));
+        assert_eq!(names_masters(&request("dev")), Ok(false));
+        for broken in ["", "!", "bm9wZQ=="] {
+            assert!(names_masters(broken).is_err(), "{broken}");
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! The plugins that fill in fields of a few kinds from cached objects, without waiting.
+
+use kinds::admission::{self, Refusal, TolerationSeconds};
+use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
+use serde_json::Value;
+
+/// Groups and kinds.
+type Kinds = &'static [(&'static str, &'static str)];
+
+const POD: (&str, &str) = ("", "Pod");
+const CLAIM: (&str, &str) = ("", "PersistentVolumeClaim");
+
+/// A mutating plugin that is one function.
+struct Defaulter<F> {
+    kinds: Kinds,
+    subresources: &'static [&'static str],
+    admit: F,
+}
+
+trait Admit: Fn(&Attributes<'_>, &mut Value) -> Result<(), Refusal> + Send + Sync + 'static {}
+impl<F: Fn(&Attributes<'_>, &mut Value) -> Result<(), Refusal> + Send + Sync + 'static> Admit
+    for F
+{
+}
+
+impl<F: Admit> Plugin for Defaulter<F> {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Mutate
+            && self.kinds.contains(&request.group_kind())
+            && self.subresources.contains(&request.subresource)
+            && request.writes_object()
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        object: &'a mut Value,
+        _: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        let admitted = (self.admit)(request, object).map(|()| Mutated::Unchanged);
+        Box::pin(std::future::ready(admitted.map_err(|why| request.forbidden(object, &why.0))))
+    }
+}
+
+fn on_write(kinds: Kinds, admit: impl Admit) -> Box<dyn Plugin> {
+    Box::new(Defaulter { kinds, subresources: &[""], admit })
+}
+
+fn on_create(kinds: Kinds, admit: impl Admit) -> Box<dyn Plugin> {
+    on_write(kinds, move |request, object| match request.old {
+        None => admit(request, object),
+        Some(_) => Ok(()),
+    })
+}
+
+pub(crate) fn limit_ranger() -> Box<dyn Plugin> {
+    let admit = |request: &Attributes<'_>, object: &mut Value| {
+        let is_pod = request.group_kind() == POD;
+        // The resources of containers change only through `resize`.
+        if is_pod && request.old.is_some() && request.subresource.is_empty() {
+            return Ok(());
+        }
+        let ranges = request.registry.served().objects("", "limitranges", request.namespace);
+        if is_pod {
+            ranges.iter().for_each(|range| admission::fill_limits(object, range));
+        }
+        let (_, kind) = request.group_kind();
+        ranges.iter().try_for_each(|range| admission::check_limits(kind, object, range))
+    };
+    Box::new(Defaulter { kinds: &[POD, CLAIM], subresources: &["", "resize"], admit })
+}
+
+pub(crate) fn taint_nodes() -> Box<dyn Plugin> {
+    on_create(&[("", "Node")], |_, node| {
+        admission::taint_node(node);
+        Ok(())
+    })
+}
+
+pub(crate) fn priority() -> Box<dyn Plugin> {
+    const GROUP: &str = "scheduling.k8s.io";
+    on_write(&[POD, (GROUP, "PriorityClass")], |request, object| {
+        let served = request.registry.served();
+        let classes = || served.objects(GROUP, "priorityclasses", "");
+        if request.group_kind() != POD {
+            return admission::second_default(object, &classes());
+        }
+        if let Some(old) = request.old {
+            admission::keep_priority(object, old);
+            return Ok(());
+        }
+        let find = |name: &str| served.object(GROUP, "priorityclasses", "", name);
+        admission::set_priority(object, find, classes)
+    })
+}
+
+pub(crate) fn tolerations(seconds: TolerationSeconds) -> Box<dyn Plugin> {
+    on_write(&[POD], move |_, pod| {
+        admission::tolerate_node_failures(pod, seconds);
+        Ok(())
+    })
+}
+
+pub(crate) fn storage_class() -> Box<dyn Plugin> {
+    on_create(&[CLAIM], |request, claim| {
+        let classes = || request.registry.served().objects("storage.k8s.io", "storageclasses", "");
+        admission::set_storage_class(claim, || admission::default_class(&classes()));
+        Ok(())
+    })
+}
+
+pub(crate) fn ingress_class() -> Box<dyn Plugin> {
+    const GROUP: &str = "networking.k8s.io";
+    on_create(&[(GROUP, "Ingress")], |request, ingress| {
+        let classes = || request.registry.served().objects(GROUP, "ingressclasses", "");
+        admission::set_ingress_class(ingress, || admission::default_class(&classes()));
+        Ok(())
+    })
+}
+
+pub(crate) fn storage_protection() -> Box<dyn Plugin> {
+    const VOLUME: (&str, &str) = ("", "PersistentVolume");
+    on_create(&[VOLUME, CLAIM, ("storage.k8s.io", "VolumeAttributesClass")], |request, object| {
+        let finalizer = match request.group_kind() {
+            VOLUME => "kubernetes.io/pv-protection",
+            CLAIM => "kubernetes.io/pvc-protection",
+            _ => "kubernetes.io/vac-protection",
+        };
+        admission::protect(object, finalizer);
+        Ok(())
+    })
+}
+
+pub(crate) fn runtime_class() -> Box<dyn Plugin> {
+    on_create(&[POD], |request, pod| {
+        let served = request.registry.served();
+        let find = |name: &str| served.object("node.k8s.io", "runtimeclasses", "", name);
+        admission::set_runtime_class(pod, find)
+    })
+}

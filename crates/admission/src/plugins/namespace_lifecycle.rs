@@ -1,0 +1,76 @@
+//! NamespaceLifecycle: new objects need a namespace that exists and is not terminating, and the
+//! system namespaces cannot be deleted.
+
+use api::status::{Cause, GroupResource, Status};
+use registry::admission::{
+    Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin, Reservation,
+};
+use registry::errors;
+use registry::objects::metadata;
+use serde_json::Value;
+use storage::cache::Freshness;
+
+const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: "namespaces" };
+
+pub(crate) struct NamespaceLifecycle;
+
+impl Plugin for NamespaceLifecycle {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        match (phase, request.operation) {
+            // A missing namespace name is for validation to report.
+            (Phase::Mutate | Phase::Reserve, Operation::Create) => {
+                request.subresource.is_empty() && !request.namespace.is_empty()
+            }
+            (Phase::Restrict, Operation::Delete) => true,
+            _ => false,
+        }
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        object: &'a mut Value,
+        _: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        Box::pin(async { check_namespace(request, object).await.map(|()| Mutated::Unchanged) })
+    }
+
+    fn restrict(&self, request: &Attributes<'_>, _: &Value) -> Result<(), Status> {
+        match request.resource.strategy.deletion_refusal(request.name) {
+            Some(why) => Err(request.forbidden(&Value::Null, why)),
+            None => Ok(()),
+        }
+    }
+
+    /// Checks again: while webhooks were called, the namespace may have been emptied for good.
+    fn reserve<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        object: &'a Value,
+    ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
+        Box::pin(async { check_namespace(request, object).await.map(|()| None) })
+    }
+}
+
+async fn check_namespace(request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+    let (served, name) = (request.registry.served(), request.namespace);
+    let Some(namespaces) = served.stores.find("", "namespaces") else { return Ok(()) };
+    let key = namespaces.resource.key("", name);
+    let found = namespaces.cache.get(&key, Freshness::Consistent).await;
+    let Some(namespace) = found.map_err(|error| errors::read(&error))? else {
+        return Err(Status::not_found(NAMESPACES, name));
+    };
+    if namespace.object.metadata.deletion_timestamp.is_none() {
+        return Ok(());
+    }
+    let why =
+        format!("unable to create new content in namespace {name} because it is being terminated");
+    let resource = request.resource.group_resource();
+    let mut status = Status::forbidden(resource, metadata::text(object, "name"), &why);
+    status.details.get_or_insert_default().causes.push(Cause {
+        reason: "NamespaceTerminating".to_owned(),
+        message: format!("namespace {name} is being terminated"),
+        field: "metadata.namespace".to_owned(),
+    });
+    Err(status)
+}

@@ -1,0 +1,67 @@
+//! NodeRestriction: a kubelet may write only its own Node and the objects that belong to it.
+
+use api::status::{GroupResource, Status};
+use auth::User;
+use auth::authorize::ResourceTarget;
+use auth::authorize::node::restriction::{self, Lookup, Refusal, Write, restrict};
+use registry::Registry;
+use registry::admission::{Attributes, Operation, Phase, Plugin};
+use serde_json::Value;
+
+pub(crate) struct NodeRestriction;
+
+impl Plugin for NodeRestriction {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        phase == Phase::Restrict && request.user.is_some_and(|user| user.is_in("system:nodes"))
+    }
+
+    fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+        let Attributes { registry, resource, subresource, namespace, name, .. } = *request;
+        let Some(user) = request.user else { return Ok(()) };
+        let operation = match request.operation {
+            Operation::Create => restriction::Operation::Create,
+            Operation::Update => restriction::Operation::Update,
+            Operation::Delete => restriction::Operation::Delete,
+            Operation::Connect => return Ok(()),
+        };
+        // Deletions, evictions and token requests do not bring the stored object.
+        let stored = if request.writes_object() { None } else { cached(request) };
+        let write = Write {
+            resource: (&resource.kind.group, &resource.described.plural),
+            subresource,
+            namespace,
+            name,
+            operation,
+            object,
+            old: request.old.or(stored.as_ref()).unwrap_or(&Value::Null),
+        };
+        restrict(user, &write, &Cluster { registry, user }).map_err(|refusal| match refusal {
+            Refusal::Forbidden(why) => Status::forbidden(resource.group_resource(), name, &why),
+            Refusal::NotFound(plural, name) => {
+                Status::not_found(GroupResource { group: "", resource: plural }, &name)
+            }
+        })
+    }
+}
+
+fn cached(request: &Attributes<'_>) -> Option<Value> {
+    let key = request.resource.key(request.namespace, request.name);
+    let entry = request.registry.served().stores.of(request.resource)?.cache.peek(&key)?;
+    Some(entry.object.value(request.resource))
+}
+
+/// The cached objects and the kubelet's permissions.
+struct Cluster<'a> {
+    registry: &'a Registry,
+    user: &'a User,
+}
+
+impl Lookup for Cluster<'_> {
+    fn may(&self, verb: &str, target: ResourceTarget<'_>) -> bool {
+        self.registry.allows(self.user, verb, target)
+    }
+
+    fn find(&self, group: &str, plural: &str, namespace: &str, name: &str) -> Option<Value> {
+        self.registry.served().object(group, plural, namespace, name)
+    }
+}

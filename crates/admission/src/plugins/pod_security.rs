@@ -1,0 +1,112 @@
+//! PodSecurity: what pods must not be, by the labels of their namespace.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::status::Status;
+use kinds::admission::pod_security::{
+    ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Standard, Verdict, first_of_each,
+};
+use registry::admission::{Admitting, Attributes, Phase, Plugin, Recorder};
+use registry::blocking::{self, LONG_OBJECTS_MIN};
+use registry::errors;
+use registry::objects::ObjectEntry;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+use validation::text::go_quote;
+
+/// How long the pods of a namespace of which more is asked are looked at.
+const EXISTING_PODS_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// What makes pods, besides pods themselves.
+const WORKLOADS: [(&str, &str); 8] = [
+    ("", "ReplicationController"),
+    ("", "PodTemplate"),
+    ("apps", "ReplicaSet"),
+    ("apps", "Deployment"),
+    ("apps", "StatefulSet"),
+    ("apps", "DaemonSet"),
+    ("batch", "Job"),
+    ("batch", "CronJob"),
+];
+
+pub(crate) struct Enforcer(pub(crate) PodSecurity);
+
+impl Plugin for Enforcer {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        let is_relevant = || match (request.group_kind(), request.subresource) {
+            (("", "Namespace"), "") | (("", "Pod"), "" | "ephemeralcontainers") => true,
+            (kind, subresource) => subresource.is_empty() && WORKLOADS.contains(&kind),
+        };
+        phase == Phase::Validate && is_relevant() && request.writes_object()
+    }
+
+    fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        Box::pin(std::future::ready(self.check(request, object)))
+    }
+}
+
+impl Enforcer {
+    fn check(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+        // The server's own writes are exempt.
+        let (Some(user), Some(recorder)) = (request.user, request.recorder) else { return Ok(()) };
+        let (namespace, (_, kind)) = (request.namespace, request.group_kind());
+        if kind == "Namespace" {
+            return self.check_namespace(request, recorder, object);
+        }
+        let Some(found) = request.registry.served().stores.peek("", "namespaces", "", namespace)
+        else {
+            let why = format!("failed to lookup namespace {}", go_quote(namespace));
+            return if kind == "Pod" { Err(Status::internal_error(&why)) } else { Ok(()) };
+        };
+        let labels = json!(found.object.metadata.labels);
+        let place = Place { user: &user.name, namespace, labels: &labels };
+        let Verdict { refused, warning, annotations } = match kind {
+            "Pod" => self.0.pod(place, object, request.old),
+            workload => self.0.template(place, workload, object),
+        };
+        for (key, value) in annotations {
+            recorder.annotate(format!("{ANNOTATION_PREFIX}{key}"), value);
+        }
+        warning.into_iter().for_each(|warning| recorder.warn(warning));
+        refused.map_or(Ok(()), |why| Err(request.forbidden(object, &why.0)))
+    }
+
+    fn check_namespace(
+        &self,
+        request: &Attributes<'_>,
+        recorder: &dyn Recorder,
+        object: &Value,
+    ) -> Result<(), Status> {
+        match self.0.namespace(object, request.old) {
+            Err(invalid) => errors::invalid(request.resource, request.name, &invalid)?,
+            Ok(NamespaceVerdict::Fine) => {}
+            Ok(NamespaceVerdict::Warn(warning)) => recorder.warn(warning),
+            Ok(NamespaceVerdict::Existing(standard)) => {
+                let warnings = self.check_existing_pods(request, standard);
+                warnings.into_iter().for_each(|warning| recorder.warn(warning));
+            }
+        }
+        Ok(())
+    }
+
+    /// Warnings about the pods of a namespace whose level is raised.
+    fn check_existing_pods(&self, request: &Attributes<'_>, standard: Standard) -> Vec<String> {
+        let (served, namespace) = (request.registry.served(), request.name);
+        let Some(store) = served.stores.find("", "pods") else { return Vec::new() };
+        let prefix = format!("{}{namespace}/", store.resource.key_prefix());
+        let pods = first_of_each(store.cache.peek_list().below(&prefix).to_vec(), controller);
+        let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
+        blocking::run(pods.len() >= LONG_OBJECTS_MIN, || {
+            let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
+            self.0.existing(namespace, standard, pods, || Instant::now() >= deadline)
+        })
+    }
+}
+
+/// The uid of the controller that made a pod.
+fn controller(pod: &ObjectEntry) -> Option<&str> {
+    let owners = &Arc::as_ref(pod).object.metadata.owner_references;
+    let controller = owners.iter().find(|owner| owner.controller == Some(true));
+    controller.map(|owner| owner.uid.as_str())
+}

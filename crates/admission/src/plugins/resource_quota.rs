@@ -1,0 +1,189 @@
+//! ResourceQuota: a write is charged before it is stored, and refunded if it is not.
+
+use std::sync::Arc;
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
+use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
+use registry::objects::{ObjectStore, metadata};
+use registry::write::{UpdatedObject, WriteContext};
+use registry::{Registry, Subresource, errors};
+use serde_json::Value;
+use storage::cache::Freshness;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+
+/// Namespaces are spread over this many locks by a hash of their names.
+const LOCKS: usize = 64;
+const FIELD_MANAGER: &str = "kube-apiserver";
+
+/// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
+/// objects. Clones share the locks.
+#[derive(Debug, Clone)]
+pub struct QuotaLocks([Arc<Mutex<()>>; LOCKS]);
+
+impl Default for QuotaLocks {
+    fn default() -> Self {
+        Self(std::array::from_fn(|_| Arc::default()))
+    }
+}
+
+impl QuotaLocks {
+    /// Waits for the lock of a namespace.
+    pub async fn lock(&self, namespace: &str) -> OwnedMutexGuard<()> {
+        let sum = namespace
+            .bytes()
+            .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
+        Arc::clone(&self.0[sum % LOCKS]).lock_owned().await
+    }
+}
+
+pub(crate) struct ResourceQuota(pub(crate) QuotaLocks);
+
+fn counted<'a>(request: &Attributes<'a>) -> Counted<'a> {
+    Counted { group: &request.resource.kind.group, plural: &request.resource.described.plural }
+}
+
+impl Plugin for ResourceQuota {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        let may_grow = || {
+            request.old.is_none()
+                || (matches!(request.subresource, "" | "resize") && counted(request).is_measured())
+        };
+        phase == Phase::Reserve && request.resource.described.namespaced && may_grow()
+    }
+
+    fn reserve<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        object: &'a Value,
+    ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
+        Box::pin(async move {
+            let Attributes { registry, namespace, old, .. } = *request;
+            let (served, counted) = (registry.served(), counted(request));
+            let Some(store) = served.stores.find("", "resourcequotas") else { return Ok(None) };
+            let quotas = || served.objects("", "resourcequotas", namespace);
+            let cached = quotas();
+            if cached.is_empty() {
+                return Ok(None);
+            }
+            let usage = counted.usage(object);
+            let growth = added(&usage, &old.map(|old| counted.usage(old)).unwrap_or_default());
+            // An object that enters a quota's scope is charged in full.
+            let delta = |quota: &Value| match old {
+                Some(old) if concerns(quota, counted, old) => &growth,
+                _ => &usage,
+            };
+            if !cached
+                .iter()
+                .any(|quota| concerns(quota, counted, object) && !delta(quota).is_empty())
+            {
+                return Ok(None);
+            }
+            let lock = self.0.lock(namespace).await;
+            let seen = store.cache.wait_until(Freshness::Consistent).await;
+            seen.map_err(|error| errors::read(&error))?;
+            // Nothing is charged until all quotas are known to have room.
+            let mut due = Vec::new();
+            for quota in quotas() {
+                let delta = delta(&quota);
+                let used = charge(&quota, counted, object, delta);
+                let used = used.map_err(|why| request.forbidden(object, &why.0))?;
+                due.extend(
+                    used.map(|used| (metadata::text(&quota, "name").to_owned(), used, delta)),
+                );
+            }
+            if request.dry_run {
+                return Ok(None);
+            }
+            let mut charges = Vec::new();
+            for (name, used, delta) in due {
+                set_used(registry, store, (namespace, &name), |_| used.clone()).await?;
+                charges.push((name, delta.clone()));
+            }
+            let (store, namespace) = (Arc::clone(store), namespace.to_owned());
+            Ok(Some(Box::new(Charged { store, namespace, charges, _lock: lock }) as _))
+        })
+    }
+}
+
+/// What one write was charged, by the name of the quota.
+struct Charged {
+    store: Arc<ObjectStore>,
+    namespace: String,
+    charges: Vec<(String, Amounts)>,
+    _lock: OwnedMutexGuard<()>,
+}
+
+impl Reservation for Charged {
+    fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            for (name, delta) in &self.charges {
+                let less = |live: &Value| without(&live["status"]["used"], delta);
+                if let Err(status) =
+                    set_used(registry, &self.store, (&self.namespace, name), less).await
+                {
+                    tracing::warn!(quota = name, error = status.message, "too much is charged");
+                }
+            }
+        })
+    }
+}
+
+async fn set_used(
+    registry: &Registry,
+    store: &Arc<ObjectStore>,
+    quota: (&str, &str),
+    used: impl Fn(&Value) -> Value + Send + Sync,
+) -> Result<(), Status> {
+    let write = WriteContext::internal(registry, store, FIELD_MANAGER, quota, Subresource::STATUS);
+    let propose = |live: &Value| {
+        let mut object = live.clone();
+        object["status"]["used"] = used(live);
+        Ok(UpdatedObject { object, applied: false, uid: None })
+    };
+    match Box::pin(write.update(propose)).await {
+        // The quota may have been deleted meanwhile.
+        Ok(_) | Err(Status { code: 404, .. }) => Ok(()),
+        Err(status) => Err(status),
+    }
+}
+
+/// What is used, less what is given back.
+fn without(used: &Value, delta: &Amounts) -> Value {
+    use api::quantity::Quantity;
+    let mut used = used.clone();
+    for (name, amount) in delta {
+        if let Some(known) = used.get_mut(name) {
+            *known = Quantity::of(known).less(*amount).to_string().into();
+        }
+    }
+    used
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn what_is_given_back_is_used_no_longer() {
+        let delta = Amounts::from([
+            ("pods".to_owned(), "1".parse().unwrap()),
+            ("cpu".to_owned(), "500m".parse().unwrap()),
+        ]);
+        let used = json!({ "pods": "3", "memory": "1Gi" });
+        assert_eq!(without(&used, &delta), json!({ "pods": "2", "memory": "1Gi" }));
+    }
+
+    #[tokio::test]
+    async fn a_namespace_is_charged_by_one_at_a_time() {
+        let locks = QuotaLocks::default();
+        let held = locks.lock("a").await;
+        let waits = tokio::time::timeout(std::time::Duration::ZERO, locks.lock("a"));
+        assert!(waits.await.is_err());
+        drop(held);
+        let _free = locks.lock("a").await;
+    }
+}

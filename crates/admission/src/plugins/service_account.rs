@@ -1,0 +1,49 @@
+//! ServiceAccount: a new pod needs its service account, and gets its token volume.
+
+use std::time::Duration;
+
+use kinds::admission::{self, DEFAULT_ACCOUNT, Refusal};
+use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
+use registry::write::random_suffix;
+use serde_json::Value;
+
+/// A new namespace gets its `default` account a moment after it is created, so pods wait for it.
+const RETRY: Duration = Duration::from_millis(100);
+const RETRIES: u32 = 10;
+
+pub(crate) struct ServiceAccount;
+
+impl Plugin for ServiceAccount {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        (phase, request.operation, request.subresource) == (Phase::Mutate, Operation::Create, "")
+            && request.group_kind() == ("", "Pod")
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        pod: &'a mut Value,
+        _: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        Box::pin(async move {
+            let admitted = admit(request, pod).await;
+            admitted.map(|()| Mutated::Unchanged).map_err(|why| request.forbidden(pod, &why.0))
+        })
+    }
+}
+
+async fn admit(request: &Attributes<'_>, pod: &mut Value) -> Result<(), Refusal> {
+    let Some(name) = admission::account_name(pod) else { return admission::mirror_refusal(pod) };
+    let find = || request.registry.served().object("", "serviceaccounts", request.namespace, name);
+    let mut account = find();
+    for _ in 0..RETRIES {
+        if account.is_some() || name != DEFAULT_ACCOUNT {
+            break;
+        }
+        tokio::time::sleep(RETRY).await;
+        account = find();
+    }
+    let account = account.ok_or_else(|| admission::no_such_account(request.namespace, name))?;
+    admission::set_account(pod, &account, &random_suffix());
+    Ok(())
+}

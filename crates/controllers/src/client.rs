@@ -1,0 +1,114 @@
+//! How the server's own controllers read and write: the way of every write, without HTTP.
+
+use std::sync::Arc;
+
+use api::flowcontrol::GROUP;
+use api::status::Status;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use storage::cache::Freshness;
+
+use registry::Registry;
+use registry::Subresource;
+use registry::objects::{Object, ObjectStore};
+use registry::write::WriteContext;
+use tokio_util::sync::CancellationToken;
+
+/// A controller's handle on the registry, and the signal to stop.
+#[derive(Clone)]
+pub struct Client {
+    registry: Arc<Registry>,
+    pub(crate) stop: CancellationToken,
+}
+
+impl Client {
+    /// A client whose controllers end when `stop` is cancelled.
+    #[must_use]
+    pub fn new(registry: Arc<Registry>, stop: CancellationToken) -> Self {
+        Self { registry, stop }
+    }
+
+    /// Runs a task until the server stops.
+    pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
+    }
+}
+
+impl std::ops::Deref for Client {
+    type Target = Registry;
+
+    fn deref(&self) -> &Registry {
+        &self.registry
+    }
+}
+
+/// Reads and writes one kind.
+pub(super) struct ResourceClient {
+    pub(super) client: Client,
+    pub(super) store: Arc<ObjectStore>,
+}
+
+impl ResourceClient {
+    /// The kind of flow control with that plural.
+    pub(super) fn of(client: &Client, plural: &str) -> Result<Self, String> {
+        Self::find(client, GROUP, api::flowcontrol::v1::VERSION, plural)
+    }
+
+    /// The kind of that group, version and plural.
+    pub(super) fn find(
+        client: &Client,
+        group: &str,
+        version: &str,
+        plural: &str,
+    ) -> Result<Self, String> {
+        let served = client.catalog.peek();
+        let resource = served.resources.find(group, version, plural);
+        let store = resource.and_then(|resource| served.stores.of(resource)).map(Arc::clone);
+        let store = store.ok_or_else(|| format!("{plural} are not served"))?;
+        Ok(Self { client: client.clone(), store })
+    }
+
+    /// Every object that there is.
+    pub(super) async fn list<T: DeserializeOwned>(&self) -> Result<Vec<Arc<T>>, String> {
+        let list = self.store.cache.list(Freshness::Consistent).await;
+        let list = list.map_err(|error| error.to_string())?;
+        Ok(list.entries.iter().filter_map(|entry| self.read(&entry.object)).map(Arc::new).collect())
+    }
+
+    /// A stored object; `None` if it cannot be read.
+    pub(super) fn read<T: DeserializeOwned>(&self, object: &Object) -> Option<T> {
+        serde_json::from_slice(&object.full_json(&self.store.resource)).ok()
+    }
+
+    /// Writes as a field manager.
+    pub(super) fn context<'a>(
+        &'a self,
+        manager: &str,
+        namespace: &'a str,
+        name: &'a str,
+        subresource: Subresource,
+    ) -> WriteContext<'a> {
+        WriteContext::internal(&self.client, &self.store, manager, (namespace, name), subresource)
+    }
+
+    /// Creates an object. If somebody was quicker, what they made stays.
+    pub(super) async fn create_missing(
+        &self,
+        context: &WriteContext<'_>,
+        object: &impl Serialize,
+    ) -> Result<(), Status> {
+        match context.create(self.canonical(object)?).await {
+            Ok(_) => Ok(()),
+            Err(status) if status.code == 409 => Ok(()),
+            Err(status) => Err(status),
+        }
+    }
+
+    /// A typed object in canonical form, with defaults.
+    pub(super) fn canonical(&self, object: &impl Serialize) -> Result<Value, Status> {
+        let value = serde_json::to_value(object).map_err(|e| Status::other(e.to_string()))?;
+        let context = self.context("", "", "", Subresource::NONE);
+        context.decode(value).map(|(object, _)| object).map_err(Status::other)
+    }
+}

@@ -1,0 +1,193 @@
+//! Keeps the objects that every server has.
+
+use std::time::Duration;
+
+use apf::bootstrap::{
+    self, AUTOUPDATE_ANNOTATION, BootstrapObject, BootstrapSpec, Decision, FIELD_MANAGER,
+};
+use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::meta::ObjectMeta;
+use api::status::Status;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use crate::Client;
+use crate::client::ResourceClient;
+use registry::Subresource;
+use registry::objects::metadata;
+use registry::options::DeleteOptions;
+use registry::write::Deletion;
+use registry::write::UpdatedObject;
+
+const PERIOD: Duration = Duration::from_secs(60);
+const RETRY: Duration = Duration::from_secs(1);
+const FIRST_PASS_MAX: Duration = Duration::from_secs(300);
+
+/// One of the two kinds, as this controller sees it.
+trait Kept: DeserializeOwned + Serialize + Send + Sync {
+    type Spec: BootstrapSpec + Serialize + Send + Sync;
+    fn metadata(&self) -> &ObjectMeta;
+    fn spec(&self) -> &Self::Spec;
+    fn build(object: &BootstrapObject<Self::Spec>) -> Self;
+    fn is_obsolete(metadata: &ObjectMeta) -> bool;
+}
+
+impl Kept for FlowSchema {
+    type Spec = api::flowcontrol::v1::FlowSchemaSpec;
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn spec(&self) -> &Self::Spec {
+        &self.spec
+    }
+
+    fn build(object: &BootstrapObject<Self::Spec>) -> Self {
+        object.build()
+    }
+
+    fn is_obsolete(metadata: &ObjectMeta) -> bool {
+        bootstrap::is_obsolete_flow_schema(metadata)
+    }
+}
+
+impl Kept for PriorityLevelConfiguration {
+    type Spec = api::flowcontrol::v1::PriorityLevelConfigurationSpec;
+
+    fn metadata(&self) -> &ObjectMeta {
+        &self.metadata
+    }
+
+    fn spec(&self) -> &Self::Spec {
+        &self.spec
+    }
+
+    fn build(object: &BootstrapObject<Self::Spec>) -> Self {
+        object.build()
+    }
+
+    fn is_obsolete(metadata: &ObjectMeta) -> bool {
+        bootstrap::is_obsolete_priority_level(metadata)
+    }
+}
+
+/// Makes one pass, and then one a minute.
+pub async fn start(client: &Client) -> Result<(), String> {
+    let first = async {
+        while let Err(error) = pass(client).await {
+            tracing::warn!(%error, "the flow control objects are not all there yet");
+            tokio::time::sleep(RETRY).await;
+        }
+    };
+    tokio::time::timeout(FIRST_PASS_MAX, first)
+        .await
+        .map_err(|_| "the flow control objects could not be made in time".to_owned())?;
+    let client = client.clone();
+    tokio::spawn(async move {
+        loop {
+            tokio::select! {
+                () = tokio::time::sleep(PERIOD) => {}
+                () = client.stop.cancelled() => break,
+            }
+            if let Err(error) = pass(&client).await {
+                tracing::error!(%error, "the flow control objects could not be kept");
+            }
+        }
+    });
+    Ok(())
+}
+
+/// Creates, restores and removes; suggested objects before mandatory ones.
+async fn pass(client: &Client) -> Result<(), String> {
+    let levels = ResourceClient::of(client, "prioritylevelconfigurations")?;
+    let schemas = ResourceClient::of(client, "flowschemas")?;
+    for mandatory in [false, true] {
+        let wanted_levels = bootstrap::priority_levels().filter(|o| o.mandatory == mandatory);
+        let wanted_schemas = bootstrap::flow_schemas().filter(|o| o.mandatory == mandatory);
+        tokio::try_join!(
+            ensure::<PriorityLevelConfiguration>(&levels, wanted_levels.collect()),
+            ensure::<FlowSchema>(&schemas, wanted_schemas.collect()),
+        )?;
+    }
+    remove_obsolete::<FlowSchema>(&schemas).await?;
+    remove_obsolete::<PriorityLevelConfiguration>(&levels).await
+}
+
+async fn ensure<T: Kept>(
+    kind: &ResourceClient,
+    objects: Vec<BootstrapObject<T::Spec>>,
+) -> Result<(), String> {
+    let stored = kind.list::<T>().await?;
+    let ensured = objects.iter().map(|object| async {
+        let found = stored.iter().find(|stored| stored.metadata().name == object.name);
+        let done = match found {
+            None => create::<T>(kind, object).await,
+            Some(found) => restore::<T>(kind, object, found).await,
+        };
+        done.map_err(|status| format!("{}: {}", object.name, status.message))
+    });
+    futures_util::future::try_join_all(ensured).await.map(drop)
+}
+
+async fn create<T: Kept>(
+    kind: &ResourceClient,
+    object: &BootstrapObject<T::Spec>,
+) -> Result<(), Status> {
+    // The next pass looks at what somebody else made.
+    let context = kind.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
+    kind.create_missing(&context, &T::build(object)).await
+}
+
+async fn restore<T: Kept>(
+    kind: &ResourceClient,
+    object: &BootstrapObject<T::Spec>,
+    found: &T,
+) -> Result<(), Status> {
+    let Decision::Update { spec, autoupdate } = object.decide(found.metadata(), found.spec())
+    else {
+        return Ok(());
+    };
+    let mut value = kind.canonical(found)?;
+    if let Some(spec) = spec {
+        value["spec"] = serde_json::to_value(spec).map_err(|e| Status::other(e.to_string()))?;
+        value = kind.canonical(&value)?;
+    }
+    if let Some(autoupdate) = autoupdate {
+        let mut annotations = value["metadata"]["annotations"].take();
+        if !annotations.is_object() {
+            annotations = json!({});
+        }
+        annotations[AUTOUPDATE_ANNOTATION] = json!(autoupdate.to_string());
+        metadata::set(&mut value, "annotations", annotations);
+        value = kind.canonical(&value)?;
+    }
+    let context = kind.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
+    let propose =
+        |_live: &_| Ok(UpdatedObject { object: value.clone(), applied: false, uid: None });
+    match context.update(propose).await {
+        Ok(_) => Ok(()),
+        // Somebody wrote meanwhile, or deleted; the next pass looks at it again.
+        Err(status) if status.code == 409 || status.code == 404 => Ok(()),
+        Err(status) => Err(status),
+    }
+}
+
+async fn remove_obsolete<T: Kept>(kind: &ResourceClient) -> Result<(), String> {
+    for object in kind.list::<T>().await? {
+        if !T::is_obsolete(object.metadata()) {
+            continue;
+        }
+        let ObjectMeta { name, resource_version, .. } = object.metadata();
+        let resource = &kind.store.resource;
+        let resource_version = Some(resource_version.clone());
+        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+        let deletion = Deletion { registry: &kind.client, resource, store: &kind.store };
+        match deletion.delete(&resource.key("", name), name, &options).await {
+            Ok(_) | Err(Status { code: 404 | 409, .. }) => {}
+            Err(status) => return Err(status.message),
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,194 @@
+//! Tells by a Lease in `kube-system` that this server is there, and takes away those of servers that
+//! are not.
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use api::status::Status;
+use api::time::MicroTime;
+use data_encoding::BASE32_NOPAD;
+use ring::digest::{SHA256, digest};
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+
+use crate::Client;
+use crate::client::ResourceClient;
+use registry::Subresource;
+use registry::objects::metadata;
+use registry::options::DeleteOptions;
+use registry::write::Deletion;
+use registry::write::UpdatedObject;
+
+const FIELD_MANAGER: &str = "kube-apiserver";
+const NAMESPACE: &str = "kube-system";
+const IDENTITY: &str = "kube-apiserver";
+const IDENTITY_LABEL: &str = "apiserver.kubernetes.io/identity";
+const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
+const ADDRESS: &str = "kubernetes.io/peer-advertise-address";
+
+/// How long a server counts as being there after it last said so.
+const DURATION_SECONDS: i64 = 3600;
+const RENEWED_EVERY: Duration = Duration::from_secs(10);
+/// So many renewals come between two looks for servers that are gone: an hour.
+const RENEWALS_PER_LOOK: u32 = 360;
+/// Whoever waits for the server to be ready does not wait for this.
+const BEGINS_AFTER: Duration = Duration::from_millis(250);
+
+/// Begins to tell; `address` is where other servers reach this one.
+pub fn start(client: &Client, hostname: String, address: Option<SocketAddr>) -> Result<(), String> {
+    // Groups can be switched off.
+    let Ok(kind) = ResourceClient::find(client, "coordination.k8s.io", "v1", "leases") else {
+        return Ok(());
+    };
+    let name = name_of(&hostname);
+    let holder = format!("{name}_{}", uuid::Uuid::new_v4());
+    let teller = LeaseHolder { kind, hostname, name, holder, address };
+    client.spawn(teller.keep_telling());
+    Ok(())
+}
+
+/// What a server calls itself: the same at each start, and another one on each machine.
+fn name_of(hostname: &str) -> String {
+    let mut text = Vec::new();
+    for part in [hostname, IDENTITY] {
+        text.extend(u16::try_from(part.len()).unwrap_or(u16::MAX).to_be_bytes());
+        text.extend(part.as_bytes());
+    }
+    let hash = digest(&SHA256, &text);
+    format!("apiserver-{}", base32(hash.as_ref().get(..16).unwrap_or_default()))
+}
+
+fn base32(bytes: &[u8]) -> String {
+    BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
+}
+
+/// Who tells.
+struct LeaseHolder {
+    kind: ResourceClient,
+    hostname: String,
+    name: String,
+    holder: String,
+    address: Option<SocketAddr>,
+}
+
+impl LeaseHolder {
+    async fn keep_telling(self) {
+        tokio::time::sleep(BEGINS_AFTER).await;
+        // What a former process said of itself is not true of this one.
+        report("an old lease could not be deleted", self.delete(&self.name).await);
+        loop {
+            for _ in 0..RENEWALS_PER_LOOK {
+                report("the server's lease could not be renewed", self.renew().await);
+                tokio::time::sleep(RENEWED_EVERY).await;
+            }
+            report("old leases could not be deleted", self.delete_expired().await);
+        }
+    }
+
+    async fn renew(&self) -> Result<(), Status> {
+        let context = self.kind.context(FIELD_MANAGER, NAMESPACE, &self.name, Subresource::NONE);
+        if context.live().await?.is_none() {
+            let (object, _) = context.decode(self.told(json!({}))).map_err(Status::other)?;
+            return context.create(object).await.map(drop);
+        }
+        let propose = |live: &Value| {
+            let (object, _) = context.decode(self.told(live.clone())).map_err(Status::other)?;
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        };
+        match context.update(propose).await {
+            // It was deleted meanwhile, and is made again next time.
+            Err(status) if status.code == 404 => Ok(()),
+            outcome => outcome.map(drop),
+        }
+    }
+
+    /// A lease that says that the server is there now.
+    fn told(&self, mut lease: Value) -> Value {
+        metadata::set(&mut lease, "name", json!(self.name));
+        metadata::set(&mut lease, "namespace", json!(NAMESPACE));
+        let metadata = &mut lease["metadata"];
+        metadata["labels"][IDENTITY_LABEL] = json!(IDENTITY);
+        metadata["labels"][HOSTNAME_LABEL] = json!(self.hostname);
+        if let Some(address) = self.address {
+            metadata["annotations"][ADDRESS] = json!(address.to_string());
+        }
+        let now = MicroTime::from_system_time(self.kind.client.clock.now());
+        lease["spec"]["holderIdentity"] = json!(self.holder);
+        lease["spec"]["leaseDurationSeconds"] = json!(DURATION_SECONDS);
+        lease["spec"]["renewTime"] = json!(now.to_string());
+        lease
+    }
+
+    async fn delete_expired(&self) -> Result<(), Status> {
+        let store = &self.kind.store;
+        let list = store.cache.list(Freshness::Any).await;
+        let list = list.map_err(|error| Status::other(error.to_string()))?;
+        let now = self.kind.client.clock.timestamp().unix_seconds();
+        let leases = list.entries.iter().map(|entry| entry.object.value(&store.resource));
+        for lease in leases.filter(|lease| is_expired(lease, now)) {
+            self.delete(metadata::text(&lease, "name")).await?;
+        }
+        Ok(())
+    }
+
+    async fn delete(&self, name: &str) -> Result<(), Status> {
+        let ResourceClient { client, store } = &self.kind;
+        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        let key = store.resource.key(NAMESPACE, name);
+        match deletion.delete(&key, name, &DeleteOptions::default()).await {
+            Err(status) if status.code == 404 => Ok(()),
+            outcome => outcome.map(drop),
+        }
+    }
+}
+
+fn report(what: &str, outcome: Result<(), Status>) {
+    if let Err(status) = outcome {
+        tracing::warn!(error = status.message, "{what}");
+    }
+}
+
+/// Whether a server that is gone said it was there; `now` is in seconds since 1970.
+fn is_expired(lease: &Value, now: i64) -> bool {
+    let is_ours = metadata::text(lease, "namespace") == NAMESPACE
+        && lease["metadata"]["labels"][IDENTITY_LABEL] == IDENTITY;
+    let renewed = lease["spec"]["renewTime"].as_str();
+    let renewed = renewed.and_then(|time| time.parse::<jiff::Timestamp>().ok());
+    let lasts = lease["spec"]["leaseDurationSeconds"].as_i64();
+    // One that does not say when it was renewed, or for how long, is nobody's.
+    is_ours && renewed.zip(lasts).is_none_or(|(time, lasts)| time.as_second() + lasts < now)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// As kube-apiserver calls itself on a machine of that name.
+    #[test]
+    fn a_server_has_the_same_name_at_each_start() {
+        assert_eq!(name_of("vm"), "apiserver-wlv32tlttr4jl3gtroqexyxapa");
+    }
+
+    #[test]
+    fn base_32_has_five_bits_in_a_digit() {
+        for (bytes, text) in [("", ""), ("f", "my"), ("fo", "mzxq"), ("foobar", "mzxw6ytboi")] {
+            assert_eq!(base32(bytes.as_bytes()), text);
+        }
+    }
+
+    #[test]
+    fn a_lease_expires_once_its_time_is_over() {
+        let lease = |renewed: Value| {
+            json!({
+                "metadata": { "namespace": NAMESPACE, "labels": { IDENTITY_LABEL: IDENTITY } },
+                "spec": { "renewTime": renewed, "leaseDurationSeconds": 10 },
+            })
+        };
+        let renewed = lease(json!("1970-01-01T00:01:00.500000Z"));
+        assert!(!is_expired(&renewed, 70) && is_expired(&renewed, 71));
+        assert!(is_expired(&lease(Value::Null), 0));
+        let mut of_others = lease(Value::Null);
+        of_others["metadata"]["labels"] = json!({});
+        assert!(!is_expired(&of_others, 1_000));
+    }
+}

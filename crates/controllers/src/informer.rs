@@ -1,0 +1,131 @@
+//! Follows the watch caches of many kinds, also of those that come later.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::sync::{Arc, Weak};
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
+use storage::cache::{Event, List, Subscription};
+
+use crate::Client;
+use registry::catalog::Served;
+use registry::objects::{Object, ObjectStore};
+
+/// What was seen of a kind.
+pub(super) enum InformerEvent {
+    /// It is followed from now on, or was lost from sight for a while: all its objects.
+    All(Arc<ObjectStore>, List<Object>),
+    /// An object changed.
+    Changed(Arc<ObjectStore>, Arc<Event<Object>>),
+    /// It is not served any more. What its keys began with.
+    Unserved(Arc<str>),
+}
+
+type Recv = (Weak<ObjectStore>, Subscription<Object>, Option<Arc<Event<Object>>>);
+
+/// The kinds that are followed.
+pub(super) struct Informer {
+    client: Client,
+    /// What was served when it was last looked.
+    served: Weak<Served>,
+    /// Whether a kind is one of them.
+    wanted: fn(&ObjectStore) -> bool,
+    stores: BTreeMap<Arc<str>, Arc<ObjectStore>>,
+    next: FuturesUnordered<Pin<Box<dyn Future<Output = Recv> + Send>>>,
+}
+
+impl Informer {
+    pub(super) fn new(client: &Client, wanted: fn(&ObjectStore) -> bool) -> Self {
+        Self {
+            client: client.clone(),
+            served: Weak::new(),
+            wanted,
+            stores: BTreeMap::new(),
+            next: FuturesUnordered::new(),
+        }
+    }
+
+    pub(super) fn store(&self, prefix: &str) -> Option<&Arc<ObjectStore>> {
+        self.stores.get(prefix)
+    }
+
+    /// Begins to follow kinds that came since the last call, and forgets those that went.
+    pub(super) fn catch_up(&mut self) -> Vec<InformerEvent> {
+        let served = self.client.served();
+        if self.served.as_ptr() == Arc::as_ptr(&served) {
+            return Vec::new();
+        }
+        self.served = Arc::downgrade(&served);
+        let current: BTreeMap<Arc<str>, Arc<ObjectStore>> = served
+            .stores
+            .iter()
+            .filter(|store| (self.wanted)(store))
+            .map(|store| (Arc::from(store.resource.key_prefix()), Arc::clone(store)))
+            .collect();
+        let same = |prefix: &Arc<str>, store: &Arc<ObjectStore>| {
+            current.get(prefix).is_some_and(|now| Arc::ptr_eq(now, store))
+        };
+        let before = std::mem::take(&mut self.stores);
+        let (kept, gone): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            before.into_iter().partition(|(prefix, store)| same(prefix, store));
+        self.stores = kept;
+        let mut events: Vec<InformerEvent> =
+            gone.into_keys().map(InformerEvent::Unserved).collect();
+        for (prefix, store) in current {
+            if self.stores.insert(prefix, Arc::clone(&store)).is_none() {
+                events.extend(self.follow(store));
+            }
+        }
+        events
+    }
+
+    /// What is seen next.
+    pub(super) async fn next(&mut self) -> InformerEvent {
+        loop {
+            let Some(received) = self.next.next().await else {
+                return std::future::pending().await;
+            };
+            if let Some(seen) = self.take(received) {
+                return seen;
+            }
+        }
+    }
+
+    /// What was seen already, if anything.
+    pub(super) fn next_ready(&mut self) -> Option<InformerEvent> {
+        loop {
+            let received = tokio::task::unconstrained(self.next.next()).now_or_never()??;
+            if let Some(seen) = self.take(received) {
+                return Some(seen);
+            }
+        }
+    }
+
+    fn take(&self, (store, watch, event): Recv) -> Option<InformerEvent> {
+        // A kind that was made anew has another store, with a watch of its own.
+        let store = store.upgrade()?;
+        self.store(store.resource.key_prefix()).filter(|now| Arc::ptr_eq(now, &store))?;
+        let Some(event) = event else {
+            // The watch did not keep up.
+            return self.follow(store);
+        };
+        self.wait(&store, watch);
+        Some(InformerEvent::Changed(store, event))
+    }
+
+    fn follow(&self, store: Arc<ObjectStore>) -> Option<InformerEvent> {
+        let mut watch = store.cache.subscribe_with_state();
+        let initial = watch.initial.take()?;
+        self.wait(&store, watch);
+        Some(InformerEvent::All(store, initial))
+    }
+
+    fn wait(&self, store: &Arc<ObjectStore>, mut watch: Subscription<Object>) {
+        let store = Arc::downgrade(store);
+        self.next.push(Box::pin(async move {
+            let event = watch.events.recv().await;
+            (store, watch, event)
+        }));
+    }
+}

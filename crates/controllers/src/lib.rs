@@ -1,0 +1,56 @@
+//! The controllers that run inside the server.
+//!
+//! Each is handed a [`Client`] and the one or two things that it feeds. It writes through the
+//! registry as any client does, without HTTP. `start` functions return once the controller runs;
+//! their error is one line that says why it cannot.
+
+pub mod api_service_availability;
+mod client;
+pub mod crd;
+pub mod dynamic_admission;
+mod enabled;
+pub mod flow_control;
+mod garbage_collector;
+pub mod identity;
+mod informer;
+mod namespace_defaults;
+mod namespaces;
+pub mod node_graph;
+mod policy_status;
+mod quota;
+pub mod rbac;
+mod role_aggregation;
+mod storage_protection;
+pub mod system_objects;
+mod watched;
+
+use admission::QuotaLocks;
+
+pub use self::client::Client;
+pub use self::enabled::{Controller, Controllers};
+
+/// Starts the controllers that `--controllers` enables. `root_ca` is the CA of the server, in PEM.
+pub async fn start_enabled(
+    client: &Client,
+    enabled: &Controllers,
+    root_ca: &str,
+    quota_locks: &QuotaLocks,
+) -> Result<(), String> {
+    for controller in enabled.iter() {
+        match controller {
+            Controller::Namespace => namespaces::start(client)?,
+            Controller::ServiceAccount => namespace_defaults::keep_service_accounts(client)?,
+            Controller::RootCertificate => {
+                namespace_defaults::publish_root_certificate(client, root_ca)?;
+            }
+            Controller::RoleAggregation => role_aggregation::start(client).await?,
+            Controller::GarbageCollector => garbage_collector::start(client),
+            Controller::ResourceQuota => quota::start(client, quota_locks.clone())?,
+            Controller::ClaimProtection => storage_protection::release_claims(client)?,
+            Controller::VolumeProtection => storage_protection::release_volumes(client)?,
+            Controller::PolicyStatus => policy_status::start(client)?,
+            Controller::AttributesClassProtection => storage_protection::release_classes(client)?,
+        }
+    }
+    Ok(())
+}

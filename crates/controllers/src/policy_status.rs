@@ -1,0 +1,155 @@
+//! Says of ValidatingAdmissionPolicies which generation was looked at, and what their expressions have
+//! against the types of the objects that they are about (upstream: the
+//! validatingadmissionpolicy-status controller).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::Status;
+use expressions::admission::{CheckedKind, TypeWarning, type_warnings};
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+
+use crate::Client;
+use crate::client::ResourceClient;
+use crate::watched::{Watched, find_all};
+use registry::Subresource;
+use registry::blocking;
+use registry::objects::metadata;
+use registry::resources::Resource;
+
+const GROUP: &str = "admissionregistration.k8s.io";
+const FIELD_MANAGER: &str = "validatingadmissionpolicy-status";
+/// How many kinds one rule is checked against.
+const KINDS_MAX: usize = 10;
+
+/// Looks at each policy when its specification changes.
+pub(super) fn start(client: &Client) -> Result<(), String> {
+    let mut watched = Watched::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
+    client.spawn(async move {
+        loop {
+            for kind in &watched.kinds {
+                if let Err(error) = pass(kind).await {
+                    tracing::error!(%error, "the types of policies could not be checked");
+                }
+            }
+            watched.changed().await;
+        }
+    });
+    Ok(())
+}
+
+async fn pass(kind: &ResourceClient) -> Result<(), String> {
+    let list = kind.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+    for entry in list.entries.iter() {
+        let policy = entry.object.value(&kind.store.resource);
+        if is_stale(&policy) {
+            write(kind, &policy).await?;
+        }
+    }
+    Ok(())
+}
+
+fn is_stale(policy: &Value) -> bool {
+    let seen = policy["status"]["observedGeneration"].as_i64().unwrap_or(0);
+    policy["metadata"]["generation"].as_i64().unwrap_or(0) > seen
+}
+
+async fn write(kind: &ResourceClient, policy: &Value) -> Result<(), String> {
+    let warnings = warnings(&kind.client, &policy["spec"]);
+    let name = metadata::text(policy, "name");
+    let mut type_checking = json!({});
+    if !warnings.is_empty() {
+        let warnings = warnings.into_iter().map(|TypeWarning { field_ref, warning }| {
+            json!({ "fieldRef": field_ref, "warning": warning })
+        });
+        type_checking["expressionWarnings"] = warnings.collect();
+    }
+    let applied = json!({
+        "apiVersion": "admissionregistration.k8s.io/v1",
+        "kind": "ValidatingAdmissionPolicy",
+        "metadata": { "name": name },
+        "status": {
+            "observedGeneration": policy["metadata"]["generation"],
+            "typeChecking": type_checking,
+        },
+    });
+    let context = kind.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    match context.update(|live| context.applied(Some(live), &applied, true)).await {
+        // It was deleted meanwhile, or is looked at again after what changed it.
+        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
+        Err(status) => Err(format!("{name}: {}", status.message)),
+    }
+}
+
+fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
+    let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
+    let params = spec["paramKind"].as_object().and_then(|kind| {
+        let served = client.served();
+        let found = served.resources.iter().find(|resource| {
+            kind.get("kind").is_some_and(|name| *name == resource.kind.kind)
+                && kind.get("apiVersion").is_some_and(|name| *name == resource.api_version())
+        });
+        found.map(|resource| Arc::clone(resource.type_def()))
+    });
+    // Expressions are compiled on a thread of their own, which is waited for.
+    blocking::run(true, || type_warnings(spec, &kinds, params.as_deref()))
+}
+
+/// The kinds that rules name without wildcards, in their order.
+fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
+    let served = client.served();
+    let mut found: BTreeMap<(String, String, String), CheckedKind> = BTreeMap::new();
+    for rule in rules.as_array().into_iter().flatten() {
+        let [groups, versions, mut plurals] =
+            ["apiGroups", "apiVersions", "resources"].map(|member| sorted(&rule[member]));
+        if groups.iter().chain(&versions).any(|name| name.contains('*')) {
+            continue;
+        }
+        plurals.retain(|plural| !plural.contains(['*', '/']));
+        let mut count = 0;
+        for (group, version) in groups.iter().flat_map(|g| versions.iter().map(move |v| (g, v))) {
+            for plural in &plurals {
+                let Some(resource) = served.resources.find(group, version, plural) else {
+                    continue;
+                };
+                let kind = &resource.kind;
+                let key = (kind.group.clone(), kind.version.clone(), kind.kind.clone());
+                found.insert(key, checked(resource));
+                count += 1;
+                if count == KINDS_MAX {
+                    return found.into_values().collect();
+                }
+            }
+        }
+    }
+    found.into_values().collect()
+}
+
+fn checked(resource: &Resource) -> CheckedKind {
+    let kind = &resource.kind;
+    CheckedKind {
+        name: format!("{}/{}, Kind={}", kind.group, kind.version, kind.kind),
+        type_def: Arc::clone(resource.type_def()),
+    }
+}
+
+fn sorted(list: &Value) -> Vec<&str> {
+    let list = list.as_array().into_iter().flatten();
+    let mut list: Vec<&str> = list.filter_map(Value::as_str).collect();
+    list.sort_unstable();
+    list
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_policy_is_looked_at_once_for_each_generation() {
+        let policy = |generation: i64, status: Value| json!({ "metadata": { "generation": generation }, "status": status });
+        assert!(is_stale(&policy(1, json!({}))));
+        assert!(is_stale(&policy(2, json!({ "observedGeneration": 1 }))));
+        assert!(!is_stale(&policy(2, json!({ "observedGeneration": 2 }))));
+    }
+}

@@ -1,0 +1,130 @@
+//! What admission plugins know about a request.
+
+use std::sync::Arc;
+
+use api::meta::GroupVersionKind;
+use api::status::Status;
+use auth::User;
+use serde_json::Value;
+
+use crate::Registry;
+use crate::objects::metadata;
+use crate::options::DeleteOptions;
+use crate::resources::Resource;
+
+/// The operation that admission sees.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Operation {
+    /// An object is created, or posted to a subresource.
+    Create,
+    /// An object is updated or patched.
+    Update,
+    /// An object is deleted.
+    Delete,
+    /// A client connects through a subresource such as `exec`.
+    Connect,
+}
+
+impl Operation {
+    /// As rules and reviews write it.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Create => "CREATE",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Connect => "CONNECT",
+        }
+    }
+}
+
+/// Collects the warnings and audit annotations of a request.
+pub trait Recorder: std::fmt::Debug + Send + Sync {
+    /// Adds a warning to the response.
+    fn warn(&self, text: String);
+    /// Adds an annotation to the audit events.
+    fn annotate(&self, key: String, value: String);
+}
+
+/// A request, without its new object.
+#[derive(Clone, Copy)]
+pub struct Attributes<'a> {
+    /// Gives access to other objects.
+    pub registry: &'a Registry,
+    /// The resource, in the version of the request.
+    pub resource: &'a Arc<Resource>,
+    /// Empty for the main resource.
+    pub subresource: &'a str,
+    /// The kind of the object. For `scale` and the like it is not that of the resource.
+    pub kind: &'a GroupVersionKind,
+    /// The operation.
+    pub operation: Operation,
+    /// Empty for cluster-scoped resources.
+    pub namespace: &'a str,
+    /// Empty until it is generated.
+    pub name: &'a str,
+    /// The stored object, in updates and in deletions after [`super::Phase::Restrict`].
+    pub old: Option<&'a Value>,
+    /// `None` when the server itself writes.
+    pub user: Option<&'a User>,
+    /// `None` when the server itself writes.
+    pub recorder: Option<&'a dyn Recorder>,
+    /// Nothing will be stored.
+    pub dry_run: bool,
+    /// The field manager of a create or update.
+    pub field_manager: Option<&'a str>,
+    /// The options of a deletion.
+    pub delete_options: Option<&'a DeleteOptions>,
+    /// The write carries out a request for a subresource, which was admitted with its own object.
+    pub is_admitted: bool,
+}
+
+impl<'a> Attributes<'a> {
+    /// A request of the server itself for the main resource.
+    #[must_use]
+    pub fn new(
+        registry: &'a Registry,
+        resource: &'a Arc<Resource>,
+        operation: Operation,
+        namespace: &'a str,
+        name: &'a str,
+    ) -> Self {
+        Self {
+            registry,
+            resource,
+            subresource: "",
+            kind: &resource.kind,
+            operation,
+            namespace,
+            name,
+            old: None,
+            user: None,
+            recorder: None,
+            dry_run: false,
+            field_manager: None,
+            delete_options: None,
+            is_admitted: false,
+        }
+    }
+
+    /// The group and kind of the resource.
+    #[must_use]
+    pub fn group_kind(&self) -> (&'a str, &'a str) {
+        (&self.resource.kind.group, &self.resource.kind.kind)
+    }
+
+    /// Whether an object of the resource's own kind is created or updated.
+    #[must_use]
+    pub fn writes_object(&self) -> bool {
+        matches!(self.operation, Operation::Create | Operation::Update)
+            && *self.kind == self.resource.kind
+    }
+
+    /// The 403 with which a plugin rejects the request.
+    #[must_use]
+    pub fn forbidden(&self, object: &Value, why: &str) -> Status {
+        let names =
+            [self.name, metadata::text(object, "name"), metadata::text(object, "generateName")];
+        let name = names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown!");
+        Status::forbidden(self.resource.group_resource(), name, why)
+    }
+}

@@ -1,0 +1,98 @@
+//! The interface of admission plugins. The plugins themselves are in crate `admission`.
+
+mod attributes;
+mod chain;
+
+use std::any::Any;
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use serde_json::Value;
+
+pub use self::attributes::{Attributes, Operation, Recorder};
+pub use self::chain::Chain;
+use crate::Registry;
+
+/// The result of a plugin or hook, which may have to wait for it. An error rejects the request.
+pub type Admitting<'a, T = ()> = BoxFuture<'a, Result<T, Status>>;
+
+/// The points at which a write calls plugins, in order. Clients see the order in which error wins.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    /// [`Plugin::mutate`]
+    Mutate,
+    /// [`Plugin::restrict`]
+    Restrict,
+    /// [`Plugin::validate`]
+    Validate,
+    /// [`Plugin::reserve`]
+    Reserve,
+}
+
+/// An admission plugin. `object` is `null` when the request has none, as in a deletion.
+pub trait Plugin: Send + Sync {
+    /// Whether the method of that phase is to be called for this request.
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool;
+
+    /// Changes the object before it is validated.
+    fn mutate<'a>(
+        &'a self,
+        _request: &'a Attributes<'a>,
+        _object: &'a mut Value,
+        _pass: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        Box::pin(async { Ok(Mutated::Unchanged) })
+    }
+
+    /// Rejects a request whether or not its object is valid, or, in a deletion, exists.
+    ///
+    /// # Errors
+    ///
+    /// The rejection.
+    fn restrict(&self, _request: &Attributes<'_>, _object: &Value) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Checks an object that has passed validation.
+    fn validate<'a>(&'a self, _request: &'a Attributes<'a>, _object: &'a Value) -> Admitting<'a> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Runs last before the commit, and may hold something until it is over.
+    fn reserve<'a>(
+        &'a self,
+        _request: &'a Attributes<'a>,
+        _object: &'a Value,
+    ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
+        Box::pin(async { Ok(None) })
+    }
+}
+
+/// Whether code outside the server changed the object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Mutated {
+    /// No, or only a built-in plugin did.
+    Unchanged,
+    /// A webhook or policy did. The plugins run a second time, and server-owned fields are reset.
+    Changed,
+}
+
+/// One plugin's view of the mutating passes of a request.
+#[derive(Default)]
+pub struct Pass {
+    /// Whether this is the reinvocation.
+    pub is_second: bool,
+    /// Whatever the plugin left here in the first pass.
+    pub state: Option<Box<dyn Any + Send>>,
+}
+
+/// Something scarce that is held until a write is over, such as quota or a ClusterIP.
+pub trait Reservation: Send {
+    /// The object was stored.
+    fn commit(self: Box<Self>, _registry: &Registry) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
+    /// The object was not stored.
+    fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()>;
+}

@@ -1,0 +1,82 @@
+//! The API groups that discovery lists, in its order.
+
+use std::sync::LazyLock;
+
+use openapi::recorded;
+use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
+
+use crate::catalog::REVIEW_GROUPS;
+use crate::resources::custom::version_order;
+use crate::resources::{GroupVersionKind, Resources};
+
+/// The groups that are served, in the order of discovery: built-in ones as they always stood, then
+/// those of custom resources by name.
+pub(super) fn groups(resources: &Resources) -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    for resource in resources.iter() {
+        let GroupVersionKind { group, version, .. } = &resource.kind;
+        add(&mut groups, group, version, resource.described.clone());
+    }
+    for (GroupVersion { group, version }, described) in reviews() {
+        add(&mut groups, group, version, described.clone());
+    }
+    add_unstored(&mut groups);
+    let order = recorded::group_versions();
+    let place = |group: &str| order.iter().position(|v| v.group_version().group == group);
+    for group in &mut groups {
+        if place(&group.name).is_none() {
+            group.versions.sort_by_cached_key(|version| version_order(&version.name));
+        }
+    }
+    groups.sort_by_cached_key(|group| match place(&group.name) {
+        Some(place) => (place, String::new()),
+        None => (order.len(), group.name.clone()),
+    });
+    groups
+}
+
+/// ComponentStatuses and Bindings are stored nowhere either; they stand among the core kinds by their
+/// name.
+fn add_unstored(groups: &mut Vec<Group>) {
+    static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
+        let core = GroupVersion::new("", "v1");
+        let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
+        let resources = core.flat_map(recorded::RecordedVersion::resources);
+        resources.filter(|each| matches!(&*each.plural, "bindings" | "componentstatuses")).collect()
+    });
+    for described in &*UNSTORED {
+        add(groups, "", "v1", described.clone());
+    }
+    let core = groups.iter_mut().filter(|group| group.name.is_empty());
+    for version in core.flat_map(|group| &mut group.versions) {
+        version.resources.sort_by(|a, b| a.plural.cmp(&b.plural));
+    }
+}
+
+/// What answers questions is stored nowhere, and offered all the same.
+fn reviews() -> &'static [(GroupVersion, Described)] {
+    static REVIEWS: LazyLock<Vec<(GroupVersion, Described)>> = LazyLock::new(|| {
+        let recorded = recorded::group_versions().iter();
+        let recorded = recorded
+            .filter(|recorded| REVIEW_GROUPS.contains(&recorded.group_version().group.as_str()));
+        let of_version = |recorded: &recorded::RecordedVersion| {
+            let key = recorded.group_version().clone();
+            recorded.resources().into_iter().map(move |described| (key.clone(), described))
+        };
+        recorded.flat_map(of_version).collect()
+    });
+    &REVIEWS
+}
+
+fn add(groups: &mut Vec<Group>, group: &str, version: &str, resource: Described) {
+    let index = groups.iter().position(|known| known.name == group).unwrap_or_else(|| {
+        groups.push(Group { name: group.to_owned(), versions: Vec::new() });
+        groups.len() - 1
+    });
+    let versions = &mut groups[index].versions;
+    let at = versions.iter().position(|known| known.name == version).unwrap_or_else(|| {
+        versions.push(Version { name: version.to_owned(), resources: Vec::new() });
+        versions.len() - 1
+    });
+    versions[at].resources.push(resource);
+}

@@ -1,0 +1,149 @@
+//! The discovery and OpenAPI documents of what is served. Each is built when first requested.
+
+mod groups;
+mod open_api;
+
+use std::net::SocketAddr;
+use std::sync::{Arc, OnceLock};
+
+use auth::authenticate::service_account::{JsonWebKeySet, OpenIdConfiguration, PublicKey};
+use bytes::Bytes;
+use codec::json;
+use openapi::digest::sha512_hex;
+use openapi::discovery;
+use openapi::resource::{Group, GroupVersion};
+use serde_json::{Value, json};
+
+pub use self::open_api::{Encoding, OpenApi, Rendered, V3Document};
+use crate::resources::Resources;
+
+/// The issuer of service account tokens, as OIDC discovery publishes it.
+pub trait PublishedIssuer {
+    /// The `iss` claim of its tokens.
+    fn issuer(&self) -> &str;
+    /// The keys that verify them.
+    fn public_keys(&self) -> &[PublicKey];
+}
+
+/// The documents that do not depend on which resources are served.
+#[derive(Debug, Default)]
+pub struct AboutServer {
+    server_address: String,
+    keys: Value,
+    openid: Value,
+}
+
+impl AboutServer {
+    /// A server at this URL and address that signs tokens with these keys.
+    #[must_use]
+    pub fn new(keys: &dyn PublishedIssuer, url: &str, address: SocketAddr) -> Self {
+        let keys_url = format!("{url}/openid/v1/jwks");
+        Self {
+            server_address: address.to_string(),
+            keys: value(&JsonWebKeySet::new(keys.public_keys())),
+            openid: value(&OpenIdConfiguration::new(keys.issuer(), &keys_url, keys.public_keys())),
+        }
+    }
+}
+
+/// An aggregated discovery document.
+#[derive(Debug)]
+pub struct Aggregated {
+    /// Its JSON.
+    pub text: Bytes,
+    /// Its ETag, which is the same in every media type.
+    pub etag: String,
+}
+
+impl Aggregated {
+    fn new(document: &impl serde::Serialize) -> Self {
+        let text = json::to_vec(document);
+        let etag = format!("\"{}\"", sha512_hex(&text));
+        Self { text: text.into(), etag }
+    }
+}
+
+/// The documents of one state of the catalog.
+#[derive(Debug)]
+pub struct Documents {
+    /// OpenAPI v2 and v3.
+    pub openapi: OpenApi,
+    groups: Arc<Vec<Group>>,
+    about: Arc<AboutServer>,
+    aggregated_core: OnceLock<Aggregated>,
+    aggregated: OnceLock<Aggregated>,
+}
+
+impl Documents {
+    /// The documents of these resources. Those that did not change are shared with `before`.
+    #[must_use]
+    pub fn new(resources: &Resources, about: &Arc<AboutServer>, before: Option<&Self>) -> Self {
+        let groups = Arc::new(groups::groups(resources));
+        Self {
+            aggregated_core: OnceLock::new(),
+            aggregated: OnceLock::new(),
+            openapi: OpenApi::new(&groups, before.map(|before| &before.openapi)),
+            about: Arc::clone(about),
+            groups,
+        }
+    }
+
+    /// The paths of all groups and group versions.
+    pub fn paths(&self) -> impl Iterator<Item = String> {
+        self.groups.iter().flat_map(|group| {
+            let own = (!group.name.is_empty()).then(|| format!("/apis/{}", group.name));
+            own.into_iter().chain(group.group_versions().map(|(key, _)| format!("/{}", key.root())))
+        })
+    }
+
+    /// `/api`
+    pub fn core_versions(&self) -> Value {
+        let mut versions =
+            value(&discovery::core_versions(&self.groups, &self.about.server_address));
+        if versions["versions"].as_array().is_none_or(Vec::is_empty) {
+            versions["versions"] = json!(["v1"]);
+        }
+        versions
+    }
+
+    /// `/apis`
+    pub fn groups(&self) -> Value {
+        value(&discovery::group_list(&self.groups))
+    }
+
+    /// `/api`, aggregated.
+    pub fn core_groups(&self) -> &Aggregated {
+        self.aggregated_core
+            .get_or_init(|| Aggregated::new(&discovery::aggregated_core(&self.groups)))
+    }
+
+    /// `/apis`, aggregated.
+    pub fn all_groups(&self) -> &Aggregated {
+        self.aggregated.get_or_init(|| Aggregated::new(&discovery::aggregated_groups(&self.groups)))
+    }
+
+    /// `/apis/GROUP`
+    pub fn group(&self, name: &str) -> Option<Value> {
+        discovery::group(&self.groups, name).map(|group| value(&group))
+    }
+
+    /// `/apis/GROUP/VERSION`
+    pub fn group_version(&self, group: &str, version: &str) -> Option<Value> {
+        let key = GroupVersion::new(group, version);
+        discovery::resource_list(&self.groups, &key).map(|list| value(&list))
+    }
+
+    /// `/openid/v1/jwks`
+    pub fn json_web_keys(&self) -> &Value {
+        &self.about.keys
+    }
+
+    /// `/.well-known/openid-configuration`
+    pub fn openid_configuration(&self) -> &Value {
+        &self.about.openid
+    }
+}
+
+fn value(document: &impl serde::Serialize) -> Value {
+    serde_json::to_value(document).unwrap_or_default()
+}

@@ -1,0 +1,105 @@
+//! What goes wrong in storage, validation and patching, as Statuses.
+
+use api::status::{Cause, Details, GroupResource, Reason, Status};
+use patch::PatchError;
+use patch::managed::ApplyError;
+use serde_json::Value;
+use storage::cache::ReadError;
+use validation::field::ErrorList;
+
+use crate::resources::Resource;
+
+/// A failed read.
+pub fn read(error: &ReadError) -> Status {
+    match error {
+        ReadError::TooLarge { requested, current } => {
+            Status::too_large_resource_version(requested.0, current.0)
+        }
+        ReadError::TooOld { .. } => {
+            Status::expired("The resourceVersion for the provided list is too old.")
+        }
+        ReadError::Store(error) => storage(error),
+    }
+}
+
+/// A failure of the store that is nobody's fault.
+pub fn storage(error: &storage::Error) -> Status {
+    match error {
+        storage::Error::TooLarge { limit_bytes } => {
+            Status::request_entity_too_large(&format!("limit is {limit_bytes}"))
+        }
+        // What kube-apiserver answers when etcd is out of space. Without `Retry-After`: clients back
+        // off as from any failed write, and tools that look for the text find it.
+        storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
+        storage::Error::ReadOnly(_) | storage::Error::Closed => {
+            Status::service_unavailable(error.to_string())
+        }
+        other => Status::internal_error(&other.to_string()),
+    }
+}
+
+/// What is wrong with an object of a kind.
+pub fn invalid(resource: &Resource, name: &str, errors: &ErrorList) -> Result<(), Status> {
+    let mut kind = resource.group_kind();
+    // Inside kube-apiserver events are those of the core group, whoever asks.
+    if (kind.group, kind.resource) == ("events.k8s.io", "Event") {
+        kind.group = "";
+    }
+    invalid_as(kind, name, errors)
+}
+
+/// The same of an object that is written. Documents are told what they say that they are.
+pub(crate) fn invalid_object(
+    resource: &Resource,
+    object: &Value,
+    name: &str,
+    errors: &ErrorList,
+) -> Result<(), Status> {
+    if resource.is_typed() {
+        return invalid(resource, name, errors);
+    }
+    let text = |member: &str| object[member].as_str().unwrap_or_default();
+    let (group, _) = text("apiVersion").split_once('/').unwrap_or_default();
+    invalid_as(GroupResource { group, resource: text("kind") }, name, errors)
+}
+
+fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Result<(), Status> {
+    match errors.aggregate() {
+        None => Ok(()),
+        Some(aggregate) => Err(Status::invalid(kind, name, &aggregate, errors.causes())),
+    }
+}
+
+/// A patch that cannot be applied.
+pub fn patch(error: PatchError) -> Status {
+    match error {
+        PatchError::BadRequest(text) => Status::bad_request(text),
+        PatchError::Unprocessable(_) | PatchError::TestFailed(_) => Status::unprocessable(),
+        PatchError::Internal(text) => Status::other(text),
+        PatchError::TooLarge(text) => {
+            Status::failure(413, Some(Reason::RequestEntityTooLarge), text)
+        }
+    }
+}
+
+/// An apply that cannot be done.
+pub fn apply(error: ApplyError) -> Status {
+    match error {
+        ApplyError::BadRequest(text) => Status::bad_request(text),
+        ApplyError::Internal(text) => Status::other(text),
+        ApplyError::Conflict(conflicts) => {
+            let causes = conflicts.causes().into_iter().map(|cause| Cause {
+                reason: "FieldManagerConflict".to_owned(),
+                message: cause.message,
+                field: cause.field,
+            });
+            let details = Details { causes: causes.collect(), ..Details::default() };
+            Status::failure(409, Some(Reason::Conflict), conflicts.to_string())
+                .with_details(details)
+        }
+    }
+}
+
+/// The message of a write that met another state than it expected.
+pub const MODIFIED: &str =
+    "the object has been modified; please apply your changes to the latest version and try again";

@@ -1,0 +1,132 @@
+//! Code of particular resources that needs other objects or the user, so cannot be a
+//! [`Strategy`](crate::resources::Strategy). Unlike admission plugins, hooks cannot be disabled.
+
+mod policy_parameters;
+mod rbac;
+pub mod services;
+mod signing_requests;
+
+use api::status::Status;
+use auth::User;
+use futures_util::future::BoxFuture;
+use serde_json::Value;
+
+use self::policy_parameters::PolicyParameters;
+use self::rbac::EscalationCheck;
+use self::services::ServiceNetwork;
+use self::signing_requests::Requester;
+use crate::Registry;
+use crate::admission::{Admitting, Reservation};
+use crate::resources::Resource;
+use crate::write::WriteContext;
+
+/// The steps that a resource adds to writes of its main resource. `old` is the stored object.
+pub trait Hook: Send + Sync {
+    /// Runs before validation.
+    fn prepare(
+        &self,
+        _write: &WriteContext<'_>,
+        _object: &mut Value,
+        _old: Option<&Value>,
+    ) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Runs after validation.
+    fn validate(
+        &self,
+        _write: &WriteContext<'_>,
+        _object: &Value,
+        _old: Option<&Value>,
+    ) -> Result<(), Status> {
+        Ok(())
+    }
+
+    /// Runs last before the commit.
+    fn allocate<'a>(
+        &'a self,
+        _write: &'a WriteContext<'a>,
+        _object: &'a mut Value,
+        _old: Option<&'a Value>,
+    ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
+        Box::pin(async { Ok(None) })
+    }
+
+    /// Runs when the object is gone from the store.
+    fn after_delete<'a>(&'a self, _: &'a Registry, _object: &'a Value) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
+    }
+}
+
+/// A group, some of its resources, and their hook.
+type Row = (&'static str, &'static [&'static str], Box<dyn Hook>);
+
+/// The hook of each resource that has one.
+#[derive(Default)]
+pub struct Hooks(pub(crate) Vec<Row>);
+
+impl Hooks {
+    /// The hooks of the built-in resources. Escalation is checked only if RBAC authorizes.
+    #[must_use]
+    pub fn built_in(services: ServiceNetwork, has_rbac: bool) -> Self {
+        let mut rows: Vec<Row> = vec![
+            ("", &["services"], Box::new(services)),
+            ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(Requester)),
+            (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),
+        ];
+        if has_rbac {
+            rows.push((rbac::GROUP, &rbac::PLURALS, Box::new(EscalationCheck)));
+        }
+        Self(rows)
+    }
+
+    fn of(&self, resource: &Resource) -> Option<&dyn Hook> {
+        let found = self.0.iter().find(|(group, plurals, _)| {
+            *group == resource.kind.group && plurals.contains(&&*resource.described.plural)
+        });
+        found.map(|(_, _, hook)| &**hook)
+    }
+
+    fn of_write(&self, write: &WriteContext<'_>) -> Option<&dyn Hook> {
+        self.of(write.resource).filter(|_| write.subresource.is_none())
+    }
+
+    pub(crate) fn prepare(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        self.of_write(write).map_or(Ok(()), |hook| hook.prepare(write, object, old))
+    }
+
+    pub(crate) fn validate(
+        &self,
+        write: &WriteContext<'_>,
+        object: &Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        self.of_write(write).map_or(Ok(()), |hook| hook.validate(write, object, old))
+    }
+
+    pub(crate) async fn allocate(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<Option<Box<dyn Reservation>>, Status> {
+        let Some(hook) = self.of_write(write) else { return Ok(None) };
+        hook.allocate(write, object, old).await
+    }
+
+    pub(crate) async fn after_delete(&self, registry: &Registry, resource: &Resource, old: &Value) {
+        if let Some(hook) = self.of(resource) {
+            hook.after_delete(registry, old).await;
+        }
+    }
+}
+
+/// The user who writes, unless that is the server itself or a member of `system:masters`.
+fn unprivileged_user<'a>(write: &'a WriteContext<'_>) -> Option<&'a User> {
+    write.options.user.as_deref().filter(|user| !user.is_in("system:masters"))
+}

@@ -1,0 +1,133 @@
+//! Whoever has an admission policy read parameters must be allowed to read them: a policy can tell
+//! what it read in its messages.
+
+use api::status::Status;
+use auth::User;
+use auth::authorize::ResourceTarget;
+use serde_json::Value;
+use validation::field::{Error, Path};
+
+use super::{Hook, unprivileged_user};
+use crate::errors;
+use crate::write::WriteContext;
+
+pub(super) const GROUP: &str = "admissionregistration.k8s.io";
+pub(super) const PLURALS: [&str; 4] = [
+    "validatingadmissionpolicies",
+    "validatingadmissionpolicybindings",
+    "mutatingadmissionpolicies",
+    "mutatingadmissionpolicybindings",
+];
+/// Stands for every group, version, resource, namespace or name.
+const ANY: &str = "*";
+
+/// The resource of a `paramKind`.
+struct Parameters<'a> {
+    group: &'a str,
+    version: &'a str,
+    /// `None` if the kind is not served.
+    plural: Option<String>,
+}
+
+impl Parameters<'_> {
+    const UNKNOWN: Self = Self { group: ANY, version: ANY, plural: None };
+
+    fn target<'t>(&'t self, namespace: &'t str, name: &'t str) -> ResourceTarget<'t> {
+        let Self { group, version, plural } = self;
+        let resource = plural.as_deref().unwrap_or(ANY);
+        ResourceTarget { group, version, resource, namespace, name, ..ResourceTarget::default() }
+    }
+}
+
+/// Rejects policies and bindings that newly name parameters which the user may not read.
+pub(super) struct PolicyParameters;
+
+impl Hook for PolicyParameters {
+    fn validate(
+        &self,
+        write: &WriteContext<'_>,
+        object: &Value,
+        live: Option<&Value>,
+    ) -> Result<(), Status> {
+        let Some(user) = unprivileged_user(write) else { return Ok(()) };
+        let spec = &object["spec"];
+        let changed = |member: &str| live.is_none_or(|live| live["spec"][member] != spec[member]);
+        let (member, refusal) = if spec["paramKind"].is_object() && changed("paramKind") {
+            ("paramKind", refusal_of_kind(write, user, &spec["paramKind"]))
+        } else if spec["paramRef"].is_object() && (changed("paramRef") || changed("policyName")) {
+            ("paramRef", refusal_of_reference(write, user, spec))
+        } else {
+            return Ok(());
+        };
+        let error = refusal.map(|why| Error::forbidden(&Path::new("spec").child(member), why));
+        errors::invalid(
+            write.resource,
+            text(&object["metadata"], "name"),
+            &error.into_iter().collect(),
+        )
+    }
+}
+
+fn refusal_of_kind(write: &WriteContext<'_>, user: &User, kind: &Value) -> Option<String> {
+    let may = write.registry.allows(user, "get", parameters(write, kind).target(ANY, ANY));
+    (!may).then(|| {
+        format!(
+            "user {} must have \"get\" permission on all objects of the referenced paramKind \
+                 (kind={}, apiVersion={})",
+            shown(user),
+            text(kind, "kind"),
+            text(kind, "apiVersion")
+        )
+    })
+}
+
+fn refusal_of_reference(write: &WriteContext<'_>, user: &User, binding: &Value) -> Option<String> {
+    let policy_name = text(binding, "policyName");
+    let policy = bound_policy(write, policy_name);
+    let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
+    let kind = kind.filter(|kind| kind.is_object());
+    let parameters = kind.map_or(Parameters::UNKNOWN, |kind| parameters(write, kind));
+    let [namespace, name] = ["namespace", "name"].map(|member| text(&binding["paramRef"], member));
+    let verb = if name.is_empty() { "list" } else { "get" };
+    if write.registry.allows(user, verb, parameters.target(namespace, name)) {
+        return None;
+    }
+    let lacks = format!("user {} does not have \"{verb}\" permission", shown(user));
+    let unable = match (&policy, kind) {
+        (None, _) => format!("get policy {policy_name}"),
+        (_, Some(kind)) if parameters.plural.is_none() => {
+            format!("resolve paramKind &{{{} {}}}", text(kind, "apiVersion"), text(kind, "kind"))
+        }
+        _ => return Some(format!("{lacks} on the object referenced by paramRef")),
+    };
+    Some(format!(
+        "unable to {unable} to determine minimum required permissions and {lacks} for all \
+             groups, versions and resources"
+    ))
+}
+
+/// The policy that a binding of this kind means by a name.
+fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
+    let plural = write.resource.described.plural.replace("policybindings", "policies");
+    let found = write.registry.served().stores.peek(GROUP, &plural, "", name)?;
+    serde_json::from_slice(found.object.item_json()).ok()
+}
+
+fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {
+    let api_version = text(kind, "apiVersion");
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let served = write.registry.served();
+    let resource = served.resources.of_kind(api_version, text(kind, "kind"));
+    Parameters { group, version, plural: resource.map(|found| found.described.plural.clone()) }
+}
+
+fn text<'v>(object: &'v Value, member: &str) -> &'v str {
+    object[member].as_str().unwrap_or_default()
+}
+
+/// A user as Go prints the struct.
+fn shown(User { name, uid, groups, extra }: &User) -> String {
+    let extra: Vec<_> =
+        extra.iter().map(|(key, values)| format!("{key}:[{}]", values.join(" "))).collect();
+    format!("&{{{name} {uid} [{}] map[{}]}}", groups.join(" "), extra.join(" "))
+}

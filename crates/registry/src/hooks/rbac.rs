@@ -1,0 +1,165 @@
+//! Nobody can grant more than they may do themselves.
+
+use api::status::Status;
+use auth::User;
+use auth::authorize::ResourceTarget;
+use auth::authorize::rbac::{PolicyRule, Role, has_every_right, rules_by_name, uncovered};
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::{Hook, unprivileged_user};
+use crate::objects::{ObjectEntry, metadata};
+use crate::write::WriteContext;
+
+pub(super) const GROUP: &str = "rbac.authorization.k8s.io";
+pub(super) const PLURALS: [&str; 4] =
+    ["roles", "clusterroles", "rolebindings", "clusterrolebindings"];
+
+/// Rejects roles and bindings that grant permissions which the user does not hold, unless the user
+/// may `escalate` or `bind`.
+pub(super) struct EscalationCheck;
+
+impl Hook for EscalationCheck {
+    fn prepare(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let Some(user) = unprivileged_user(write) else { return Ok(()) };
+        if old.is_some_and(|old| only_concerns_garbage(old, object)) {
+            return Ok(());
+        }
+        match write.resource.described.plural.as_str() {
+            "roles" | "clusterroles" => check_role(write, user, old, object),
+            _ => check_binding(write, user, object),
+        }
+    }
+}
+
+fn check_role(
+    write: &WriteContext<'_>,
+    user: &User,
+    live: Option<&Value>,
+    role: &Value,
+) -> Result<(), Status> {
+    // The name is that of the path, so that a right to one name creates nothing.
+    if may(write, user, "escalate", &write.resource.described.plural, write.name) {
+        return Ok(());
+    }
+    check_rules(write, user, &Role::deserialize(role).map_err(unreadable)?.rules, role)?;
+    // Selectors can pick any rule that there is, or will be.
+    let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
+    if (selects(role) || live.is_some_and(selects))
+        && !has_every_right(&write.registry.authorizer.rules_for(user, ""))
+    {
+        let why = "must have cluster-admin privileges to use the aggregationRule";
+        return Err(write.forbidden(role, why));
+    }
+    Ok(())
+}
+
+fn check_binding(write: &WriteContext<'_>, user: &User, binding: &Value) -> Result<(), Status> {
+    let name = binding["roleRef"]["name"].as_str().unwrap_or_default();
+    let (plural, namespace) = match binding["roleRef"]["kind"].as_str() {
+        Some("Role") => ("roles", write.namespace),
+        _ => ("clusterroles", ""),
+    };
+    if may(write, user, "bind", plural, name) {
+        return Ok(());
+    }
+    let Some(role) = write.registry.catalog.peek().stores.peek(GROUP, plural, namespace, name)
+    else {
+        let resource = api::status::GroupResource { group: GROUP, resource: plural };
+        return Err(Status::not_found(resource, name));
+    };
+    let role = read_role(&role)?;
+    let rules = match role.aggregation_rule {
+        None => role.rules,
+        Some(_) => aggregated_rules(write, name)?,
+    };
+    check_rules(write, user, &rules, binding)
+}
+
+/// What the authorizer grants by a role that is made of others, whether or not a controller
+/// has written that into it.
+fn aggregated_rules(write: &WriteContext<'_>, name: &str) -> Result<Vec<PolicyRule>, Status> {
+    let served = write.registry.served();
+    let store = served.stores.find(GROUP, "clusterroles").ok_or_else(Status::unknown_resource)?;
+    let list = store.cache.peek_list();
+    let roles = list.entries.iter().map(read_role).collect::<Result<Vec<_>, _>>()?;
+    Ok(rules_by_name(&roles).remove(name).unwrap_or_default())
+}
+
+fn may(write: &WriteContext<'_>, user: &User, verb: &str, resource: &str, name: &str) -> bool {
+    let target = ResourceTarget {
+        group: GROUP,
+        version: &write.resource.kind.version,
+        resource,
+        namespace: write.namespace,
+        name,
+        ..ResourceTarget::default()
+    };
+    write.registry.allows(user, verb, target)
+}
+
+fn check_rules(
+    write: &WriteContext<'_>,
+    user: &User,
+    rules: &[PolicyRule],
+    object: &Value,
+) -> Result<(), Status> {
+    let own = write.registry.authorizer.rules_for(user, write.namespace);
+    let missing =
+        uncovered(&own, rules).map_err(|why| write.forbidden(object, &why.to_string()))?;
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let groups: Vec<String> =
+        user.groups.iter().map(|group| validation::text::go_quote(group)).collect();
+    let why = format!(
+        "user {} (groups=[{}]) is attempting to grant RBAC permissions not currently held:\n{}",
+        validation::text::go_quote(&user.name),
+        groups.join(" "),
+        missing.join("\n")
+    );
+    Err(write.forbidden(object, &why))
+}
+
+fn read_role(entry: &ObjectEntry) -> Result<Role, Status> {
+    serde_json::from_slice(entry.object.item_json()).map_err(unreadable)
+}
+
+fn unreadable(error: impl std::fmt::Display) -> Status {
+    Status::internal_error(&format!("a role cannot be read: {error}"))
+}
+
+/// Whether nothing changed but who owns the object and what holds it: the garbage collector writes that
+/// with no rights of its own.
+fn only_concerns_garbage(live: &Value, object: &Value) -> bool {
+    let [live, object] = [live, object].map(|object| {
+        let mut object = object.clone();
+        for member in ["ownerReferences", "finalizers", "managedFields", "resourceVersion"] {
+            metadata::set(&mut object, member, Value::Null);
+        }
+        object
+    });
+    live == object
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_label_is_no_matter_of_garbage() {
+        let live = json!({ "metadata": { "name": "r", "finalizers": ["a"] }, "rules": [] });
+        let mut object = live.clone();
+        object["metadata"]["finalizers"] = json!([]);
+        assert!(only_concerns_garbage(&live, &object));
+        object["metadata"]["labels"] = json!({ "a": "b" });
+        assert!(!only_concerns_garbage(&live, &object));
+    }
+}

@@ -1,0 +1,302 @@
+//! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
+//! IPAddress; the allocated ports are read from the Services.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use api::status::Status;
+use futures_util::future::BoxFuture;
+use kinds::services::{
+    Free, Network, NodePorts, Refused, addresses, allocate, node_ports, settle, with_further,
+};
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+use tokio::sync::{Mutex, OwnedMutexGuard};
+
+use super::Hook;
+use crate::admission::{Admitting, Reservation};
+use crate::objects::metadata;
+use crate::write::WriteContext;
+use crate::{Registry, Subresource, errors};
+
+const FIELD_MANAGER: &str = "kube-apiserver";
+const GROUP: &str = "networking.k8s.io";
+const PLURAL: &str = "ipaddresses";
+const CIDRS: &str = "servicecidrs";
+const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
+const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
+const ALLOCATOR: &str = "ipallocator.k8s.io";
+
+/// The ranges that Services are allocated from. Clones share one lock.
+#[derive(Debug, Clone, Default)]
+pub struct ServiceNetwork {
+    /// The first one has the default IP family.
+    pub networks: Vec<Network>,
+    /// The NodePort range.
+    pub ports: NodePorts,
+    /// Serializes allocation until the Service is written.
+    lock: Arc<Mutex<()>>,
+}
+
+impl Hook for ServiceNetwork {
+    /// Decides the IP families.
+    fn prepare(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let mut families: Vec<&str> =
+            self.networks.iter().map(|network| network.family()).collect();
+        if families.is_empty() {
+            families.push("IPv4");
+        }
+        let settled = settle(object, old, &families);
+        let name = metadata::text(object, "name");
+        settled.or_else(|invalid| errors::invalid(write.resource, name, &invalid))?;
+        write.resource.type_def().put_in_order(object);
+        Ok(())
+    }
+
+    fn allocate<'a>(
+        &'a self,
+        write: &'a WriteContext<'a>,
+        object: &'a mut Value,
+        old: Option<&'a Value>,
+    ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
+        Box::pin(async move {
+            if write.options.dry_run && old.is_some() {
+                return Ok(None);
+            }
+            let lock = Arc::clone(&self.lock).lock_owned().await;
+            let seen = write.store.cache.wait_until(Freshness::Consistent).await;
+            seen.map_err(|error| errors::read(&error))?;
+            self.assign(write, object, old)?;
+            if write.options.dry_run {
+                return Ok(None);
+            }
+            let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
+            let mut allocation = Box::new(Allocation {
+                namespace: write.namespace.to_owned(),
+                name: metadata::text(object, "name").to_owned(),
+                claimed: Vec::new(),
+                dropped: had.iter().copied().filter(|address| !has.contains(address)).collect(),
+                _lock: lock,
+            });
+            for address in has.into_iter().filter(|address| !had.contains(address)) {
+                let service = (write.namespace, &*allocation.name);
+                if let Err(status) = claim(write.registry, address, service).await {
+                    allocation.cancel(write.registry).await;
+                    return Err(status);
+                }
+                allocation.claimed.push(address);
+            }
+            Ok(Some(allocation as _))
+        })
+    }
+
+    fn after_delete<'a>(&'a self, registry: &'a Registry, service: &'a Value) -> BoxFuture<'a, ()> {
+        Box::pin(async move { release(registry, &addresses(service), identity(service)).await })
+    }
+}
+
+impl ServiceNetwork {
+    /// Allocates from these ranges.
+    #[must_use]
+    pub fn new(networks: Vec<Network>, ports: NodePorts) -> Self {
+        Self { networks, ports, lock: Arc::default() }
+    }
+
+    /// Writes free addresses and ports into the Service.
+    fn assign(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let taken =
+            if has_node_ports(object) { ports_of_others(write, object) } else { BTreeSet::new() };
+        let served = write.registry.served();
+        let claims = served.stores.find(GROUP, PLURAL);
+        let networks = match served.stores.find(GROUP, CIDRS) {
+            Some(_) => with_further(&self.networks, &served.objects(GROUP, CIDRS, "")),
+            None => self.networks.clone(),
+        };
+        let is_taken = |address: IpAddr| {
+            claims.is_some_and(|store| {
+                store.cache.peek(&store.resource.key("", &address.to_string())).is_some()
+            })
+        };
+        let free = Free {
+            networks: &networks,
+            ports: self.ports,
+            address_is_taken: &is_taken,
+            port_is_taken: &|port| taken.contains(&port),
+            random: uuid::Uuid::new_v4().as_u64_pair().0,
+        };
+        let name = metadata::text(object, "name").to_owned();
+        match allocate(object, old, &free) {
+            Ok(()) => {}
+            Err(Refused::Exhausted(why)) => return Err(Status::internal_error(&why)),
+            Err(Refused::Invalid(invalid)) => errors::invalid(write.resource, &name, &invalid)?,
+        }
+        write.resource.type_def().put_in_order(object);
+        Ok(())
+    }
+
+    /// Makes IPAddresses and Services agree, which they may not after a crash between the two
+    /// writes.
+    ///
+    /// # Errors
+    ///
+    /// If the store cannot be read or written.
+    pub async fn repair(&self, registry: &Registry) -> Result<(), Status> {
+        let served = registry.served();
+        let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
+        let _lock = self.lock.lock().await;
+        let seen = store.cache.wait_until(Freshness::Consistent).await;
+        seen.map_err(|error| errors::read(&error))?;
+        let (services, claims) =
+            (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
+        for claimed in claims.iter().filter(|claimed| is_stale(claimed, &services)) {
+            let parent = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
+            if let Ok(address) = metadata::text(claimed, "name").parse() {
+                release(registry, &[address], (parent("namespace"), parent("name"))).await;
+            }
+        }
+        let named: BTreeSet<&str> =
+            claims.iter().map(|claimed| metadata::text(claimed, "name")).collect();
+        for service in &services {
+            for address in addresses(service) {
+                if !named.contains(address.to_string().as_str()) {
+                    claim(registry, address, identity(service)).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The addresses that one write of a Service changes.
+struct Allocation {
+    namespace: String,
+    name: String,
+    /// New ones, which are released if the write fails.
+    claimed: Vec<IpAddr>,
+    /// Former ones, which are released if it succeeds.
+    dropped: Vec<IpAddr>,
+    _lock: OwnedMutexGuard<()>,
+}
+
+impl Reservation for Allocation {
+    fn commit(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
+        Box::pin(
+            async move { release(registry, &self.dropped, (&self.namespace, &self.name)).await },
+        )
+    }
+
+    fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
+        Box::pin(
+            async move { release(registry, &self.claimed, (&self.namespace, &self.name)).await },
+        )
+    }
+}
+
+/// The namespace and name of a Service.
+fn identity(service: &Value) -> (&str, &str) {
+    (metadata::text(service, "namespace"), metadata::text(service, "name"))
+}
+
+fn has_node_ports(service: &Value) -> bool {
+    matches!(service["spec"]["type"].as_str(), Some("NodePort" | "LoadBalancer"))
+}
+
+fn ports_of_others(write: &WriteContext<'_>, service: &Value) -> BTreeSet<i64> {
+    let own = (write.namespace, metadata::text(service, "name"));
+    let list = write.store.cache.peek_list();
+    let others = list.entries.iter().filter(|entry| {
+        let metadata = &entry.object.metadata;
+        (metadata.namespace.as_str(), metadata.name.as_str()) != own
+    });
+    others.flat_map(|entry| node_ports(&entry.object.value(&write.store.resource))).collect()
+}
+
+/// Creates the IPAddress of a Service's address.
+async fn claim(
+    registry: &Registry,
+    address: IpAddr,
+    (namespace, service): (&str, &str),
+) -> Result<(), Status> {
+    let served = registry.served();
+    let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
+    let name = address.to_string();
+    let write =
+        WriteContext::internal(registry, store, FIELD_MANAGER, ("", &name), Subresource::NONE);
+    let family = if address.is_ipv4() { "IPv4" } else { "IPv6" };
+    let object = json!({
+        "apiVersion": "networking.k8s.io/v1",
+        "kind": "IPAddress",
+        "metadata": { "name": name, "labels": { FAMILY: family, MANAGED_BY: ALLOCATOR } },
+        "spec": {
+            "parentRef": { "resource": "services", "namespace": namespace, "name": service },
+        },
+    });
+    let (object, _) = write.decode(object).map_err(Status::other)?;
+    Box::pin(write.create(object)).await.map(drop)
+}
+
+/// Deletes those of the IPAddresses that belong to this Service. What cannot be deleted now is
+/// left to [`ServiceNetwork::repair`].
+async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
+    let served = registry.served();
+    let Some(store) = served.stores.find(GROUP, PLURAL) else { return };
+    for address in addresses {
+        let key = store.resource.key("", &address.to_string());
+        let Some(entry) = store.cache.peek(&key) else { continue };
+        let claimed = entry.object.value(&store.resource);
+        let parent = &claimed["spec"]["parentRef"];
+        let is_ours = parent["resource"] == "services"
+            && parent["namespace"] == namespace
+            && parent["name"] == service;
+        if is_ours && let Err(error) = store.delete(&key, entry.modified).await {
+            tracing::warn!(%error, %address, "an address cannot be released yet");
+        }
+    }
+}
+
+/// Whether we claimed an address for a service that has it no longer.
+fn is_stale(claimed: &Value, services: &[Value]) -> bool {
+    let parent = &claimed["spec"]["parentRef"];
+    if claimed["metadata"]["labels"][MANAGED_BY] != ALLOCATOR || parent["resource"] != "services" {
+        return false;
+    }
+    let name = metadata::text(claimed, "name");
+    !services.iter().any(|service| {
+        parent["namespace"] == metadata::text(service, "namespace")
+            && parent["name"] == metadata::text(service, "name")
+            && addresses(service).iter().any(|address| address.to_string() == name)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_claim_is_stale_once_its_service_has_another_address() {
+        let mut claimed = json!({
+            "metadata": { "name": "10.0.0.5", "labels": { MANAGED_BY: ALLOCATOR } },
+            "spec": { "parentRef": { "resource": "services", "namespace": "n", "name": "s" } },
+        });
+        let service = |address: &str| {
+            json!({ "metadata": { "namespace": "n", "name": "s" },
+                "spec": { "clusterIPs": [address] } })
+        };
+        assert!(!is_stale(&claimed, &[service("10.0.0.5")]));
+        assert!(is_stale(&claimed, &[service("10.0.0.6")]));
+        assert!(is_stale(&claimed, &[]));
+        claimed["metadata"]["labels"] = json!({ MANAGED_BY: "somebody.else" });
+        assert!(!is_stale(&claimed, &[]), "what others claim is theirs");
+    }
+}

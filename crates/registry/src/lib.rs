@@ -1,0 +1,71 @@
+//! The resources that are served, their stored objects, and create, update and delete. No HTTP.
+//!
+//! Start at [`write`](mod@write): every write goes through it, whether a client or a controller
+//! asks. It names no kind and no plugin. What is particular about a kind is in its
+//! [`resources::Strategy`] and its [`hooks`]; plugins implement [`admission::Plugin`].
+
+pub mod admission;
+pub mod blocking;
+pub mod catalog;
+pub mod conversion;
+pub mod documents;
+pub mod errors;
+pub mod hooks;
+pub mod objects;
+pub mod options;
+pub mod resources;
+mod runtime_config;
+pub mod service_resolver;
+mod subresource;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+pub mod write;
+
+use std::sync::Arc;
+
+use api::time::Clock;
+use auth::User;
+use auth::authorize::{Attributes, Authorizer, ResourceTarget, Target};
+use validation::flowcontrol::{Context, Gates};
+use validation::lifecycle::Observer;
+
+use self::catalog::{Catalog, Served};
+pub use self::runtime_config::RuntimeConfig;
+pub use self::subresource::Subresource;
+
+/// Everything that a write needs.
+pub struct Registry {
+    /// The resources that are served, and their objects.
+    pub catalog: Arc<Catalog>,
+    /// The source of timestamps.
+    pub clock: Arc<dyn Clock>,
+    /// Decides on permissions that a write needs beyond its own verb.
+    pub authorizer: Arc<dyn Authorizer>,
+    /// The feature gates of validation.
+    pub gates: Gates,
+    /// Counts mismatches between declarative and handwritten validation.
+    pub validation_observer: Arc<dyn Observer>,
+    /// The enabled admission plugins.
+    pub admission: admission::Chain,
+    /// The hooks of resources.
+    pub hooks: hooks::Hooks,
+}
+
+impl Registry {
+    /// What is served now.
+    #[must_use]
+    pub fn served(&self) -> Arc<Served> {
+        self.catalog.now()
+    }
+
+    /// Whether a user has a permission.
+    #[must_use]
+    pub fn allows(&self, user: &User, verb: &str, target: ResourceTarget<'_>) -> bool {
+        let attributes = Attributes { user, verb, target: Target::Resource(target) };
+        self.authorizer.authorize(&attributes).is_allowed()
+    }
+
+    fn validation(&self) -> Context<'_> {
+        Context { gates: self.gates, observer: &*self.validation_observer }
+    }
+}

@@ -1,0 +1,210 @@
+//! New objects.
+
+use api::status::Status;
+use api::strconv::parse_uint;
+use codec::raw::RawTexts;
+use serde_json::{Value, json};
+use validation::field::{Error, ErrorList, Path};
+
+use super::names::{generated_start, random_suffix};
+use super::{WriteContext, Written};
+use crate::admission::Mutated;
+use crate::objects::{Object, metadata};
+use crate::{Registry, errors};
+
+/// How often a generated name is tried.
+const NAME_TRIES: u32 = 8;
+
+impl WriteContext<'_> {
+    /// Stores a new object.
+    pub async fn create(&self, mut object: Value) -> Result<Written, Status> {
+        let raw = self.raw_texts(&mut object, None);
+        self.prepare_create(&mut object)?;
+        let raw = self.admit_new(&mut object, raw).await?;
+        if metadata::text(&object, "name").is_empty() {
+            if !metadata::text(&object, "generateName").is_empty() {
+                return self.create_with_generated_name(object, raw).await;
+            }
+            if self.resource.strategy.names_the_nameless() {
+                metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
+            }
+        }
+        self.store_new(object, raw).await?.map_err(|(status, _)| status)
+    }
+
+    /// Stores a new object whose books are already kept. The version that it was to have means
+    /// nothing, but must be one.
+    pub async fn create_applied(&self, mut object: Value) -> Result<Written, Status> {
+        let version = metadata::text(&object, "resourceVersion");
+        if !version.is_empty() {
+            parse_uint(version).map_err(Status::other)?;
+            metadata::set(&mut object, "resourceVersion", Value::Null);
+        }
+        let managed_fields = object["metadata"]["managedFields"].take();
+        let raw = self.raw_texts(&mut object, None);
+        self.prepare_create(&mut object)?;
+        metadata::set(&mut object, "managedFields", managed_fields);
+        let raw = self.admit_new(&mut object, raw).await?;
+        self.store_new(object, raw).await?.map_err(|(status, _)| status)
+    }
+
+    pub(super) async fn create_with_generated_name(
+        &self,
+        object: Value,
+        raw: RawTexts,
+    ) -> Result<Written, Status> {
+        let start = generated_start(metadata::text(&object, "generateName"));
+        let mut last = String::new();
+        for _ in 0..NAME_TRIES {
+            let name = start.clone() + &random_suffix();
+            let mut named = object.clone();
+            metadata::set(&mut named, "name", json!(name));
+            match self.store_new(named, raw.clone()).await? {
+                Ok(written) => return Ok(written),
+                Err((_, taken)) => last = taken,
+            }
+        }
+        Err(Status::generate_name_conflict(self.resource.group_resource(), &last))
+    }
+
+    /// Validates and stores; the inner error is that of a name that is taken.
+    pub(super) async fn store_new(
+        &self,
+        mut object: Value,
+        mut raw: RawTexts,
+    ) -> Result<Result<Written, (Status, String)>, Status> {
+        let name = metadata::text(&object, "name").to_owned();
+        if let Some(record) = &self.options.recorder {
+            let warnings = self.resource.strategy.early_warnings(&object);
+            warnings.into_iter().for_each(|warning| record.warn(warning));
+        }
+        self.resource.strategy.prepare_create(&mut object);
+        let Registry { admission, hooks, .. } = self.registry;
+        let request = self.attributes(&name, None);
+        hooks.prepare(self, &mut object, None)?;
+        admission.restrict(&request, &object)?;
+        errors::invalid_object(self.resource, &object, &name, &self.errors_of_new(&object))?;
+        hooks.validate(self, &object, None)?;
+        self.warn(&object, None);
+        admission.validate(&request, &object).await?;
+        let version = metadata::text(&object, "resourceVersion").to_owned();
+        let set_by_client = parse_uint(&version).is_ok_and(|version| version != 0);
+        metadata::set(&mut object, "resourceVersion", Value::Null);
+        self.resource.drop_empty(&mut object);
+        raw.keep_to(&object);
+        if self.options.dry_run {
+            let key = self.resource.key(self.namespace, &name);
+            return match self.existing(&key).await? {
+                Some(existing) => Ok(Err(self.taken(&name, &existing.object))),
+                None => {
+                    self.reserve(&request, &mut object).await?.cancel().await;
+                    // Nobody stored it, so nobody looked at the version that it was sent with.
+                    let version = Some(version).filter(|version| !version.is_empty());
+                    metadata::set(&mut object, "resourceVersion", version.into());
+                    Ok(Ok(self.unstored(object, raw)))
+                }
+            };
+        }
+        if set_by_client {
+            return Err(Status::other(
+                "resourceVersion should not be set on objects to be created",
+            ));
+        }
+        let key = self.resource.key(self.namespace, &name);
+        let mut stored = self.stored(object).await?;
+        let reserved = self.reserve(&request, &mut stored).await?;
+        let created = self.store.create(&key, &stored, raw).await;
+        // Before the response is converted, which may wait for a webhook.
+        reserved.finish(created.is_ok()).await;
+        match created {
+            Ok(entry) => Ok(Ok(self.written(entry).await?)),
+            Err(storage::Error::KeyExists(_)) => {
+                let existing = self.existing(&key).await?;
+                let object = existing.as_ref().map(|entry| &entry.object);
+                Ok(Err(object.map_or_else(
+                    || {
+                        (
+                            Status::already_exists(self.resource.group_resource(), &name),
+                            name.clone(),
+                        )
+                    },
+                    |object| self.taken(&name, object),
+                )))
+            }
+            Err(error) => Err(errors::storage(&error)),
+        }
+    }
+
+    /// What is wrong with a new object. That a path left its namespace out is told behind what is
+    /// wrong with its name.
+    fn errors_of_new(&self, object: &Value) -> ErrorList {
+        let errors = self.resource.strategy.validate_create(object, self.registry.validation());
+        if !self.resource.described.namespaced || !self.namespace.is_empty() {
+            return errors;
+        }
+        let path = Path::new("metadata").child("namespace");
+        let is_of_name = |error: &Error| {
+            matches!(error.field.as_str(), "metadata.generateName" | "metadata.name")
+        };
+        let (mut all, others): (Vec<Error>, Vec<Error>) = errors.into_iter().partition(is_of_name);
+        all.push(Error::required(&path, ""));
+        all.into_iter().chain(others).collect()
+    }
+
+    pub(super) fn taken(&self, name: &str, existing: &Object) -> (Status, String) {
+        let mut status = Status::already_exists(self.resource.group_resource(), name);
+        if existing.metadata.deletion_timestamp.is_some() {
+            status.message = format!("object is being deleted: {}", status.message);
+        }
+        (status, name.to_owned())
+    }
+
+    pub(super) fn prepare_create(&self, object: &mut Value) -> Result<(), Status> {
+        if let Some(why) = self.resource.strategy.creation_refusal() {
+            return Err(self.forbidden(object, why));
+        }
+        self.clear_metadata(object)?;
+        // A status that is sent is lost, but not on managedFields: what cannot be told apart in it
+        // leaves the object without any.
+        let mut kept = self.track_fields(None, object.clone());
+        metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
+        Ok(())
+    }
+
+    /// Takes from a new object what is not for clients to say, nor for webhooks.
+    fn clear_metadata(&self, object: &mut Value) -> Result<(), Status> {
+        for member in [
+            "creationTimestamp",
+            "uid",
+            "deletionTimestamp",
+            "deletionGracePeriodSeconds",
+            "selfLink",
+            "generation",
+        ] {
+            metadata::set(object, member, Value::Null);
+        }
+        self.place(object)
+    }
+
+    /// Has admission look at a new object, which gets its identity only then.
+    pub(super) async fn admit_new(
+        &self,
+        object: &mut Value,
+        mut raw: RawTexts,
+    ) -> Result<RawTexts, Status> {
+        let name = metadata::text(object, "name").to_owned();
+        let request = self.attributes(&name, None);
+        if self.registry.admission.mutate(&request, object).await? == Mutated::Changed {
+            raw = raw.compacted();
+            self.clear_metadata(object)?;
+        }
+        self.reset_status(object, None);
+        metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));
+        let now = self.registry.clock.timestamp().to_string();
+        metadata::set(object, "creationTimestamp", json!(now));
+        if self.resource.strategy.has_generation() {
+            metadata::set(object, "generation", json!(1));
+        }
+        Ok(raw)
+    }
+}

@@ -1,0 +1,257 @@
+//! Deletion: preconditions, admission, finalizers and grace periods.
+
+use std::sync::Arc;
+
+use api::status::{GroupResource, Status};
+use api::time::Timestamp;
+use auth::User;
+use codec::raw::RawTexts;
+use serde::Deserialize as _;
+use serde_json::{Value, json};
+use storage::Error;
+
+use crate::admission::{Attributes, Operation, Recorder};
+use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use crate::options::{DeleteOptions, Propagation};
+use crate::resources::Resource;
+use crate::{Registry, conversion, errors};
+
+const ORPHAN: &str = "orphan";
+const FOREGROUND: &str = "foregroundDeletion";
+
+/// How often a deletion is tried against others who write.
+const CONFLICT_TRIES: u32 = 100;
+
+/// What a deletion did.
+pub enum Deleted {
+    /// The object is gone; so it was at last.
+    Gone(Box<Object>),
+    /// The object waits for its finalizers.
+    Waiting(Box<Object>),
+}
+
+/// The client that deletes.
+#[derive(Clone, Copy)]
+pub struct Deleter<'a> {
+    /// The user.
+    pub user: &'a User,
+    /// Takes warnings and audit annotations.
+    pub recorder: &'a dyn Recorder,
+}
+
+/// Deletes objects of a kind, for clients and for the server itself.
+pub struct Deletion<'a> {
+    /// The registry.
+    pub registry: &'a Registry,
+    /// The resource, in the version of the request.
+    pub resource: &'a Arc<Resource>,
+    /// The store of its objects.
+    pub store: &'a ObjectStore,
+}
+
+impl Deletion<'_> {
+    /// Deletes an object, or marks it if something holds it. Nobody is asked.
+    pub async fn delete(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+    ) -> Result<Deleted, Status> {
+        self.delete_for(key, name, options, None).await
+    }
+
+    /// The same for a client, or for the server itself if there is no `deleter`.
+    pub async fn delete_for(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+        deleter: Option<Deleter<'_>>,
+    ) -> Result<Deleted, Status> {
+        let scope = key.strip_prefix(self.resource.key_prefix()).unwrap_or_default();
+        let (namespace, _) = scope.split_once('/').unwrap_or_default();
+        let request = Attributes {
+            user: deleter.map(|deleter| deleter.user),
+            recorder: deleter.map(|deleter| deleter.recorder),
+            dry_run: options.dry_run,
+            delete_options: Some(options),
+            ..Attributes::new(self.registry, self.resource, Operation::Delete, namespace, name)
+        };
+        self.registry.admission.restrict(&request, &Value::Null)?;
+        for _ in 0..CONFLICT_TRIES {
+            let found = self.store.cache.get(key, storage::cache::Freshness::Consistent).await;
+            let Some(entry) = found.map_err(|error| errors::read(&error))? else {
+                return Err(Status::not_found(self.resource.group_resource(), name));
+            };
+            if options.only_unreadable {
+                return Err(self.is_readable(key, name));
+            }
+            self.check_preconditions(&entry, name, options)?;
+            if self.registry.admission.handles_unstored(&request) {
+                Box::pin(self.admit(request, &entry)).await?;
+            }
+            match self.try_delete(key, &entry, options).await {
+                Ok(deleted) => return Ok(deleted),
+                Err(Error::Conflict(_) | Error::KeyNotFound) => {}
+                Err(error) => return Err(errors::storage(&error)),
+            }
+        }
+        Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    /// Shows the stored object to admission, which may take a call to a conversion webhook.
+    async fn admit(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
+        let served = vec![Arc::clone(entry)];
+        let served = conversion::as_served(self.registry, self.resource, served).await?;
+        let old = served.first().unwrap_or(entry).object.value(self.resource);
+        let request = Attributes { old: Some(&old), ..request };
+        self.registry.admission.admit_unstored(&request, &Value::Null).await.map(drop)
+    }
+
+    /// What is at hand can be read: nothing else is ever served.
+    fn is_readable(&self, key: &str, name: &str) -> Status {
+        // kube-apiserver keeps groups in one place.
+        let group = format!("/{}/", self.resource.kind.group);
+        let is_apart = self.resource.is_typed() && !self.resource.kind.group.is_empty();
+        let key = if is_apart { key.replacen(&group, "/", 1) } else { key.to_owned() };
+        let why = format!(
+            "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, \
+             AdditionalErrorMsg: unsafe deletion is not allowed because the object is decodable \
+             from storage"
+        );
+        Status::conflict(self.resource.group_resource(), name, &why)
+    }
+
+    async fn try_delete(
+        &self,
+        key: &str,
+        entry: &ObjectEntry,
+        options: &DeleteOptions,
+    ) -> Result<Deleted, Error> {
+        let strategy = &self.resource.strategy;
+        let mut object = entry.object.value(self.resource);
+        let raw = entry.object.raw();
+        let before = metadata::finalizers(&object);
+        let mut finalizers = self.finalizers_after(before.clone(), options.propagation);
+        if let Some(own) = strategy.finalizer()
+            && !metadata::is_being_deleted(&object)
+            && !finalizers.iter().any(|finalizer| finalizer == own)
+        {
+            finalizers.push(own.to_owned());
+        }
+        let grace = strategy.deletion_grace_seconds(&object, options.grace_period_seconds);
+        let ends_at_once = grace.unwrap_or(0) == 0;
+        if finalizers.is_empty() && ends_at_once && !strategy.holds(&object) {
+            if grace.is_some() {
+                self.mark_deleted(&mut object, 0);
+            }
+            if !options.dry_run {
+                let gone = self.store.delete(key, entry.modified).await?;
+                metadata::set_resource_version(&mut object, gone.0);
+                self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+            }
+            return Ok(Deleted::Gone(self.unstored(object, raw)));
+        }
+        let hurries = grace.is_some_and(|grace| {
+            object["metadata"]["deletionGracePeriodSeconds"].as_i64().is_some_and(|g| grace < g)
+        });
+        if metadata::is_being_deleted(&object) && finalizers == before && !hurries {
+            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+        }
+        let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
+        metadata::set(&mut object, "finalizers", finalizers);
+        self.mark_deleted(&mut object, grace.unwrap_or(0));
+        if options.dry_run {
+            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+        }
+        let written = self.resource.to_stored(object.clone());
+        let stored = self.store.update(key, &written, raw.clone(), entry.modified).await?;
+        metadata::set_resource_version(&mut object, stored.modified.0);
+        Ok(Deleted::Waiting(self.unstored(object, raw)))
+    }
+
+    fn unstored(&self, object: Value, raw: RawTexts) -> Box<Object> {
+        let stored = self.resource.to_stored(object);
+        Box::new(Object::with_raw(stored, None, self.resource.layout, raw))
+    }
+
+    /// Writes down that the object is to be gone in `grace` seconds, if not sooner.
+    fn mark_deleted(&self, object: &mut Value, grace: i64) {
+        let was = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
+        let begun = metadata::is_being_deleted(object);
+        if begun && was.is_none_or(|was| was <= grace) {
+            return;
+        }
+        let now = self.registry.clock.timestamp();
+        // A shorter period counts from when the first began, and ends no sooner than now.
+        let due = Timestamp::deserialize(&object["metadata"]["deletionTimestamp"]).ok().zip(was);
+        let since =
+            due.map_or(now.unix_seconds(), |(due, was)| due.unix_seconds().saturating_sub(was));
+        let at = since.saturating_add(grace).max(now.unix_seconds());
+        let at = Timestamp::from_unix_seconds(at).unwrap_or(now);
+        metadata::set(object, "deletionTimestamp", json!(at.to_string()));
+        // What the kind itself holds has as long as that takes, and is as wanted as before.
+        let strategy = &self.resource.strategy;
+        let held = strategy.finalizer().is_some() || strategy.holds(object);
+        if !held {
+            metadata::set(object, "deletionGracePeriodSeconds", json!(grace));
+        }
+        if begun {
+            return;
+        }
+        strategy.begin_deletion(object);
+        if held {
+            return;
+        }
+        if let Some(generation) = object["metadata"]["generation"].as_i64().filter(|g| *g > 0) {
+            metadata::set(object, "generation", json!(generation + 1));
+        }
+    }
+
+    /// The finalizers once it is said what becomes of dependents, by the client or the kind.
+    fn finalizers_after(&self, before: Vec<String>, asked: Option<Propagation>) -> Vec<String> {
+        let says = before.iter().any(|finalizer| finalizer == ORPHAN || finalizer == FOREGROUND);
+        let usual = self.resource.strategy.orphans_by_default() && !says;
+        finalizers_after(before, asked.or(usual.then_some(Propagation::Orphan)))
+    }
+
+    /// Conflicts of deletions name the kind, all others the resource.
+    pub fn check_preconditions(
+        &self,
+        entry: &ObjectEntry,
+        name: &str,
+        options: &DeleteOptions,
+    ) -> Result<(), Status> {
+        let kind: GroupResource<'_> = self.resource.group_kind();
+        let uid = &entry.object.metadata.uid;
+        if let Some(wanted) = options.uid.as_ref().filter(|wanted| *wanted != uid) {
+            let why = format!(
+                "the UID in the precondition ({wanted}) does not match the UID in record ({uid}). \
+                 The object might have been deleted and then recreated"
+            );
+            return Err(Status::conflict(kind, name, &why));
+        }
+        let version = entry.modified.to_string();
+        if let Some(wanted) = options.resource_version.as_ref().filter(|wanted| **wanted != version)
+        {
+            let why = format!(
+                "the ResourceVersion in the precondition ({wanted}) does not match the \
+                 ResourceVersion in record ({version}). The object might have been modified"
+            );
+            return Err(Status::conflict(kind, name, &why));
+        }
+        Ok(())
+    }
+}
+
+/// The finalizers once it was said what becomes of dependents.
+fn finalizers_after(mut finalizers: Vec<String>, propagation: Option<Propagation>) -> Vec<String> {
+    let Some(propagation) = propagation else { return finalizers };
+    finalizers.retain(|finalizer| finalizer != ORPHAN && finalizer != FOREGROUND);
+    match propagation {
+        Propagation::Background => {}
+        Propagation::Foreground => finalizers.push(FOREGROUND.to_owned()),
+        Propagation::Orphan => finalizers.push(ORPHAN.to_owned()),
+    }
+    finalizers
+}

@@ -1,0 +1,100 @@
+//! managedFields.
+
+use std::sync::Arc;
+
+use api::schema::TypeDef;
+use patch::fieldset::FieldSet;
+use patch::managed::{Endpoint, OneVersion, Versions, Writer};
+use serde_json::{Value, json};
+
+use super::{Conversions, WriteContext};
+use crate::objects::metadata;
+use crate::resources::{GroupVersionKind, Resource, Resources};
+use codec::protobuf::known;
+
+impl WriteContext<'_> {
+    /// The object with its managed fields as the write leaves them.
+    pub fn track_fields(&self, live: Option<&Value>, mut object: Value) -> Value {
+        // Of documents kube-apiserver does not see that nothing is sent.
+        let resets = self.resource.is_typed()
+            && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
+        self.resource.drop_empty(&mut object);
+        if resets {
+            metadata::set(&mut object, "managedFields", json!([]));
+        }
+        self.with_endpoint(|endpoint, writer| {
+            patch::managed::update(endpoint, live, object, writer)
+        })
+    }
+
+    /// Calls with what managed fields need to know about the place that is written to.
+    pub(crate) fn with_endpoint<T>(&self, f: impl FnOnce(&Endpoint<'_>, Writer<'_>) -> T) -> T {
+        let served = self.registry.catalog.peek();
+        let versions = ServedVersions {
+            resources: &served.resources,
+            written: self.resource,
+            conversions: &self.options.conversions,
+        };
+        let reset_fields = self.subresource.reset_fields(self.resource);
+        let endpoint = Endpoint {
+            group_version: self.resource.api_version(),
+            kind: &self.resource.kind.kind,
+            subresource: self.subresource.name,
+            reset_fields: &reset_fields,
+            versions: &versions,
+        };
+        let now = self.registry.clock.timestamp();
+        f(&endpoint, Writer { manager: &self.options.manager, now })
+    }
+}
+
+/// An object that is answered and never stored, with the managed fields of who sent it.
+pub fn track_fields_of_unstored(
+    kind: &GroupVersionKind,
+    subresource: &str,
+    object: Value,
+    writer: Writer<'_>,
+) -> Value {
+    let Some(type_def) = known::type_of(kind) else { return object };
+    let group_version = kind.group_version();
+    let versions = OneVersion { group_version: &group_version, type_def: &type_def };
+    let endpoint = Endpoint {
+        group_version: &group_version,
+        kind: &kind.kind,
+        subresource,
+        reset_fields: &FieldSet::default(),
+        versions: &versions,
+    };
+    patch::managed::update(&endpoint, None, object, writer)
+}
+
+/// The versions in which a resource is served, for managed fields.
+struct ServedVersions<'a> {
+    resources: &'a Resources,
+    written: &'a Resource,
+    conversions: &'a Conversions,
+}
+
+impl ServedVersions<'_> {
+    fn find(&self, group_version: &str) -> Option<&Arc<Resource>> {
+        self.resources.versions_of(self.written).find(|other| other.api_version() == group_version)
+    }
+}
+
+impl Versions for ServedVersions<'_> {
+    fn type_def(&self, group_version: &str) -> Option<&TypeDef> {
+        self.find(group_version).map(|resource| &**resource.type_def())
+    }
+
+    fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value> {
+        let (given, wanted) = (self.find(from)?, self.find(to)?);
+        if wanted.reviewed.is_some() {
+            return Some(self.conversions.get(object, &wanted.kind.kind, from, to));
+        }
+        Some(wanted.to_served(given.to_stored(object.clone())))
+    }
+
+    fn is_typed(&self) -> bool {
+        self.written.is_typed()
+    }
+}

@@ -1,0 +1,283 @@
+//! Create, update and delete, for clients and controllers alike. Errors are the Status that the
+//! client gets.
+
+mod apply;
+mod conversions;
+mod create;
+mod delete;
+mod managed_fields;
+mod names;
+mod preconditions;
+mod raw;
+mod reservations;
+#[cfg(test)]
+mod tests;
+mod update;
+
+use std::sync::Arc;
+
+use api::decode::Tree;
+use api::status::Status;
+use auth::User;
+use codec::json::levels;
+use codec::raw::RawTexts;
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+
+use crate::admission::{Attributes, Operation, Recorder};
+use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use crate::resources::Resource;
+use crate::{Registry, Subresource, conversion, errors};
+
+pub use conversions::Conversions;
+pub use delete::{Deleted, Deleter, Deletion};
+pub use managed_fields::track_fields_of_unstored;
+pub use names::{generated_start, random_suffix};
+pub use raw::RawJson;
+
+/// How deep an object may be, its managed fields included. It is read again, also inside of lists,
+/// Tables and reviews, by a reader that takes 127 levels.
+const LEVELS_MAX: usize = 120;
+
+/// Who writes.
+#[derive(Debug)]
+pub struct WriteOptions {
+    /// The field manager.
+    pub manager: String,
+    /// The user; `None` for the server itself.
+    pub user: Option<Arc<User>>,
+    /// Everything is done but for storing.
+    pub dry_run: bool,
+    /// Who is warned.
+    pub recorder: Option<Arc<dyn Recorder>>,
+    /// Webhooks and policies have already seen what is asked for.
+    pub is_admitted: bool,
+    /// How raw JSON is spelled.
+    pub raw_json: RawJson,
+    /// What a conversion webhook said for managedFields.
+    pub conversions: Conversions,
+}
+
+impl WriteOptions {
+    /// The server itself, under the name of a field manager.
+    pub fn internal(manager: &str) -> Self {
+        Self {
+            manager: manager.to_owned(),
+            user: None,
+            dry_run: false,
+            recorder: None,
+            is_admitted: false,
+            raw_json: RawJson::Stored,
+            conversions: Conversions::default(),
+        }
+    }
+}
+
+/// Where something is written, and who writes.
+pub struct WriteContext<'a> {
+    /// The registry.
+    pub registry: &'a Registry,
+    /// The resource, in the version of the request.
+    pub resource: &'a Arc<Resource>,
+    /// The store of its objects.
+    pub store: &'a Arc<ObjectStore>,
+    /// Empty for cluster-scoped resources.
+    pub namespace: &'a str,
+    /// The name in the URL; empty for a POST.
+    pub name: &'a str,
+    /// The subresource that is written.
+    pub subresource: Subresource,
+    /// Who writes, and how.
+    pub options: WriteOptions,
+}
+
+/// What a write would make of an object.
+pub struct UpdatedObject {
+    /// The object, decoded and with defaults.
+    pub object: Value,
+    /// Whether managedFields are already kept.
+    pub applied: bool,
+    /// The uid that the object must have, by the request.
+    pub uid: Option<String>,
+}
+
+/// What a write did.
+pub enum Written {
+    /// The object is stored so.
+    Stored(ObjectEntry),
+    /// It is not known how the object is stored, or nothing was; this is what it looks like.
+    Unstored(Box<Object>),
+}
+
+impl std::ops::Deref for Written {
+    type Target = Object;
+
+    fn deref(&self) -> &Object {
+        match self {
+            Self::Stored(entry) => &entry.object,
+            Self::Unstored(object) => object,
+        }
+    }
+}
+
+impl<'c> WriteContext<'c> {
+    /// A write of the server itself, as field manager `manager`.
+    #[must_use]
+    pub fn internal(
+        registry: &'c Registry,
+        store: &'c Arc<ObjectStore>,
+        manager: &str,
+        (namespace, name): (&'c str, &'c str),
+        subresource: Subresource,
+    ) -> Self {
+        let (resource, options) = (&store.resource, WriteOptions::internal(manager));
+        Self { registry, resource, store, namespace, name, subresource, options }
+    }
+
+    /// The write as admission sees it; `old` is the stored object.
+    fn attributes<'a>(&'a self, name: &'a str, old: Option<&'a Value>) -> Attributes<'a> {
+        let operation = if old.is_some() { Operation::Update } else { Operation::Create };
+        let name = if self.name.is_empty() { name } else { self.name };
+        Attributes {
+            subresource: self.subresource.name,
+            old,
+            user: self.options.user.as_deref(),
+            recorder: self.options.recorder.as_deref(),
+            dry_run: self.options.dry_run,
+            field_manager: Some(&self.options.manager),
+            is_admitted: self.options.is_admitted,
+            ..Attributes::new(self.registry, self.resource, operation, self.namespace, name)
+        }
+    }
+
+    fn warn(&self, object: &Value, old: Option<&Value>) {
+        let Some(record) = &self.options.recorder else { return };
+        if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
+            return;
+        }
+        let warnings = self.resource.strategy.warnings(object, old);
+        warnings.into_iter().for_each(|warning| record.warn(warning));
+    }
+
+    /// 403 about an object.
+    pub fn forbidden(&self, object: &Value, why: &str) -> Status {
+        Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
+    }
+
+    /// Sees to it that the object is in the namespace of the request.
+    fn place(&self, object: &mut Value) -> Result<(), Status> {
+        if self.namespace.is_empty() {
+            metadata::set(object, "namespace", Value::Null);
+            return Ok(());
+        }
+        match metadata::text(object, "namespace") {
+            "" => metadata::set(object, "namespace", json!(self.namespace)),
+            namespace if namespace == self.namespace => {}
+            _ => {
+                return Err(Status::bad_request(
+                    "the namespace of the provided object does not match the namespace sent on \
+                     the request",
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// The status is written through its subresource only.
+    fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
+        let kept = old.is_none() && self.resource.strategy.keeps_status_on_create();
+        if !self.resource.has_status || kept {
+            return;
+        }
+        let status = match old {
+            None => self.resource.zero().get("status").cloned(),
+            Some(old) => old.get("status").cloned(),
+        };
+        put_status(object, status);
+    }
+
+    async fn existing(&self, key: &str) -> Result<Option<ObjectEntry>, Status> {
+        let found = self.store.cache.get(key, Freshness::Consistent).await;
+        let found = found.map_err(|error| errors::read(&error))?;
+        let found = found.into_iter().collect();
+        Ok(conversion::as_served(self.registry, self.resource, found).await?.pop())
+    }
+
+    /// The stored object; `None` if there is none.
+    pub async fn live(&self) -> Result<Option<ObjectEntry>, Status> {
+        self.existing(&self.resource.key(self.namespace, self.name)).await
+    }
+
+    /// The object as it is stored. What another version keeps in annotations is the client's word,
+    /// and must be of the right type to become a member.
+    async fn stored(&self, object: Value) -> Result<Value, Status> {
+        let stored = conversion::as_stored(self.registry, self.resource, object).await?;
+        if levels(&stored) > LEVELS_MAX {
+            return Err(Status::bad_request(format!(
+                "exceeded max depth: the object has more than {LEVELS_MAX} levels, its managedFields included"
+            )));
+        }
+        if self.resource.is_stored_as_served() {
+            return Ok(stored);
+        }
+        let decoded =
+            self.store.resource.decode(Tree::from(stored)).map_err(Status::bad_request)?;
+        let mut stored = decoded.value;
+        self.store.resource.drop_empty(&mut stored);
+        self.store.resource.set_type_meta(&mut stored);
+        Ok(stored)
+    }
+
+    /// What was stored, as the version of the request has it.
+    async fn written(&self, entry: ObjectEntry) -> Result<Written, Status> {
+        let mut served =
+            conversion::as_served(self.registry, self.resource, vec![Arc::clone(&entry)]).await?;
+        Ok(Written::Stored(served.pop().unwrap_or(entry)))
+    }
+
+    fn unstored(&self, object: Value, raw: RawTexts) -> Written {
+        let stored = self.resource.to_stored(object);
+        Written::Unstored(Box::new(Object::with_raw(stored, None, self.resource.layout, raw)))
+    }
+
+    /// Decodes what a patch made and fills in defaults. Gives also what a strict reader refuses.
+    pub fn decode(&self, value: Value) -> Result<(Value, Vec<String>), String> {
+        let decoded = self.resource.decode(Tree::from(value))?;
+        let mut object = decoded.value;
+        self.resource.apply_defaults(&mut object);
+        if self.resource.is_typed() {
+            self.resource.set_type_meta(&mut object);
+        }
+        Ok((object, decoded.problems))
+    }
+}
+
+/// The object with that status, or with none.
+fn put_status(object: &mut Value, status: Option<Value>) {
+    match (status, object) {
+        (Some(status), object) => object["status"] = status,
+        (None, Value::Object(members)) => drop(members.shift_remove("status")),
+        (None, _) => {}
+    }
+}
+
+/// Why a changed object was not stored.
+enum StoreError {
+    /// Somebody else wrote meanwhile.
+    Conflict,
+    /// It must not be.
+    Rejected(Box<Status>),
+}
+
+impl From<Status> for StoreError {
+    fn from(status: Status) -> Self {
+        Self::Rejected(Box::new(status))
+    }
+}
+
+fn store_error(error: &storage::Error) -> StoreError {
+    match error {
+        storage::Error::Conflict(_) | storage::Error::KeyNotFound => StoreError::Conflict,
+        other => errors::storage(other).into(),
+    }
+}

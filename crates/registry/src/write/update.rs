@@ -1,0 +1,198 @@
+//! Objects that change.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::Status;
+use codec::raw::RawTexts;
+use patch::managed::keep_times_if_unchanged;
+use serde_json::{Value, json};
+use storage::Revision;
+
+use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
+use crate::admission::Mutated;
+use crate::objects::{ObjectEntry, metadata};
+use crate::{Registry, errors};
+
+/// How often a write that may overwrite anything is tried against others.
+const CONFLICT_TRIES: u32 = 100;
+
+impl WriteContext<'_> {
+    /// Changes the stored object to what `propose` makes of it. What somebody else wrote meanwhile
+    /// is read again; a proposal that names another resource version is then refused.
+    pub async fn update(
+        &self,
+        propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
+    ) -> Result<Written, Status> {
+        let key = self.resource.key(self.namespace, self.name);
+        for _ in 0..CONFLICT_TRIES {
+            let Some(existing) = self.existing(&key).await? else {
+                return Err(Status::not_found(self.resource.group_resource(), self.name));
+            };
+            let live = existing.object.value(self.resource);
+            let updated = self.converting(|| propose(&live)).await??;
+            match self.store_changed(&key, &existing, &live, updated).await {
+                Ok(written) => return Ok(written),
+                // If the client named a version, the next look at it refuses.
+                Err(StoreError::Conflict) => {}
+                Err(StoreError::Rejected(status)) => return Err(*status),
+            }
+        }
+        Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
+    }
+
+    pub(super) async fn store_changed(
+        &self,
+        key: &str,
+        existing: &ObjectEntry,
+        live: &Value,
+        updated: UpdatedObject,
+    ) -> Result<Written, StoreError> {
+        let UpdatedObject { mut object, applied, uid } = updated;
+        self.check_uid(live, uid.as_deref())?;
+        self.check_version(&object, existing.modified)?;
+        let mut raw = self.raw_texts(&mut object, Some(&existing.object));
+        let noted_as_asked = self.subresource.tracks_fields_as_sent();
+        if !applied && noted_as_asked {
+            self.update_managed_fields(&mut object, live).await;
+        }
+        self.prepare_update(&mut object, live)?;
+        if !applied && !noted_as_asked {
+            self.update_managed_fields(&mut object, live).await;
+        }
+        if self.subresource.is_none() {
+            self.resource.drop_empty(&mut object);
+        }
+        let Registry { admission, hooks, .. } = self.registry;
+        let request = self.attributes(self.name, Some(live));
+        if admission.mutate(&request, &mut object).await? == Mutated::Changed {
+            raw = raw.compacted();
+            self.prepare_update(&mut object, live)?;
+        }
+        if self.subresource.is_none() {
+            self.resource.strategy.prepare_update(&mut object, live);
+        }
+        hooks.prepare(self, &mut object, Some(live))?;
+        admission.restrict(&request, &object)?;
+        self.count_generation(&mut object, live);
+        let strategy = &self.resource.strategy;
+        let context = self.registry.validation();
+        raw.keep_to(&object);
+        let changed_raw = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
+        self.count_raw_change(&changed_raw, &mut object, live);
+        let mut errors = match self.subresource.name {
+            "" => strategy.validate_update(&object, live, context),
+            "status" => strategy.validate_status_update(&object, live, context),
+            subresource => strategy.validate_part_update(subresource, &object, live, context),
+        };
+        raw::check(&changed_raw, &object, &raw, &mut errors);
+        errors::invalid_object(self.resource, &object, self.name, &errors)?;
+        hooks.validate(self, &object, Some(live))?;
+        self.warn(&object, Some(live));
+        metadata::set_resource_version(&mut object, existing.modified.0);
+        admission.validate(&request, &object).await?;
+        self.resource.drop_empty(&mut object);
+        // Nothing is stored of what once led to an object.
+        metadata::set(&mut object, "selfLink", Value::Null);
+
+        keep_times_if_unchanged(live, &mut object);
+        if self.may_go(&object) {
+            return self.remove(key, existing.modified, object, raw).await;
+        }
+        if changed_raw.is_empty() && object == *live && !self.is_of_former_version(key) {
+            return Ok(Written::Stored(Arc::clone(existing)));
+        }
+        if self.options.dry_run {
+            self.reserve(&request, &mut object).await?.cancel().await;
+            return Ok(self.unstored(object, raw));
+        }
+        let mut stored = self.stored(object).await?;
+        let reserved = self.reserve(&request, &mut stored).await?;
+        let updated = self.store.update(key, &stored, raw, existing.modified).await;
+        reserved.finish(updated.is_ok()).await;
+        Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
+    }
+
+    /// Writing such an object as it is, is how it is brought into the version that is stored now.
+    fn is_of_former_version(&self, key: &str) -> bool {
+        self.store.cache.peek(key).is_some_and(|entry| entry.object.is_of_former_version)
+    }
+
+    async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
+        let keep = || self.track_fields(Some(live), object.clone());
+        // An update does not fail for its books.
+        let mut kept = self.converting(keep).await.unwrap_or_else(|_| keep());
+        metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
+    }
+
+    /// Whether the object is to be deleted and nothing holds it any more.
+    pub(super) fn may_go(&self, object: &Value) -> bool {
+        let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
+        metadata::is_being_deleted(object)
+            && metadata::finalizers(object).is_empty()
+            && grace == 0
+            && !self.resource.strategy.holds(object)
+    }
+
+    /// The last finalizer is gone: the update deletes the object and answers with it as it was.
+    pub(super) async fn remove(
+        &self,
+        key: &str,
+        expected: Revision,
+        object: Value,
+        raw: RawTexts,
+    ) -> Result<Written, StoreError> {
+        if !self.options.dry_run {
+            let removed = self.store.delete(key, expected).await;
+            removed.map_err(|error| store_error(&error))?;
+            self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+        }
+        Ok(self.unstored(object, raw))
+    }
+
+    pub(super) fn prepare_update(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
+        self.place(object)?;
+        if !self.subresource.is_none() {
+            let also = self.subresource.metadata(self.resource);
+            *object = self.subresource.put(object, live, also);
+            let now = self.registry.clock.timestamp().to_string();
+            self.resource.strategy.prepare_part_update(self.subresource.name, object, live, &now);
+            return Ok(());
+        }
+        self.reset_status(object, Some(live));
+        let old = &live["metadata"];
+        metadata::set(object, "generation", old["generation"].clone());
+        for member in ["creationTimestamp", "deletionTimestamp"] {
+            if !old[member].is_null() {
+                metadata::set(object, member, old[member].clone());
+            }
+        }
+        for member in ["uid", "deletionGracePeriodSeconds"] {
+            if object["metadata"][member].is_null() {
+                metadata::set(object, member, old[member].clone());
+            }
+        }
+        Ok(())
+    }
+
+    /// The generation counts changes of everything but metadata and status.
+    pub(super) fn count_generation(&self, object: &mut Value, live: &Value) {
+        if self.subresource.is_status() || !self.resource.strategy.has_generation() {
+            return;
+        }
+        let mut desired = object.clone();
+        self.resource.drop_empty(&mut desired);
+        let has_status = self.resource.has_status;
+        if desired_state(&desired, has_status) != desired_state(live, has_status) {
+            let generation = live["metadata"]["generation"].as_i64().unwrap_or(0);
+            metadata::set(object, "generation", json!(generation + 1));
+        }
+    }
+}
+
+/// What users ask for: all members but metadata, and the status where it is a part of its own.
+pub(super) fn desired_state(object: &Value, has_status: bool) -> BTreeMap<&str, &Value> {
+    let members = object.as_object().into_iter().flatten();
+    let members = members.map(|(name, value)| (name.as_str(), value));
+    members.filter(|(name, _)| *name != "metadata" && !(has_status && *name == "status")).collect()
+}
