@@ -1,5 +1,5 @@
-//! What is served at the moment. Definitions of custom resources change it while requests run: it is
-//! swapped as a whole, so that a request waits for nobody and never sees half of a change.
+//! The resources that are currently served. CRDs change them while requests run, so the catalog is
+//! swapped atomically: a request never blocks and never sees a partial change.
 
 use std::sync::Arc;
 
@@ -14,14 +14,14 @@ use serde_json::Value;
 /// The groups whose objects, such as TokenReview, get a response and are never stored.
 pub const REVIEW_GROUPS: [&str; 2] = ["authentication.k8s.io", "authorization.k8s.io"];
 
-/// What is served, with the objects and documents that belong to it.
+/// A snapshot of the served resources, with their objects and documents.
 #[derive(Debug)]
 pub struct Served {
-    /// The kinds.
+    /// The resources.
     pub resources: Resources,
     /// Their objects.
     pub stores: Stores,
-    /// What clients are told of them.
+    /// Their discovery and OpenAPI documents.
     pub documents: Documents,
 }
 
@@ -48,19 +48,19 @@ impl Served {
 /// A custom resource in all its versions.
 #[derive(Debug, Clone)]
 pub struct CustomResource {
-    /// The version that objects are stored in, served or not. As long as it is the same, so are the
-    /// cache and the watches on it.
+    /// The storage version, served or not. The cache and its watches last as long as this `Arc`
+    /// stays the same.
     pub stored: Arc<Resource>,
     /// The versions that are served.
     pub served: Vec<Arc<Resource>>,
 }
 
-/// Keeps what is served.
+/// Holds the current [`Served`] snapshot.
 #[derive(Debug)]
 pub struct Catalog {
     current: ArcSwap<Served>,
     built_in: Resources,
-    /// The stores of the built-in kinds, which stay.
+    /// The stores of the built-in kinds, which never change.
     kept: Stores,
     opener: StoreOpener,
     about: Arc<AboutServer>,
@@ -71,7 +71,7 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// Those of the backend.
+    /// Backend errors.
     pub async fn open(
         backend: &Arc<dyn Backend>,
         built_in: Resources,
@@ -88,19 +88,19 @@ impl Catalog {
         Ok(Self { current, built_in, kept: stores, opener, about })
     }
 
-    /// What is served now, for a moment's look.
+    /// The current snapshot, for a short borrow.
     pub fn peek(&self) -> Guard<Arc<Served>> {
         self.current.load()
     }
 
-    /// What is served now, to be kept.
+    /// The current snapshot, to keep.
     #[must_use]
     pub fn now(&self) -> Arc<Served> {
         self.current.load_full()
     }
 
-    /// Whether custom resources have the paths of built-in ones, or are stored where those are; they
-    /// are not served then.
+    /// Whether a custom resource collides with the URL or storage prefix of a built-in one. If so,
+    /// it is not served.
     #[must_use]
     pub fn is_built_in(&self, custom: &Resource) -> bool {
         let (group, plural) = (&custom.kind.group, &custom.described.plural);
@@ -109,11 +109,11 @@ impl Catalog {
             || REVIEW_GROUPS.contains(&group.as_str())
     }
 
-    /// Serves the built-in kinds and these. Only one task may do so.
+    /// Serves the built-in kinds and `custom`. Only one task may call this.
     ///
     /// # Errors
     ///
-    /// Those of the backend; nothing has changed then.
+    /// Backend errors, which leave the catalog unchanged.
     pub async fn serve(&self, custom: &[CustomResource]) -> Result<(), Error> {
         let before = self.now();
         let mut stores = self.kept.clone();
@@ -131,7 +131,7 @@ impl Catalog {
         Ok(())
     }
 
-    /// Watches of what is served otherwise now, or no more, end when they have sent what came before.
+    /// Ends the watches on replaced or removed stores, after their pending events.
     fn end_watches(&self, before: &Served) {
         let now = self.peek();
         let kept = |store: &Arc<ObjectStore>| {
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_is_stored_is_there_when_its_kind_is_served() {
+    async fn stored_objects_appear_when_their_crd_is_served() {
         let catalog = catalog().await;
         let custom = Compiled::new(&definition()).unwrap().serve(false);
         assert!(store(&catalog, &custom).is_none());
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_cache_stays_with_its_schema_and_its_watches_with_the_cache() {
+    async fn cache_and_watches_last_until_the_crd_is_recompiled() {
         let catalog = catalog().await;
         let compiled = Compiled::new(&definition()).unwrap();
         catalog.serve(&[compiled.serve(false)]).await.unwrap();
@@ -200,9 +200,9 @@ mod tests {
         assert!(Arc::ptr_eq(&store(&catalog, &compiled.serve(true)).unwrap(), &first));
         assert!(watch.events.try_recv().is_err() && !watch.events.is_closed());
 
-        let anew = Compiled::new(&definition()).unwrap().serve(false);
-        catalog.serve(std::slice::from_ref(&anew)).await.unwrap();
-        assert!(!Arc::ptr_eq(&store(&catalog, &anew).unwrap(), &first));
+        let recompiled = Compiled::new(&definition()).unwrap().serve(false);
+        catalog.serve(std::slice::from_ref(&recompiled)).await.unwrap();
+        assert!(!Arc::ptr_eq(&store(&catalog, &recompiled).unwrap(), &first));
         assert!(watch.events.recv().await.is_none(), "the watch ends");
     }
 }

@@ -1,5 +1,5 @@
-//! Objects in the version of a request, where that takes asking a webhook. What converts by itself
-//! does so when it is read.
+//! Conversion to and from the request's version through a CRD's conversion webhook. Other
+//! conversions happen when the object is read.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::Registry;
 use crate::objects::{Object, ObjectEntry};
 use crate::resources::Resource;
 
-/// Stored objects as the version of the resource has them.
+/// Converts stored objects to the version of `resource`.
 pub async fn as_served(
     registry: &Registry,
     resource: &Resource,
@@ -31,7 +31,7 @@ pub async fn as_served(
     Ok(converted.collect())
 }
 
-/// One stored object as the version of the resource has it.
+/// Converts one stored object to the version of `resource`.
 pub async fn one_as_served(
     registry: &Registry,
     resource: &Resource,
@@ -45,7 +45,7 @@ pub async fn one_as_served(
     Ok(Box::new(Object::unstored(value, resource.layout)))
 }
 
-/// A change of a stored object as the version of the resource has it.
+/// Converts a watch event to the version of `resource`.
 pub async fn event_as_served(
     registry: &Registry,
     resource: &Resource,
@@ -60,7 +60,7 @@ pub async fn event_as_served(
     Ok(Arc::new(Event { kind: event.kind, current, previous: both.next() }))
 }
 
-/// An object of the version of the resource as it is stored.
+/// Converts an object from the version of `resource` to the storage version.
 pub(crate) async fn as_stored(
     registry: &Registry,
     resource: &Resource,

@@ -1,4 +1,4 @@
-//! What goes wrong in storage, validation and patching, as Statuses.
+//! Maps storage, validation and patch errors to Statuses.
 
 use api::status::{Cause, Details, GroupResource, Reason, Status};
 use patch::PatchError;
@@ -22,14 +22,14 @@ pub fn read(error: &ReadError) -> Status {
     }
 }
 
-/// A failure of the store that is nobody's fault.
+/// A storage error.
 pub fn storage(error: &storage::Error) -> Status {
     match error {
         storage::Error::TooLarge { limit_bytes } => {
             Status::request_entity_too_large(&format!("limit is {limit_bytes}"))
         }
-        // What kube-apiserver answers when etcd is out of space. Without `Retry-After`: clients back
-        // off as from any failed write, and tools that look for the text find it.
+        // kube-apiserver's response when etcd is out of space, so that tools can match the text. It
+        // has no `Retry-After`: clients back off as from any failed write.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
         storage::Error::ReadOnly(_) | storage::Error::Closed => {
             Status::service_unavailable(error.to_string())
@@ -38,17 +38,17 @@ pub fn storage(error: &storage::Error) -> Status {
     }
 }
 
-/// What is wrong with an object of a kind.
+/// The 422 for an object's validation errors, if there are any.
 pub fn invalid(resource: &Resource, name: &str, errors: &ErrorList) -> Result<(), Status> {
     let mut kind = resource.group_kind();
-    // Inside kube-apiserver events are those of the core group, whoever asks.
+    // kube-apiserver reports Events under the core group, whichever group was requested.
     if (kind.group, kind.resource) == ("events.k8s.io", "Event") {
         kind.group = "";
     }
     invalid_as(kind, name, errors)
 }
 
-/// The same of an object that is written. Documents are told what they say that they are.
+/// Like [`invalid`], but reports a custom resource under the group and kind that it claims.
 pub(crate) fn invalid_object(
     resource: &Resource,
     object: &Value,
@@ -58,7 +58,7 @@ pub(crate) fn invalid_object(
     if resource.is_typed() {
         return invalid(resource, name, errors);
     }
-    let text = |member: &str| object[member].as_str().unwrap_or_default();
+    let text = |field: &str| object[field].as_str().unwrap_or_default();
     let (group, _) = text("apiVersion").split_once('/').unwrap_or_default();
     invalid_as(GroupResource { group, resource: text("kind") }, name, errors)
 }
@@ -82,7 +82,7 @@ pub fn patch(error: PatchError) -> Status {
     }
 }
 
-/// An apply that cannot be done.
+/// A failed server-side apply.
 pub fn apply(error: ApplyError) -> Status {
     match error {
         ApplyError::BadRequest(text) => Status::bad_request(text),
@@ -100,6 +100,6 @@ pub fn apply(error: ApplyError) -> Status {
     }
 }
 
-/// The message of a write that met another state than it expected.
+/// The message of a resourceVersion conflict.
 pub const MODIFIED: &str =
     "the object has been modified; please apply your changes to the latest version and try again";

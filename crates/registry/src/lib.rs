@@ -1,8 +1,8 @@
 //! The resources that are served, their stored objects, and create, update and delete. No HTTP.
 //!
-//! Start at [`write`](mod@write): every write goes through it, whether a client or a controller
-//! asks. It names no kind and no plugin. What is particular about a kind is in its
-//! [`resources::Strategy`] and its [`hooks`]; plugins implement [`admission::Plugin`].
+//! Start at [`write`](mod@write): every write of a client or a controller goes through it. It names
+//! no kind and no plugin. Kind-specific code is in a [`resources::Strategy`] and in [`hooks`];
+//! plugins implement [`admission::Plugin`].
 
 pub mod admission;
 pub mod blocking;
@@ -52,7 +52,7 @@ pub struct Registry {
 }
 
 impl Registry {
-    /// What is served now.
+    /// The current snapshot of the catalog.
     #[must_use]
     pub fn served(&self) -> Arc<Served> {
         self.catalog.now()

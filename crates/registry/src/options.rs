@@ -8,63 +8,63 @@ use validation::field::{Error, ErrorList, Path};
 
 const DRY_RUN_ALL: &str = "All";
 
-/// How finalizers change when deletion is asked for.
+/// The `propagationPolicy` of a deletion.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize)]
 pub enum Propagation {
-    /// Dependents go afterwards.
+    /// Dependents are deleted after the owner.
     Background,
-    /// Dependents go first.
+    /// Dependents are deleted first.
     Foreground,
-    /// Dependents stay.
+    /// Dependents are kept.
     Orphan,
 }
 
 /// The options of a deletion.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct DeleteOptions {
-    /// Everything is done but for deleting.
+    /// Runs every step but deletes nothing.
     pub dry_run: bool,
     /// The uid that the object must have.
     pub uid: Option<String>,
     /// The resource version that the object must have.
     pub resource_version: Option<String>,
-    /// What becomes of dependents, if it was said.
+    /// The propagation policy, if given.
     pub propagation: Option<Propagation>,
-    /// How many seconds the object may take to end, if it was said.
+    /// The grace period, if given.
     pub grace_period_seconds: Option<i64>,
-    /// Only an object that cannot be read is to go.
+    /// `ignoreStoreReadErrorWithClusterBreakingPotential`: delete only an undecodable object.
     pub only_unreadable: bool,
-    /// Whether dependents are to stay, if it was said in the older way.
+    /// The deprecated `orphanDependents`, if given.
     pub orphans_asked: Option<bool>,
 }
 
 impl DeleteOptions {
-    /// The options that stand in a body; `null` stands for none.
+    /// Parses the options in a request body; `null` gives the defaults.
     ///
     /// # Errors
     ///
-    /// 400 for what are no options, and those of [`Self::check`].
+    /// 400 if the body is not DeleteOptions, and those of [`Self::check`].
     pub fn read(value: Value) -> Result<Self, Status> {
-        let asked = Option::<meta::DeleteOptions>::deserialize(value)
+        let options = Option::<meta::DeleteOptions>::deserialize(value)
             .map_err(|error| Status::bad_request(error.to_string()))?;
-        Self::check(asked.unwrap_or_default())
+        Self::check(options.unwrap_or_default())
     }
 
-    /// The options, if they make sense.
+    /// Validates the options.
     ///
     /// # Errors
     ///
-    /// 422 about the options.
-    pub fn check(asked: meta::DeleteOptions) -> Result<Self, Status> {
+    /// 422 for invalid options.
+    pub fn check(options: meta::DeleteOptions) -> Result<Self, Status> {
         let mut errors = ErrorList::default();
         let path = Path::new("propagationPolicy");
-        let policy = asked.propagation_policy.as_deref();
-        if let (Some(policy), Some(_)) = (policy, asked.orphan_dependents) {
+        let policy = options.propagation_policy.as_deref();
+        if let (Some(policy), Some(_)) = (policy, options.orphan_dependents) {
             let detail = "orphanDependents and deletionPropagation cannot be both set";
             errors.push(Error::invalid(&path, validation::field::Shown::json(&policy), detail));
         }
         let propagation = match policy {
-            None => asked
+            None => options
                 .orphan_dependents
                 .map(|orphan| if orphan { Propagation::Orphan } else { Propagation::Background }),
             Some("Background") => Some(Propagation::Background),
@@ -79,55 +79,55 @@ impl DeleteOptions {
                 None
             }
         };
-        let dry_run: Vec<&str> = asked.dry_run.iter().map(String::as_str).collect();
+        let dry_run: Vec<&str> = options.dry_run.iter().map(String::as_str).collect();
         errors.extend(wrong_dry_run(&dry_run));
-        errors.extend(wrong_company(&asked));
+        errors.extend(unsafe_delete_conflicts(&options));
         invalid("DeleteOptions", &errors)?;
-        let preconditions = asked.preconditions.unwrap_or_default();
+        let preconditions = options.preconditions.unwrap_or_default();
         Ok(Self {
-            dry_run: !asked.dry_run.is_empty(),
+            dry_run: !options.dry_run.is_empty(),
             uid: preconditions.uid,
             resource_version: preconditions.resource_version,
             propagation,
-            grace_period_seconds: asked.grace_period_seconds,
-            only_unreadable: asked.ignore_store_read_error_with_cluster_breaking_potential
+            grace_period_seconds: options.grace_period_seconds,
+            only_unreadable: options.ignore_store_read_error_with_cluster_breaking_potential
                 == Some(true),
-            orphans_asked: asked.orphan_dependents,
+            orphans_asked: options.orphan_dependents,
         })
     }
 
-    /// The options of a deletion of many.
+    /// Validates the options for a deletecollection.
     ///
     /// # Errors
     ///
-    /// 422 for what must be asked for one by one.
+    /// 422 for an option that only single deletions allow.
     pub fn for_many(self) -> Result<Self, Status> {
-        let refusal = "is not allowed with DELETECOLLECTION, try again after removing the option";
-        let error = self.only_unreadable.then(|| of_unreadable(refusal));
+        let why = "is not allowed with DELETECOLLECTION, try again after removing the option";
+        let error = self.only_unreadable.then(|| unsafe_delete_error(why));
         invalid("DeleteOptions", &error.into_iter().collect())?;
         Ok(self)
     }
 }
 
-fn of_unreadable(why: &str) -> Error {
+fn unsafe_delete_error(why: &str) -> Error {
     let path = Path::new("ignoreStoreReadErrorWithClusterBreakingPotential");
     Error::invalid(&path, validation::field::Shown::json(&true), why)
 }
 
-/// What cannot be asked of an object that nobody can read.
-fn wrong_company(asked: &meta::DeleteOptions) -> Vec<Error> {
-    if asked.ignore_store_read_error_with_cluster_breaking_potential != Some(true) {
+/// Errors for options that conflict with the deletion of an undecodable object.
+fn unsafe_delete_conflicts(options: &meta::DeleteOptions) -> Vec<Error> {
+    if options.ignore_store_read_error_with_cluster_breaking_potential != Some(true) {
         return Vec::new();
     }
     let given = [
-        ("propagationPolicy", asked.propagation_policy.is_some()),
-        ("orphanDependents", asked.orphan_dependents.is_some()),
-        ("gracePeriodSeconds", asked.grace_period_seconds.is_some()),
-        ("preconditions", asked.preconditions.is_some()),
+        ("propagationPolicy", options.propagation_policy.is_some()),
+        ("orphanDependents", options.orphan_dependents.is_some()),
+        ("gracePeriodSeconds", options.grace_period_seconds.is_some()),
+        ("preconditions", options.preconditions.is_some()),
     ];
-    let company = given.into_iter().filter(|(_, is_given)| *is_given);
-    company
-        .map(|(name, _)| of_unreadable(&format!("cannot be set together with .{name}")))
+    let conflicts = given.into_iter().filter(|(_, is_given)| *is_given);
+    conflicts
+        .map(|(name, _)| unsafe_delete_error(&format!("cannot be set together with .{name}")))
         .collect()
 }
 
@@ -135,8 +135,8 @@ fn wrong_company(asked: &meta::DeleteOptions) -> Vec<Error> {
 pub fn wrong_dry_run(values: &[&str]) -> Option<Error> {
     let wrong = values.iter().any(|value| *value != DRY_RUN_ALL);
     wrong.then(|| {
-        let shown = validation::field::Shown::json(&values);
-        Error::not_supported(&Path::new("dryRun"), shown, &[DRY_RUN_ALL])
+        let bad_value = validation::field::Shown::json(&values);
+        Error::not_supported(&Path::new("dryRun"), bad_value, &[DRY_RUN_ALL])
     })
 }
 

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 /// Every version.
 const ALL: &str = "api/all";
 
-/// What was said about API versions.
+/// The parsed `--runtime-config`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RuntimeConfig {
-    said: BTreeMap<String, bool>,
+    enabled: BTreeMap<String, bool>,
 }
 
 impl RuntimeConfig {
@@ -17,26 +17,26 @@ impl RuntimeConfig {
     ///
     /// # Errors
     ///
-    /// kube-apiserver's texts, all of them.
+    /// All errors, in kube-apiserver's wording.
     pub fn parse<'a>(items: impl IntoIterator<Item = &'a str>) -> Result<Self, Vec<String>> {
-        let mut said = BTreeMap::new();
+        let mut enabled = BTreeMap::new();
         let mut errors = Vec::new();
         for item in items {
             let (key, value) = item.split_once('=').unwrap_or((item, ""));
             let (key, value) = (key.trim(), value.trim());
             match api::strconv::parse_bool(if value.is_empty() { "true" } else { value }) {
-                Ok(value) => drop(said.insert(key.to_owned(), value)),
+                Ok(value) => drop(enabled.insert(key.to_owned(), value)),
                 Err(why) => errors.push(format!("invalid value of {key}: {value}, err: {why}")),
             }
         }
-        if said.len() == 1 && said.get(ALL) == Some(&false) {
+        if enabled.len() == 1 && enabled.get(ALL) == Some(&false) {
             errors.push(format!("invalid key with only {ALL}=false"));
         }
-        if errors.is_empty() { Ok(Self { said }) } else { Err(errors) }
+        if errors.is_empty() { Ok(Self { enabled }) } else { Err(errors) }
     }
 
-    /// Whether a version of a group is served; `default` is for versions that nothing was said
-    /// about. What is said of a version wins over its stage, and that over everything.
+    /// Whether a group version is served, or `default` if no key matches. A version's key overrides
+    /// its stage's, which overrides `api/all`.
     #[must_use]
     pub fn serves(&self, group: &str, version: &str, default: bool) -> bool {
         let group = if group.is_empty() { "api" } else { group };
@@ -46,7 +46,7 @@ impl RuntimeConfig {
             _ => "api/ga",
         };
         let keys = [format!("{group}/{version}"), stage.to_owned(), ALL.to_owned()];
-        keys.iter().find_map(|key| self.said.get(key).copied()).unwrap_or(default)
+        keys.iter().find_map(|key| self.enabled.get(key).copied()).unwrap_or(default)
     }
 }
 
@@ -57,26 +57,26 @@ mod tests {
     const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io";
 
     #[test]
-    fn what_is_said_of_a_version_wins_over_its_stage_and_that_over_all() {
-        let said = |items: &[&str], version| {
+    fn version_overrides_stage_which_overrides_all() {
+        let serves = |items: &[&str], version| {
             let config = RuntimeConfig::parse(items.iter().copied()).unwrap();
             config.serves(FLOW_CONTROL, version, version == "v1")
         };
         let v1beta3 = "flowcontrol.apiserver.k8s.io/v1beta3";
-        assert!(said(&[], "v1") && !said(&[], "v1beta3"));
-        assert!(said(&[v1beta3], "v1beta3"));
-        assert!(said(&[&format!("{v1beta3}=true")], "v1beta3"));
-        assert!(!said(&[&format!("{v1beta3}=true")], "v1beta2"));
-        assert!(said(&["api/beta=true"], "v1beta2"));
-        assert!(!said(&["api/beta=true", "api/all=false"], "v1"));
-        assert!(said(&["api/beta=true", "api/all=false"], "v1beta2"));
-        assert!(!said(&["api/all=true", &format!("{v1beta3}=false")], "v1beta3"));
+        assert!(serves(&[], "v1") && !serves(&[], "v1beta3"));
+        assert!(serves(&[v1beta3], "v1beta3"));
+        assert!(serves(&[&format!("{v1beta3}=true")], "v1beta3"));
+        assert!(!serves(&[&format!("{v1beta3}=true")], "v1beta2"));
+        assert!(serves(&["api/beta=true"], "v1beta2"));
+        assert!(!serves(&["api/beta=true", "api/all=false"], "v1"));
+        assert!(serves(&["api/beta=true", "api/all=false"], "v1beta2"));
+        assert!(!serves(&["api/all=true", &format!("{v1beta3}=false")], "v1beta3"));
         let core = RuntimeConfig::parse(["api/v1=false", "api/all=true"]).unwrap();
         assert!(!core.serves("", "v1", true));
     }
 
     #[test]
-    fn errors_are_kube_apiservers() {
+    fn errors_match_kube_apiserver() {
         assert_eq!(
             RuntimeConfig::parse(["batch/v1=maybe"]).unwrap_err(),
             ["invalid value of batch/v1: maybe, err: strconv.ParseBool: parsing \"maybe\": \

@@ -1,5 +1,5 @@
-//! Where services are. Nothing here carries what is sent to a service's own address to those behind it:
-//! who is known to be behind it is addressed directly.
+//! Resolves a Service to an address. There is no kube-proxy to forward a ClusterIP, so a ready
+//! endpoint is preferred and dialed directly.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -22,12 +22,12 @@ impl Services for Catalog {
         }
         let mut slices = slices(&served, namespace, name);
         slices.extend(served.object("", "endpoints", namespace, name));
-        let behind = slices.iter().find_map(|slice| behind(slice, port_name));
+        let ready_address = slices.iter().find_map(|slice| ready_address(slice, port_name));
         let own = || {
             let address = service["spec"]["clusterIP"].as_str()?.parse().ok()?;
             Some(SocketAddr::new(address, port))
         };
-        let address = behind.or_else(own);
+        let address = ready_address.or_else(own);
         let address = address.map(|address| address.to_string());
         address.ok_or_else(|| format!("no endpoints available for service {name:?}"))
     }
@@ -47,19 +47,19 @@ pub fn slices(served: &Served, namespace: &str, name: &str) -> Vec<Value> {
     of_service.map(|slice| slice.object.value(&store.resource)).collect()
 }
 
-/// What a port of a service is called; its only port may have no name.
+/// The name of a Service port. A Service's only port may be unnamed.
 fn port_name(service: &Value, port: u16) -> Option<&str> {
     let mut ports = service["spec"]["ports"].as_array().into_iter().flatten();
     let found = ports.find(|known| known["port"] == port);
     match found {
         Some(found) => Some(found["name"].as_str().unwrap_or_default()),
-        // A name elsewhere has whatever ports it has.
+        // An ExternalName Service accepts any port.
         None => (service["spec"]["type"] == "ExternalName").then_some(""),
     }
 }
 
-/// The first address in an `EndpointSlice` or `Endpoints` that is ready.
-fn behind(slice: &Value, port_name: &str) -> Option<SocketAddr> {
+/// The first ready address in an `EndpointSlice` or `Endpoints`.
+fn ready_address(slice: &Value, port_name: &str) -> Option<SocketAddr> {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten()
     }
@@ -88,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_of_services_are_known_by_their_number() {
+    fn service_ports_are_found_by_number() {
         let service =
             json!({ "spec": { "ports": [{ "port": 443, "name": "https" }, { "port": 80 }] } });
         assert_eq!(port_name(&service, 443), Some("https"));
@@ -98,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_ready_behind_a_service_is_addressed() {
+    fn the_first_ready_endpoint_is_chosen() {
         let slice = json!({
             "ports": [{ "name": "http", "port": 80 }, { "name": "https", "port": 9443 }],
             "endpoints": [
@@ -106,13 +106,13 @@ mod tests {
                 { "addresses": ["10.1.0.2"], "conditions": { "ready": true } },
             ],
         });
-        assert_eq!(behind(&slice, "https"), Some("10.1.0.2:9443".parse().unwrap()));
-        assert_eq!(behind(&slice, "other"), None);
+        assert_eq!(ready_address(&slice, "https"), Some("10.1.0.2:9443".parse().unwrap()));
+        assert_eq!(ready_address(&slice, "other"), None);
         let endpoints = json!({ "subsets": [
             { "notReadyAddresses": [{ "ip": "10.1.0.1" }], "ports": [{ "port": 1 }] },
             { "addresses": [{ "ip": "fd00::1" }], "ports": [{ "port": 2 }] },
         ] });
-        assert_eq!(behind(&endpoints, ""), Some("[fd00::1]:2".parse().unwrap()));
-        assert_eq!(behind(&json!({}), ""), None);
+        assert_eq!(ready_address(&endpoints, ""), Some("[fd00::1]:2".parse().unwrap()));
+        assert_eq!(ready_address(&json!({}), ""), None);
     }
 }

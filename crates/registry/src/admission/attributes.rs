@@ -26,7 +26,7 @@ pub enum Operation {
 }
 
 impl Operation {
-    /// As rules and reviews write it.
+    /// The name used in admission rules and AdmissionReviews.
     pub fn name(self) -> &'static str {
         match self {
             Self::Create => "CREATE",

@@ -13,10 +13,10 @@ pub use self::attributes::{Attributes, Operation, Recorder};
 pub use self::chain::Chain;
 use crate::Registry;
 
-/// The result of a plugin or hook, which may have to wait for it. An error rejects the request.
+/// The future that a plugin or hook returns. An error rejects the request.
 pub type Admitting<'a, T = ()> = BoxFuture<'a, Result<T, Status>>;
 
-/// The points at which a write calls plugins, in order. Clients see the order in which error wins.
+/// The points at which a write calls plugins, in order. The order decides which error clients get.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
     /// [`Plugin::mutate`]
@@ -58,7 +58,7 @@ pub trait Plugin: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Runs last before the commit, and may hold something until it is over.
+    /// Runs last before the commit, and may hold a reservation until the write ends.
     fn reserve<'a>(
         &'a self,
         _request: &'a Attributes<'a>,
@@ -82,7 +82,7 @@ pub enum Mutated {
 pub struct Pass {
     /// Whether this is the reinvocation.
     pub is_second: bool,
-    /// Whatever the plugin left here in the first pass.
+    /// State that the plugin saved in the first pass.
     pub state: Option<Box<dyn Any + Send>>,
 }
 

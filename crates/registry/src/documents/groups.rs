@@ -9,8 +9,8 @@ use crate::catalog::REVIEW_GROUPS;
 use crate::resources::custom::version_order;
 use crate::resources::{GroupVersionKind, Resources};
 
-/// The groups that are served, in the order of discovery: built-in ones as they always stood, then
-/// those of custom resources by name.
+/// The served groups in discovery order: built-in ones in kube-apiserver's order, then those of
+/// CRDs by name.
 pub(super) fn groups(resources: &Resources) -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for resource in resources.iter() {
@@ -22,21 +22,20 @@ pub(super) fn groups(resources: &Resources) -> Vec<Group> {
     }
     add_unstored(&mut groups);
     let order = recorded::group_versions();
-    let place = |group: &str| order.iter().position(|v| v.group_version().group == group);
+    let position = |group: &str| order.iter().position(|v| v.group_version().group == group);
     for group in &mut groups {
-        if place(&group.name).is_none() {
+        if position(&group.name).is_none() {
             group.versions.sort_by_cached_key(|version| version_order(&version.name));
         }
     }
-    groups.sort_by_cached_key(|group| match place(&group.name) {
-        Some(place) => (place, String::new()),
+    groups.sort_by_cached_key(|group| match position(&group.name) {
+        Some(position) => (position, String::new()),
         None => (order.len(), group.name.clone()),
     });
     groups
 }
 
-/// ComponentStatuses and Bindings are stored nowhere either; they stand among the core kinds by their
-/// name.
+/// Adds ComponentStatuses and Bindings, which are not stored, and sorts the core resources by name.
 fn add_unstored(groups: &mut Vec<Group>) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
@@ -53,7 +52,7 @@ fn add_unstored(groups: &mut Vec<Group>) {
     }
 }
 
-/// What answers questions is stored nowhere, and offered all the same.
+/// The review resources, such as TokenReview: in discovery, but never stored.
 fn reviews() -> &'static [(GroupVersion, Described)] {
     static REVIEWS: LazyLock<Vec<(GroupVersion, Described)>> = LazyLock::new(|| {
         let recorded = recorded::group_versions().iter();

@@ -1,4 +1,4 @@
-//! The discovery and OpenAPI documents of what is served. Each is built when first requested.
+//! The discovery and OpenAPI documents of the served resources, each built on first request.
 
 mod groups;
 mod open_api;

@@ -21,7 +21,7 @@ use crate::resources::Resource;
 use crate::write::WriteContext;
 
 /// The steps that a resource adds to writes of its main resource. `old` is the stored object.
-pub trait Hook: Send + Sync {
+pub(crate) trait Hook: Send + Sync {
     /// Runs before validation.
     fn prepare(
         &self,
@@ -52,7 +52,7 @@ pub trait Hook: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
-    /// Runs when the object is gone from the store.
+    /// Runs after the object is removed from the store.
     fn after_delete<'a>(&'a self, _: &'a Registry, _object: &'a Value) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
@@ -126,7 +126,7 @@ impl Hooks {
     }
 }
 
-/// The user who writes, unless that is the server itself or a member of `system:masters`.
+/// The requesting user, unless that is the server itself or a member of `system:masters`.
 fn unprivileged_user<'a>(write: &'a WriteContext<'_>) -> Option<&'a User> {
     write.options.user.as_deref().filter(|user| !user.is_in("system:masters"))
 }

@@ -1,5 +1,5 @@
-//! Whoever has an admission policy read parameters must be allowed to read them: a policy can tell
-//! what it read in its messages.
+//! A user who gives an admission policy parameters must be allowed to read them, because a policy
+//! can leak them in its messages.
 
 use api::status::Status;
 use auth::User;
@@ -18,7 +18,7 @@ pub(super) const PLURALS: [&str; 4] = [
     "mutatingadmissionpolicies",
     "mutatingadmissionpolicybindings",
 ];
-/// Stands for every group, version, resource, namespace or name.
+/// The wildcard for a group, version, resource, namespace or name.
 const ANY: &str = "*";
 
 /// The resource of a `paramKind`.
@@ -51,15 +51,15 @@ impl Hook for PolicyParameters {
     ) -> Result<(), Status> {
         let Some(user) = unprivileged_user(write) else { return Ok(()) };
         let spec = &object["spec"];
-        let changed = |member: &str| live.is_none_or(|live| live["spec"][member] != spec[member]);
-        let (member, refusal) = if spec["paramKind"].is_object() && changed("paramKind") {
-            ("paramKind", refusal_of_kind(write, user, &spec["paramKind"]))
+        let changed = |field: &str| live.is_none_or(|live| live["spec"][field] != spec[field]);
+        let (field, rejection) = if spec["paramKind"].is_object() && changed("paramKind") {
+            ("paramKind", param_kind_rejection(write, user, &spec["paramKind"]))
         } else if spec["paramRef"].is_object() && (changed("paramRef") || changed("policyName")) {
-            ("paramRef", refusal_of_reference(write, user, spec))
+            ("paramRef", param_ref_rejection(write, user, spec))
         } else {
             return Ok(());
         };
-        let error = refusal.map(|why| Error::forbidden(&Path::new("spec").child(member), why));
+        let error = rejection.map(|why| Error::forbidden(&Path::new("spec").child(field), why));
         errors::invalid(
             write.resource,
             text(&object["metadata"], "name"),
@@ -68,31 +68,31 @@ impl Hook for PolicyParameters {
     }
 }
 
-fn refusal_of_kind(write: &WriteContext<'_>, user: &User, kind: &Value) -> Option<String> {
-    let may = write.registry.allows(user, "get", parameters(write, kind).target(ANY, ANY));
-    (!may).then(|| {
+fn param_kind_rejection(write: &WriteContext<'_>, user: &User, kind: &Value) -> Option<String> {
+    let is_allowed = write.registry.allows(user, "get", parameters(write, kind).target(ANY, ANY));
+    (!is_allowed).then(|| {
         format!(
             "user {} must have \"get\" permission on all objects of the referenced paramKind \
                  (kind={}, apiVersion={})",
-            shown(user),
+            format_user(user),
             text(kind, "kind"),
             text(kind, "apiVersion")
         )
     })
 }
 
-fn refusal_of_reference(write: &WriteContext<'_>, user: &User, binding: &Value) -> Option<String> {
+fn param_ref_rejection(write: &WriteContext<'_>, user: &User, binding: &Value) -> Option<String> {
     let policy_name = text(binding, "policyName");
     let policy = bound_policy(write, policy_name);
     let kind = policy.as_ref().map(|policy| &policy["spec"]["paramKind"]);
     let kind = kind.filter(|kind| kind.is_object());
     let parameters = kind.map_or(Parameters::UNKNOWN, |kind| parameters(write, kind));
-    let [namespace, name] = ["namespace", "name"].map(|member| text(&binding["paramRef"], member));
+    let [namespace, name] = ["namespace", "name"].map(|field| text(&binding["paramRef"], field));
     let verb = if name.is_empty() { "list" } else { "get" };
     if write.registry.allows(user, verb, parameters.target(namespace, name)) {
         return None;
     }
-    let lacks = format!("user {} does not have \"{verb}\" permission", shown(user));
+    let lacks = format!("user {} does not have \"{verb}\" permission", format_user(user));
     let unable = match (&policy, kind) {
         (None, _) => format!("get policy {policy_name}"),
         (_, Some(kind)) if parameters.plural.is_none() => {
@@ -106,7 +106,7 @@ fn refusal_of_reference(write: &WriteContext<'_>, user: &User, binding: &Value) 
     ))
 }
 
-/// The policy that a binding of this kind means by a name.
+/// The policy that a binding refers to by `name`.
 fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
     let plural = write.resource.described.plural.replace("policybindings", "policies");
     let found = write.registry.served().stores.peek(GROUP, &plural, "", name)?;
@@ -121,12 +121,12 @@ fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {
     Parameters { group, version, plural: resource.map(|found| found.described.plural.clone()) }
 }
 
-fn text<'v>(object: &'v Value, member: &str) -> &'v str {
-    object[member].as_str().unwrap_or_default()
+fn text<'v>(object: &'v Value, field: &str) -> &'v str {
+    object[field].as_str().unwrap_or_default()
 }
 
-/// A user as Go prints the struct.
-fn shown(User { name, uid, groups, extra }: &User) -> String {
+/// Formats a user as Go prints the struct.
+fn format_user(User { name, uid, groups, extra }: &User) -> String {
     let extra: Vec<_> =
         extra.iter().map(|(key, values)| format!("{key}:[{}]", values.join(" "))).collect();
     format!("&{{{name} {uid} [{}] map[{}]}}", groups.join(" "), extra.join(" "))

@@ -1,4 +1,4 @@
-//! Nobody can grant more than they may do themselves.
+//! RBAC escalation prevention: users can grant only permissions that they hold.
 
 use api::status::Status;
 use auth::User;
@@ -27,7 +27,7 @@ impl Hook for EscalationCheck {
         old: Option<&Value>,
     ) -> Result<(), Status> {
         let Some(user) = unprivileged_user(write) else { return Ok(()) };
-        if old.is_some_and(|old| only_concerns_garbage(old, object)) {
+        if old.is_some_and(|old| only_gc_fields_changed(old, object)) {
             return Ok(());
         }
         match write.resource.described.plural.as_str() {
@@ -43,12 +43,12 @@ fn check_role(
     live: Option<&Value>,
     role: &Value,
 ) -> Result<(), Status> {
-    // The name is that of the path, so that a right to one name creates nothing.
-    if may(write, user, "escalate", &write.resource.described.plural, write.name) {
+    // Uses the name in the URL, so a rule limited by `resourceNames` does not cover a POST.
+    if is_allowed(write, user, "escalate", &write.resource.described.plural, write.name) {
         return Ok(());
     }
     check_rules(write, user, &Role::deserialize(role).map_err(unreadable)?.rules, role)?;
-    // Selectors can pick any rule that there is, or will be.
+    // An aggregationRule can select any rule, present or future.
     let selects = |role: &Value| !role["aggregationRule"]["clusterRoleSelectors"][0].is_null();
     if (selects(role) || live.is_some_and(selects))
         && !has_every_right(&write.registry.authorizer.rules_for(user, ""))
@@ -65,7 +65,7 @@ fn check_binding(write: &WriteContext<'_>, user: &User, binding: &Value) -> Resu
         Some("Role") => ("roles", write.namespace),
         _ => ("clusterroles", ""),
     };
-    if may(write, user, "bind", plural, name) {
+    if is_allowed(write, user, "bind", plural, name) {
         return Ok(());
     }
     let Some(role) = write.registry.catalog.peek().stores.peek(GROUP, plural, namespace, name)
@@ -81,8 +81,8 @@ fn check_binding(write: &WriteContext<'_>, user: &User, binding: &Value) -> Resu
     check_rules(write, user, &rules, binding)
 }
 
-/// What the authorizer grants by a role that is made of others, whether or not a controller
-/// has written that into it.
+/// The effective rules of an aggregated ClusterRole, whether or not the controller has written them
+/// to it.
 fn aggregated_rules(write: &WriteContext<'_>, name: &str) -> Result<Vec<PolicyRule>, Status> {
     let served = write.registry.served();
     let store = served.stores.find(GROUP, "clusterroles").ok_or_else(Status::unknown_resource)?;
@@ -91,7 +91,13 @@ fn aggregated_rules(write: &WriteContext<'_>, name: &str) -> Result<Vec<PolicyRu
     Ok(rules_by_name(&roles).remove(name).unwrap_or_default())
 }
 
-fn may(write: &WriteContext<'_>, user: &User, verb: &str, resource: &str, name: &str) -> bool {
+fn is_allowed(
+    write: &WriteContext<'_>,
+    user: &User,
+    verb: &str,
+    resource: &str,
+    name: &str,
+) -> bool {
     let target = ResourceTarget {
         group: GROUP,
         version: &write.resource.kind.version,
@@ -134,13 +140,13 @@ fn unreadable(error: impl std::fmt::Display) -> Status {
     Status::internal_error(&format!("a role cannot be read: {error}"))
 }
 
-/// Whether nothing changed but who owns the object and what holds it: the garbage collector writes that
-/// with no rights of its own.
-fn only_concerns_garbage(live: &Value, object: &Value) -> bool {
+/// Whether only ownerReferences and finalizers changed. The garbage collector writes those without
+/// holding the role's permissions.
+fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
     let [live, object] = [live, object].map(|object| {
         let mut object = object.clone();
-        for member in ["ownerReferences", "finalizers", "managedFields", "resourceVersion"] {
-            metadata::set(&mut object, member, Value::Null);
+        for field in ["ownerReferences", "finalizers", "managedFields", "resourceVersion"] {
+            metadata::set(&mut object, field, Value::Null);
         }
         object
     });
@@ -154,12 +160,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_label_is_no_matter_of_garbage() {
+    fn labels_are_not_gc_fields() {
         let live = json!({ "metadata": { "name": "r", "finalizers": ["a"] }, "rules": [] });
         let mut object = live.clone();
         object["metadata"]["finalizers"] = json!([]);
-        assert!(only_concerns_garbage(&live, &object));
+        assert!(only_gc_fields_changed(&live, &object));
         object["metadata"]["labels"] = json!({ "a": "b" });
-        assert!(!only_concerns_garbage(&live, &object));
+        assert!(!only_gc_fields_changed(&live, &object));
     }
 }

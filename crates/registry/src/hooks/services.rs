@@ -34,7 +34,7 @@ pub struct ServiceNetwork {
     /// The first one has the default IP family.
     pub networks: Vec<Network>,
     /// The NodePort range.
-    pub ports: NodePorts,
+    pub(crate) ports: NodePorts,
     /// Serializes allocation until the Service is written.
     lock: Arc<Mutex<()>>,
 }
@@ -145,8 +145,8 @@ impl ServiceNetwork {
         Ok(())
     }
 
-    /// Makes IPAddresses and Services agree, which they may not after a crash between the two
-    /// writes.
+    /// Reconciles IPAddresses with Services. A crash between the two writes can leave them
+    /// inconsistent.
     ///
     /// # Errors
     ///
@@ -265,7 +265,7 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
     }
 }
 
-/// Whether we claimed an address for a service that has it no longer.
+/// Whether this allocator created the IPAddress for a Service that no longer has it.
 fn is_stale(claimed: &Value, services: &[Value]) -> bool {
     let parent = &claimed["spec"]["parentRef"];
     if claimed["metadata"]["labels"][MANAGED_BY] != ALLOCATOR || parent["resource"] != "services" {

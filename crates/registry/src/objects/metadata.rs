@@ -1,11 +1,11 @@
-//! Reading and writing the metadata of values.
+//! Reads and writes the `metadata` of JSON objects.
 
 use serde_json::{Map, Value};
 
-/// The members of metadata that stand before `resourceVersion`.
+/// The metadata fields that precede `resourceVersion`.
 const BEFORE_RESOURCE_VERSION: [&str; 5] = ["name", "generateName", "namespace", "selfLink", "uid"];
 
-/// Every member of metadata, in the order in which they are written.
+/// All metadata fields, in serialization order.
 const ORDER: [&str; 15] = [
     "name",
     "generateName",
@@ -34,7 +34,7 @@ pub const SERVER_OWNED: [&str; 6] = [
     "managedFields",
 ];
 
-/// The metadata, empty if there is none.
+/// The metadata fields. Inserts empty metadata if there is none.
 pub fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
     if !object["metadata"].is_object() {
         object["metadata"] = Value::Object(Map::new());
@@ -43,10 +43,10 @@ pub fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
     object["metadata"].as_object_mut().expect("metadata is an object")
 }
 
-/// A text of the metadata; empty if there is none.
+/// A string field of the metadata; empty if unset.
 #[must_use]
-pub fn text<'a>(object: &'a Value, member: &str) -> &'a str {
-    object["metadata"][member].as_str().unwrap_or_default()
+pub fn text<'a>(object: &'a Value, field: &str) -> &'a str {
+    object["metadata"][field].as_str().unwrap_or_default()
 }
 
 /// The uid, if there is one.
@@ -55,32 +55,32 @@ pub fn uid(object: &Value) -> Option<String> {
     Some(text(object, "uid").to_owned()).filter(|uid| !uid.is_empty())
 }
 
-/// Sets a member; `null` removes it. The members stay in order.
-pub fn set(object: &mut Value, member: &str, value: Value) {
-    let members = members_mut(object);
+/// Sets a metadata field, keeping the field order; `null` removes it.
+pub fn set(object: &mut Value, field: &str, value: Value) {
+    let fields = members_mut(object);
     if value.is_null() {
-        members.shift_remove(member);
+        fields.shift_remove(field);
         return;
     }
-    if let Some(present) = members.get_mut(member) {
+    if let Some(present) = fields.get_mut(field) {
         *present = value;
         return;
     }
-    let place = ORDER.iter().position(|name| *name == member).unwrap_or(ORDER.len());
-    let at = members
+    let rank = ORDER.iter().position(|name| *name == field).unwrap_or(ORDER.len());
+    let at = fields
         .keys()
-        .position(|key| ORDER.iter().position(|name| name == key).is_some_and(|p| p > place))
-        .unwrap_or(members.len());
-    members.shift_insert(at, member.to_owned(), value);
+        .position(|key| ORDER.iter().position(|name| name == key).is_some_and(|p| p > rank))
+        .unwrap_or(fields.len());
+    fields.shift_insert(at, field.to_owned(), value);
 }
 
 /// Sets the resource version.
 pub fn set_resource_version(object: &mut Value, revision: u64) {
-    let members = members_mut(object);
-    members.shift_remove("resourceVersion");
+    let fields = members_mut(object);
+    fields.shift_remove("resourceVersion");
     let at =
-        members.keys().take_while(|key| BEFORE_RESOURCE_VERSION.contains(&key.as_str())).count();
-    members.shift_insert(at, "resourceVersion".to_owned(), revision.to_string().into());
+        fields.keys().take_while(|key| BEFORE_RESOURCE_VERSION.contains(&key.as_str())).count();
+    fields.shift_insert(at, "resourceVersion".to_owned(), revision.to_string().into());
 }
 
 /// The finalizers.
@@ -90,7 +90,7 @@ pub fn finalizers(object: &Value) -> Vec<String> {
     list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// Whether deletion was asked for.
+/// Whether `deletionTimestamp` is set.
 #[must_use]
 pub fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_set_in_order() {
+    fn fields_are_set_in_order() {
         let mut object = json!({"metadata": {"name": "a", "labels": {}}});
         set(&mut object, "creationTimestamp", json!("t"));
         set(&mut object, "uid", json!("u"));

@@ -19,24 +19,24 @@ use codec::{json, protobuf};
 
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 
-/// An object of the watch cache: its text is written once and shared by everyone who gets it.
+/// An object in the watch cache. Its JSON is encoded once and shared by all readers.
 #[derive(Debug, Clone)]
 pub struct Object {
-    /// What identifies and selects it.
+    /// Its parsed metadata.
     pub metadata: ObjectMeta,
-    /// It was stored when another version of its definition was the stored one.
+    /// It was stored under an earlier storage version of its CRD.
     pub is_of_former_version: bool,
     layout: Layout,
-    /// Its JSON as it stands in lists, resource version inside.
+    /// Its JSON as a list item, including the resourceVersion.
     json: Bytes,
-    /// Its raw JSON, where that was sent in another way than it stands there.
+    /// Its raw JSON fields as sent, where that differs from their usual encoding.
     raw: Option<Arc<RawTexts>>,
-    /// Its protobuf in the stored version, from when somebody first asks for it.
+    /// Its protobuf in the storage version, encoded on first use.
     message: OnceLock<Option<Box<[u8]>>>,
 }
 
 impl Object {
-    /// An object from its canonical value, as it is.
+    /// Wraps a canonical value without setting a resourceVersion.
     #[must_use]
     pub fn unstored(value: Value, layout: Layout) -> Self {
         Self::with_raw(value, None, layout, RawTexts::default())
@@ -54,9 +54,9 @@ impl Object {
             metadata::set_resource_version(&mut value, revision);
         }
         match (&mut value, layout) {
-            (Value::Object(members), Layout::Typed) => {
-                members.shift_remove("kind");
-                members.shift_remove("apiVersion");
+            (Value::Object(fields), Layout::Typed) => {
+                fields.shift_remove("kind");
+                fields.shift_remove("apiVersion");
             }
             (value, Layout::Sorted) => value.sort_all_objects(),
             _ => {}
@@ -67,12 +67,12 @@ impl Object {
             None => json::to_vec(&value),
             Some(raw) => raw.compacted().write(&value),
         };
-        // A copy: the room that was left for the text to grow in would be kept as long as it is.
+        // Copied, so that the cache does not retain the buffer's spare capacity.
         let json = Bytes::copy_from_slice(&json);
         Self { metadata, is_of_former_version: false, layout, json, raw, message: OnceLock::new() }
     }
 
-    /// Its raw JSON, where its value does not tell how that was sent.
+    /// Its raw JSON fields as sent, where the value alone cannot reproduce them.
     #[must_use]
     pub fn raw(&self) -> RawTexts {
         self.raw.as_deref().cloned().unwrap_or_default()
@@ -84,7 +84,7 @@ impl Object {
         Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
     }
 
-    /// The message in protobuf, with raw JSON as it was sent; `None` where the kind has none.
+    /// Its protobuf, with raw JSON as sent; `None` if the kind has no protobuf encoding.
     #[must_use]
     pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
         let write = || {
@@ -98,14 +98,14 @@ impl Object {
         }
     }
 
-    /// The JSON as it stands in lists of the version in which it is stored: typed objects have no
-    /// kind and version there.
+    /// Its JSON as a list item in the storage version. Built-in kinds omit `kind` and `apiVersion`
+    /// there.
     #[must_use]
     pub fn item_json(&self) -> &Bytes {
         &self.json
     }
 
-    /// Appends the JSON as it stands in lists of a version.
+    /// Appends its JSON as a list item in the version of `resource`.
     pub fn push_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
             out.extend_from_slice(&self.json);
@@ -115,7 +115,7 @@ impl Object {
         }
     }
 
-    /// The JSON with kind and version.
+    /// Its JSON with `kind` and `apiVersion`.
     #[must_use]
     pub fn full_json(&self, resource: &Resource) -> Vec<u8> {
         if resource.is_stored_as_served() {
@@ -128,8 +128,8 @@ impl Object {
         json::to_vec(&value)
     }
 
-    /// The JSON with kind and version, for which `head` stands where they come first. It ends with
-    /// a comma.
+    /// The stored JSON with `kind` and `apiVersion`. [`Layout::Typed`] takes them from `head`,
+    /// which ends with a comma.
     fn stored_json(&self, head: &str) -> Vec<u8> {
         if self.layout == Layout::Sorted {
             return self.json.to_vec();
@@ -141,12 +141,12 @@ impl Object {
                 out.pop();
                 out.push(b'}');
             }
-            Some(members) => out.extend_from_slice(members),
+            Some(fields) => out.extend_from_slice(fields),
         }
         out
     }
 
-    /// The value with kind and version.
+    /// Its value in the version of `resource`, with `kind` and `apiVersion`.
     #[must_use]
     pub fn value(&self, resource: &Resource) -> Value {
         let stored = self.stored_json(resource.type_meta_json());
@@ -154,7 +154,7 @@ impl Object {
     }
 }
 
-/// Reads stored objects.
+/// Decodes stored objects.
 #[derive(Debug)]
 pub struct ObjectDecoder {
     resource: Arc<Resource>,

@@ -18,15 +18,15 @@ pub type ObjectEntry = Arc<Entry<Object>>;
 /// The objects of one resource.
 #[derive(Debug)]
 pub struct ObjectStore {
-    /// What they are.
+    /// The resource, in its storage version.
     pub resource: Arc<Resource>,
-    /// Where they are read.
+    /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
     backend: Arc<dyn Backend>,
 }
 
 impl ObjectStore {
-    /// Stores a new object, with its raw JSON as that was sent.
+    /// Stores a new object, with its raw JSON as sent.
     ///
     /// # Errors
     ///
@@ -41,7 +41,7 @@ impl ObjectStore {
         self.commit(change, object, raw).await
     }
 
-    /// Stores a changed object over the one of revision `expected`.
+    /// Replaces the object if it is at revision `expected`.
     ///
     /// # Errors
     ///
@@ -57,7 +57,7 @@ impl ObjectStore {
         self.commit(change, object, raw).await
     }
 
-    /// Removes the object of revision `expected`; gives back the revision at which it went.
+    /// Deletes the object if it is at revision `expected`. Returns the revision of the deletion.
     ///
     /// # Errors
     ///
@@ -69,7 +69,7 @@ impl ObjectStore {
         Ok(committed.revision)
     }
 
-    /// Commits, and waits until whoever reads next sees it.
+    /// Commits, and waits until the cache has the change.
     async fn commit(
         &self,
         change: Change,
@@ -80,7 +80,7 @@ impl ObjectStore {
         let committed = self.backend.commit(change).await?;
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
-        // Unless somebody has written again, the cache has made the same of it already.
+        // Reuse the entry that the cache decoded, unless a later write replaced it.
         if let Some(entry) =
             self.cache.peek(key.as_str()).filter(|entry| entry.modified == modified)
         {
@@ -94,7 +94,7 @@ impl ObjectStore {
     }
 }
 
-/// What is stored of an object: everything but its resource version, which is its revision.
+/// Encodes an object for storage, without its resourceVersion, which is the revision.
 fn stored(object: &Value, raw: &RawTexts) -> bytes::Bytes {
     let write = |object: &Value| {
         if raw.is_empty() { json::to_vec(object).into() } else { raw.write(object).into() }
@@ -107,7 +107,7 @@ fn stored(object: &Value, raw: &RawTexts) -> bytes::Bytes {
     write(&object)
 }
 
-/// Opens stores of kinds that are defined while the server runs.
+/// Opens the stores of custom resources at run time.
 #[derive(Debug)]
 pub struct StoreOpener {
     caches: Caches,
@@ -115,11 +115,11 @@ pub struct StoreOpener {
 }
 
 impl StoreOpener {
-    /// Opens the store of a resource; its objects are decoded as the resource says.
+    /// Opens the store of a resource, which decodes its objects.
     ///
     /// # Errors
     ///
-    /// Those of the backend.
+    /// Backend errors.
     pub async fn open(&self, resource: &Arc<Resource>) -> Result<Arc<ObjectStore>, Error> {
         let decoder = ObjectDecoder { resource: Arc::clone(resource) };
         Ok(Arc::new(ObjectStore {
@@ -141,7 +141,7 @@ impl Stores {
     ///
     /// # Errors
     ///
-    /// Those of the backend.
+    /// Backend errors.
     pub async fn open(
         backend: &Arc<dyn Backend>,
         resources: &Resources,
@@ -161,7 +161,7 @@ impl Stores {
         Ok((stores, StoreOpener { caches, backend: Arc::clone(backend) }))
     }
 
-    /// Adds a store, in the place of one for the same objects.
+    /// Adds a store, replacing any with the same key prefix.
     pub fn add(&mut self, store: Arc<ObjectStore>) {
         self.stores.insert(store.resource.key_prefix().to_owned(), store);
     }
@@ -180,7 +180,7 @@ impl Stores {
         })
     }
 
-    /// An object as it is known now; the namespace is empty for objects of the whole cluster.
+    /// A cached object. The namespace is empty for cluster-scoped resources.
     #[must_use]
     pub fn peek(
         &self,

@@ -1,5 +1,5 @@
-//! The kinds besides flow control. Their types are recorded; what is particular about them is in
-//! crate [`kinds`].
+//! The built-in kinds other than flow control. Their types are recorded from kube-apiserver;
+//! kind-specific code is in crate [`kinds`].
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use validation::flowcontrol::Context;
 
 use super::{Resource, Strategy};
 
-/// A kind.
+/// The resource of a built-in kind.
 pub(super) fn resource(group_version: &GroupVersion, described: Described) -> Resource {
     let group = group_version.group.as_str();
     let conversion = convert::of(group, &group_version.version, &described.kind);
@@ -25,7 +25,7 @@ pub(super) fn resource(group_version: &GroupVersion, described: Described) -> Re
     Resource::built_in(group_version, described, table, Box::new(strategy))
 }
 
-/// Asks crate [`kinds`] for everything.
+/// Delegates to crate [`kinds`].
 struct BuiltIn {
     group: String,
     kind: String,
@@ -33,7 +33,7 @@ struct BuiltIn {
 }
 
 impl BuiltIn {
-    /// New members stand at the end until they are put where the type has them.
+    /// Moves new fields, which are appended, to their position in the type.
     fn put_in_order(&self, object: &mut Value) {
         self.type_def.put_in_order(object);
     }
@@ -41,7 +41,7 @@ impl BuiltIn {
 
 impl Strategy for BuiltIn {
     fn has_generation(&self) -> bool {
-        // Counted with everything else that the server decides: kinds differ in what they count.
+        // `prepare_create` and `prepare_update` set it: kinds differ in which changes count.
         false
     }
 
@@ -54,7 +54,7 @@ impl Strategy for BuiltIn {
     }
 
     fn keeps_status_on_create(&self) -> bool {
-        // Nodes tell of themselves from the first moment.
+        // A kubelet registers its Node with a status.
         (self.group.as_str(), self.kind.as_str()) == ("", "Node")
     }
 
@@ -151,7 +151,7 @@ impl Strategy for BuiltIn {
         old: &Value,
         _context: Context<'_>,
     ) -> ErrorList {
-        let place = (self.group.as_str(), self.kind.as_str(), subresource);
-        rules::validate_part_update(place, object, old).without_repetitions()
+        let target = (self.group.as_str(), self.kind.as_str(), subresource);
+        rules::validate_part_update(target, object, old).without_repetitions()
     }
 }

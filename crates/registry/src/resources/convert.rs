@@ -1,4 +1,4 @@
-//! Versions of a kind that are stored as another one.
+//! Conversion between a served version and the storage version.
 
 use std::sync::Arc;
 
@@ -10,16 +10,16 @@ use serde_json::Value;
 use super::GroupVersionKind;
 use codec::body::set_type_meta;
 
-/// Gets objects from a version to the one that is stored, and back.
+/// Converts objects to the storage version and back.
 pub trait Convert: Send + Sync {
-    /// An object of this version as it is stored.
+    /// Converts from this version to the storage version.
     fn to_stored(&self, object: Value) -> Value;
 
-    /// A stored object in this version.
+    /// Converts from the storage version to this one.
     fn to_served(&self, object: Value) -> Value;
 }
 
-/// How older versions of built-in kinds are written.
+/// The conversion of a built-in kind.
 pub(super) struct BuiltIn {
     pub(super) conversion: Conversion,
     pub(super) kind: GroupVersionKind,
@@ -36,7 +36,7 @@ impl Convert for BuiltIn {
 
     fn to_served(&self, mut object: Value) -> Value {
         (self.conversion.from_hub)(&mut object);
-        // Versions differ in what they write of zero values.
+        // Versions differ in which zero values they omit.
         if let Ok(canonical) = decode_value(&self.type_def, object.clone()) {
             object = canonical;
         }

@@ -1,4 +1,4 @@
-//! The fields by which objects can be selected.
+//! The fields that field selectors support.
 
 use std::borrow::Cow;
 
@@ -10,19 +10,19 @@ use crate::objects::Object;
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
-/// The fields of a kind, besides name and namespace.
+/// The selectable fields of a kind, besides name and namespace.
 #[derive(Debug, Clone)]
 pub struct SelectableFields {
-    /// Fields by their names in selectors; each is a member at that path of the object, or what
-    /// the path says it is. `None` for kinds that have none and say so in other words.
+    /// Field labels, most of which are paths into the object. `None` for kinds that have none,
+    /// whose error message differs.
     own: Option<Cow<'static, [Cow<'static, str>]>>,
     namespaced: bool,
-    words: Words,
+    wording: ErrorWording,
 }
 
-/// How a kind says that it does not know a field.
+/// The wording of the error for an unsupported field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-enum Words {
+enum ErrorWording {
     #[default]
     Plain,
     /// With the name of the kind.
@@ -31,7 +31,7 @@ enum Words {
     OfResourceSlice,
 }
 
-/// The resources whose objects can be selected by more: group, plural, fields.
+/// The resources with more selectable fields: group, plural, fields.
 const TABLE: &[(&str, &str, &[&str])] = &[
     (
         "",
@@ -94,39 +94,41 @@ const TABLE: &[(&str, &str, &[&str])] = &[
 ];
 
 impl SelectableFields {
-    /// Those of a resource.
+    /// The selectable fields of a built-in resource.
     #[must_use]
     pub fn of(group: &str, plural: &str) -> Self {
         let found = TABLE.iter().find(|(of, name, _)| *of == group && *name == plural);
         let own = found.map(|(_, _, fields)| fields.iter().map(|field| Cow::Borrowed(*field)));
-        let words = match (group, plural) {
-            ("batch", "jobs") => Words::OfJob,
-            ("resource.k8s.io", "resourceslices") => Words::OfResourceSlice,
-            _ => Words::Plain,
+        let wording = match (group, plural) {
+            ("batch", "jobs") => ErrorWording::OfJob,
+            ("resource.k8s.io", "resourceslices") => ErrorWording::OfResourceSlice,
+            _ => ErrorWording::Plain,
         };
-        Self { own: own.map(Iterator::collect), namespaced: true, words }
+        Self { own: own.map(Iterator::collect), namespaced: true, wording }
     }
 
-    /// Those of a custom resource.
+    /// The selectable fields of a custom resource.
     #[must_use]
     pub fn custom(fields: impl IntoIterator<Item = String>, namespaced: bool) -> Self {
         let own = Some(fields.into_iter().map(Cow::Owned).collect());
-        Self { own, namespaced, words: Words::Plain }
+        Self { own, namespaced, wording: ErrorWording::Plain }
     }
 
-    /// Whether objects can be selected by a field.
+    /// Checks that a field is selectable.
     ///
     /// # Errors
     ///
-    /// What is wrong with it, in words.
+    /// kube-apiserver's message for an unsupported field.
     pub fn check(&self, field: &str) -> Result<(), String> {
         match &self.own {
             _ if field == NAME || (field == NAMESPACE && self.namespaced) => Ok(()),
             Some(own) if own.iter().any(|own| own == field) => Ok(()),
-            Some(_) => Err(match self.words {
-                Words::Plain => format!("field label not supported: {field}"),
-                Words::OfJob => format!("field label {} not supported for Job", go_quote(field)),
-                Words::OfResourceSlice => format!(
+            Some(_) => Err(match self.wording {
+                ErrorWording::Plain => format!("field label not supported: {field}"),
+                ErrorWording::OfJob => {
+                    format!("field label {} not supported for Job", go_quote(field))
+                }
+                ErrorWording::OfResourceSlice => format!(
                     "field label not supported for resource.k8s.io/v1, Kind=ResourceSlice: {field}"
                 ),
             }),
@@ -138,8 +140,8 @@ impl SelectableFields {
     }
 }
 
-/// What a selector compares with, of an object; `whole` is its value if fields besides name and
-/// namespace are asked for.
+/// The string that a field selector compares with. `whole`, the object's value, is needed for
+/// fields other than name and namespace.
 #[must_use]
 pub fn field_text<'a>(
     object: &'a Object,
@@ -154,7 +156,7 @@ pub fn field_text<'a>(
     let whole = whole?;
     let at = |path: &str| whole.pointer(&format!("/{}", path.replace('.', "/")));
     let value = match field {
-        // The component, or else who reports.
+        // Falls back to `reportingComponent`.
         "source" => {
             at("source.component").filter(|text| **text != "").or_else(|| at("reportingComponent"))
         }
@@ -187,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_kind_says_in_its_own_words_that_it_does_not_know_a_field() {
+    fn the_unsupported_field_error_depends_on_the_kind() {
         let pods = SelectableFields::of("", "pods");
         assert_eq!(pods.check("spec.nodeName"), Ok(()));
         assert_eq!(
@@ -203,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_that_are_not_set_are_what_they_stand_for() {
+    fn unset_fields_have_their_zero_value() {
         let pod = json!({ "spec": { "hostNetwork": true } });
         let object = Object::unstored(pod.clone(), crate::resources::Layout::Typed);
         let text = |field| field_text(&object, Some(&pod), field).unwrap();

@@ -14,10 +14,10 @@ use kinds::table;
 
 use super::{Resource, Strategy};
 
-/// Newest first; the older ones are served only when asked for.
+/// Newest first. The beta versions are served only if `--runtime-config` enables them.
 const KNOWN_VERSIONS: &[&str] = &["v1", "v1beta3", "v1beta2", "v1beta1"];
 
-/// One of the two kinds.
+/// The resource of either kind; `None` for any other.
 pub(super) fn resource(group_version: &GroupVersion, described: Described) -> Option<Resource> {
     let kind = match described.kind.as_str() {
         "FlowSchema" => "FlowSchema",
@@ -31,7 +31,7 @@ pub(super) fn resource(group_version: &GroupVersion, described: Described) -> Op
     Some(Resource::built_in(group_version, described, table, strategy))
 }
 
-/// Both kinds differ only in their rules, and older versions in how shares are written.
+/// The two kinds differ only in validation, and older versions in their concurrency shares field.
 struct FlowControlStrategy {
     kind: &'static str,
     shares: Option<Shares>,
@@ -39,7 +39,7 @@ struct FlowControlStrategy {
 }
 
 impl FlowControlStrategy {
-    /// The object as rules look at it.
+    /// The object in the hub version, which validation expects.
     fn hub<'a>(&self, object: &'a Value) -> Cow<'a, Value> {
         match self.conversion {
             None => Cow::Borrowed(object),
@@ -51,7 +51,7 @@ impl FlowControlStrategy {
         }
     }
 
-    /// The errors as clients of the version know the field.
+    /// Rewrites errors about concurrency shares to use this version's field name.
     fn served(&self, errors: ErrorList) -> ErrorList {
         let Some(shares) = self.shares else { return errors };
         let rename = |error: &Error| {

@@ -1,4 +1,4 @@
-//! Every kind that is served, found by its names.
+//! The index of served resources.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ fn resource(group_version: &GroupVersion, described: Described) -> Option<Resour
     }
 }
 
-/// The server itself lives from these.
+/// The server depends on these groups, so their default versions cannot be disabled.
 fn is_needed(group_version: &GroupVersion) -> bool {
     matches!(group_version.group.as_str(), "" | api::flowcontrol::GROUP)
 }
@@ -38,8 +38,8 @@ pub struct Resources {
 }
 
 impl Resources {
-    /// The built-in kinds: those that are recorded and stored somewhere, and older versions as far
-    /// as they are asked for.
+    /// The built-in resources that have storage, plus the older flow control versions, as far as
+    /// `config` enables them.
     #[must_use]
     pub fn built_in(config: &RuntimeConfig) -> Self {
         let mut list = Vec::new();
@@ -73,7 +73,7 @@ impl Resources {
         Self { list, index: Arc::new(index), versions: Arc::new(versions) }
     }
 
-    /// These and others.
+    /// A copy with `others` added.
     #[must_use]
     pub fn with<'a>(&self, others: impl Iterator<Item = &'a Arc<Resource>>) -> Self {
         let own = self.list.iter().map(Arc::clone);
@@ -88,7 +88,7 @@ impl Resources {
         self.versions.get(resource.key_prefix()).into_iter().flatten()
     }
 
-    /// All of them.
+    /// All resources.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Resource>> {
         self.list.iter()
     }
@@ -99,7 +99,7 @@ impl Resources {
         self.index.get(group)?.get(version)?.get(plural)
     }
 
-    /// The resource whose objects say that they are of this version and kind.
+    /// The resource with this `apiVersion` and `kind`.
     #[must_use]
     pub fn of_kind(&self, api_version: &str, kind: &str) -> Option<&Arc<Resource>> {
         self.iter().find(|found| found.kind.kind == kind && found.api_version() == api_version)
@@ -124,7 +124,7 @@ impl Resources {
         versions.any(|version| version.contains_key(plural))
     }
 
-    /// Whether any kind of that group has its routes from the start.
+    /// Whether the group has any built-in resource.
     #[must_use]
     pub fn is_typed_group(&self, group: &str) -> bool {
         let versions = self.index.get(group).into_iter().flat_map(BTreeMap::values);

@@ -37,10 +37,10 @@ pub use strategy::Strategy;
 /// How objects of a kind are written as JSON.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Layout {
-    /// Members in the order of their type. Kind and version come first; items of lists have none.
+    /// Fields in the order of their type. `kind` and `apiVersion` come first; list items omit them.
     Typed,
-    /// Members in the order of their names, with kind and version among them, in lists too: so
-    /// are custom resources.
+    /// Fields sorted by name, including `kind` and `apiVersion`, in list items too. Used for custom
+    /// resources.
     Sorted,
 }
 
@@ -48,54 +48,53 @@ pub enum Layout {
 pub struct Resource {
     /// Its group, version and kind.
     pub kind: GroupVersionKind,
-    /// Its names, verbs, subresources and type: what discovery and OpenAPI tell of it.
+    /// Its names, verbs, subresources and type, for discovery and OpenAPI.
     pub described: Described,
-    /// Whether `status` is written through a subresource of its own.
+    /// Whether it has a `status` subresource.
     pub has_status: bool,
-    /// How its objects are written.
+    /// Its JSON field order.
     pub layout: Layout,
-    /// How its Tables look.
+    /// Builds its Tables.
     pub printer: Box<dyn Printer>,
-    /// By which fields its objects can be selected.
+    /// The fields that field selectors support.
     pub fields: SelectableFields,
-    /// What is code about it.
+    /// Its kind-specific behavior.
     pub strategy: Box<dyn Strategy>,
-    /// Where raw JSON stands in its objects.
+    /// Its raw JSON fields.
     pub raw: &'static [RawMember],
-    /// What clients are told who still use this version.
+    /// The deprecation warning of this version.
     pub deprecation: Option<Deprecation>,
-    /// Who is asked for its objects in this version, if that is not known here. Objects are then
-    /// stored as they were written, in any version.
+    /// The conversion webhook, if any. Objects may then be stored in any version.
     pub reviewed: Option<Arc<Reviewed>>,
-    /// How it is stored, if not as it is.
+    /// The conversion to the storage version, if that is another one and needs no webhook.
     conversion: Option<Box<dyn Convert>>,
     type_meta_json: String,
     api_version: String,
     key_prefix: String,
 }
 
-/// What makes a [`Resource`], beside its description.
+/// The inputs of [`Resource::new`], besides the description.
 pub struct Parts {
-    /// How its objects are written.
+    /// The JSON field order.
     pub layout: Layout,
-    /// How its Tables look.
+    /// Builds Tables.
     pub printer: Box<dyn Printer>,
-    /// By which fields its objects can be selected.
+    /// The fields that field selectors support.
     pub fields: SelectableFields,
-    /// What is code about it.
+    /// Kind-specific behavior.
     pub strategy: Box<dyn Strategy>,
-    /// What clients are told who still use this version.
+    /// The deprecation warning of this version.
     pub deprecation: Option<Deprecation>,
-    /// Who is asked for its objects in this version, if that is not known here.
+    /// The conversion webhook, if any.
     pub reviewed: Option<Arc<Reviewed>>,
-    /// How it is stored, if not as it is.
+    /// The conversion to the storage version, if that is another one and needs no webhook.
     pub conversion: Option<Box<dyn Convert>>,
-    /// The group below which it is stored.
+    /// The group in its storage keys.
     pub stored_group: String,
 }
 
 impl Resource {
-    /// A built-in kind by its description and what is code about it.
+    /// Builds the resource of a built-in kind.
     #[must_use]
     pub fn built_in(
         group_version: &GroupVersion,
@@ -126,7 +125,7 @@ impl Resource {
         Self::new(group_version, described, parts)
     }
 
-    /// A kind by its description and its parts.
+    /// Builds a resource.
     #[must_use]
     pub fn new(group_version: &GroupVersion, described: Described, parts: Parts) -> Self {
         let GroupVersion { group, version } = group_version;
@@ -188,19 +187,19 @@ impl Resource {
         &self.key_prefix
     }
 
-    /// Whether objects are stored in this version.
+    /// Whether this is the storage version. Also true of versions that a webhook converts.
     #[must_use]
     pub fn is_stored_as_served(&self) -> bool {
         self.conversion.is_none()
     }
 
-    /// An object of the stored version as it was read from the store.
+    /// Normalizes an object read from storage; see [`Strategy::read_stored`].
     #[must_use]
     pub fn read_stored(&self, object: Value) -> Value {
         self.strategy.read_stored(object)
     }
 
-    /// An object of this version as it is stored.
+    /// Converts from this version to the storage version.
     #[must_use]
     pub fn to_stored(&self, object: Value) -> Value {
         match &self.conversion {
@@ -209,7 +208,7 @@ impl Resource {
         }
     }
 
-    /// A stored object in this version.
+    /// Converts from the storage version to this one.
     #[must_use]
     pub fn to_served(&self, object: Value) -> Value {
         match &self.conversion {
@@ -218,8 +217,7 @@ impl Resource {
         }
     }
 
-    /// `{"kind":"…","apiVersion":"…",`: how the JSON of every object of the kind begins, where
-    /// kind and version come first.
+    /// `{"kind":"…","apiVersion":"…",`: the start of each object's JSON in [`Layout::Typed`].
     #[must_use]
     pub fn type_meta_json(&self) -> &str {
         &self.type_meta_json
@@ -236,11 +234,11 @@ impl Resource {
         }
     }
 
-    /// Reads a document as an object of the kind; defaults are not filled in.
+    /// Decodes an object of this kind, without defaulting.
     ///
     /// # Errors
     ///
-    /// What has the wrong type, in words.
+    /// A message about a field of the wrong type.
     pub fn decode(&self, tree: Tree) -> Result<Decoded, String> {
         self.strategy.decode(self.type_def(), tree)
     }
@@ -250,12 +248,12 @@ impl Resource {
         self.strategy.apply_defaults(self.type_def(), object);
     }
 
-    /// Drops what is not written.
+    /// Drops empty fields that are not serialized.
     pub fn drop_empty(&self, object: &mut Value) {
         self.strategy.drop_empty(self.type_def(), object);
     }
 
-    /// An object as it looks with nothing in it.
+    /// The zero value of the kind, with `kind` and `apiVersion`.
     #[must_use]
     pub fn zero(&self) -> Value {
         let mut object = self.type_def().zero();
@@ -263,14 +261,14 @@ impl Resource {
         object
     }
 
-    /// Whether handlers and routes know the kind by its type. All others are served as documents
-    /// of which nothing is known but a schema, and say some things in other words.
+    /// Whether this is a built-in kind. Custom resources are unstructured, with only a schema, and
+    /// some of their messages differ.
     #[must_use]
     pub fn is_typed(&self) -> bool {
         self.layout == Layout::Typed
     }
 
-    /// How kube-apiserver's program calls the type of its objects, or of lists of them.
+    /// The name of kube-apiserver's Go type for an object or a list.
     #[must_use]
     pub fn program_type(&self, list: bool) -> String {
         match (self.is_typed(), list) {
@@ -283,7 +281,7 @@ impl Resource {
         }
     }
 
-    /// Writes kind and version into an object.
+    /// Sets `kind` and `apiVersion`.
     pub fn set_type_meta(&self, object: &mut Value) {
         set_type_meta(object, &self.kind);
     }

@@ -1,4 +1,4 @@
-//! How the Tables of a kind look.
+//! Table output.
 
 use std::borrow::Cow;
 
@@ -12,26 +12,26 @@ pub trait Printer: Send + Sync {
     /// The `columnDefinitions`.
     fn column_definitions(&self) -> Value;
 
-    /// The cells of an object as it is served, at a moment.
+    /// The cells of an object in the served version, with ages relative to `now`.
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value>;
 
-    /// The metadata, where nothing else is shown of an object.
+    /// The metadata for a row that includes only metadata.
     fn metadata(&self, object: &Value) -> Value {
         object["metadata"].clone()
     }
 
-    /// Whether a Table without rows says `null` of them.
+    /// Whether an empty Table has `rows: null`.
     fn says_null_of_none(&self) -> bool {
         false
     }
 
-    /// By what the rows of a list are ordered; `None` keeps the order of storage.
+    /// The sort key of rows; `None` keeps storage order.
     fn sort_key(&self) -> Option<fn(&Value) -> i64> {
         None
     }
 }
 
-/// The Table of a built-in kind. What it shows is the same in every version.
+/// The Table of a built-in kind, which is the same in every version.
 pub(super) struct BuiltIn {
     pub(super) table: &'static Table,
     pub(super) conversion: Option<Conversion>,
@@ -39,7 +39,7 @@ pub(super) struct BuiltIn {
 }
 
 impl BuiltIn {
-    /// The object as it is stored: of that Tables and metadata are made.
+    /// The object in the storage version, from which cells and metadata are taken.
     fn stored<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
         let Some(conversion) = self.conversion else { return Cow::Borrowed(object) };
         let mut object = object.clone();
@@ -65,8 +65,8 @@ impl Printer for BuiltIn {
         {
             annotations.shift_remove(derived);
             let is_last = annotations.is_empty();
-            if let Some(members) = metadata.as_object_mut().filter(|_| is_last) {
-                members.shift_remove("annotations");
+            if let Some(fields) = metadata.as_object_mut().filter(|_| is_last) {
+                fields.shift_remove("annotations");
             }
         }
         metadata

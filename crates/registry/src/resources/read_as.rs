@@ -25,7 +25,7 @@ impl ReadAs for Resource {
     fn raw_texts(&self, text: &[u8], media_type: MediaType, object: &mut Value) -> RawTexts {
         match media_type {
             MediaType::Json => RawTexts::of_json(self.raw, text),
-            // kube-apiserver reads YAML into maps, and goes on with those.
+            // kube-apiserver converts YAML through maps, which loses the original text.
             MediaType::Yaml => RawTexts::canonical(self.raw, object),
             MediaType::Protobuf => protobuf::raw_texts(text, self.type_def(), self.raw),
         }

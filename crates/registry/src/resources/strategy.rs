@@ -1,4 +1,4 @@
-//! What is code about a kind. Most kinds override little or nothing.
+//! Kind-specific behavior. Most kinds override little or nothing.
 
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
@@ -7,50 +7,49 @@ use serde_json::Value;
 use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
-/// The hooks of a kind. Objects are in canonical form with defaults filled in.
+/// The behavior of a kind. Objects are in canonical form with defaults filled in.
 pub trait Strategy: Send + Sync {
-    /// Reads a document as an object of the kind; defaults are not filled in.
+    /// Decodes an object of this kind, without defaulting.
     ///
     /// # Errors
     ///
-    /// What has the wrong type, in words.
+    /// A message about a field of the wrong type.
     fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
         decode(type_def, tree).map_err(|mismatch| mismatch.to_string())
     }
 
-    /// Fills in the defaults of the type, and those that the type does not tell.
+    /// Applies the type's defaults, then [`Self::fill_defaults`].
     fn apply_defaults(&self, type_def: &TypeDef, object: &mut Value) {
         type_def.apply_defaults(object);
         self.fill_defaults(object);
     }
 
-    /// Brings an object that was read from the store into the form in which it is written now:
-    /// types of built-in kinds do not change.
+    /// Adapts an object read from storage to the current schema. Built-in types do not change.
     fn read_stored(&self, object: Value) -> Value {
         object
     }
 
-    /// Drops what is not written: empty lists.
+    /// Drops empty fields that are not serialized, such as empty lists.
     fn drop_empty(&self, type_def: &TypeDef, object: &mut Value) {
         type_def.prune(object);
     }
 
-    /// Whether an update may do without a resource version, and overwrite whatever there is.
+    /// Whether an update may omit the resourceVersion and overwrite the stored object.
     fn allows_unconditional_update(&self) -> bool {
         true
     }
 
-    /// Whether objects are validated by expressions in CEL, which may take long.
+    /// Whether validation evaluates CEL, which may be slow.
     fn has_expressions(&self) -> bool {
         false
     }
 
-    /// Why no object can be created for now, if so.
+    /// Why creates are currently rejected, if they are.
     fn creation_refusal(&self) -> Option<&'static str> {
         None
     }
 
-    /// What holds every object of the kind whose deletion begins.
+    /// The finalizer added to every object when its deletion begins.
     fn finalizer(&self) -> Option<&'static str> {
         None
     }
@@ -60,49 +59,48 @@ pub trait Strategy: Send + Sync {
         true
     }
 
-    /// Further versions in which the kind was defined once.
+    /// The versions in which the kind has been defined, served or not.
     fn known_versions(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// Whether a new object keeps the status that its maker gave it.
+    /// Whether a create keeps the status that the client sent.
     fn keeps_status_on_create(&self) -> bool {
         false
     }
 
-    /// Whether new objects may be without a name, and get one that says nothing.
+    /// Whether an object created without a name gets a UUID as its name.
     fn names_the_nameless(&self) -> bool {
         false
     }
 
-    /// The members of the metadata that a write of the status may change as well: of many kinds none,
-    /// of older ones some.
+    /// The metadata fields that a status update may also change: none for many kinds, some for
+    /// older ones.
     fn metadata_with_status(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// The members of which a write of that subresource notes no manager, where they are not the usual
-    /// ones.
+    /// The fields that managedFields ignore in a write to this subresource; `None` for the default
+    /// set.
     fn unnoted_members(&self, _subresource: &str) -> Option<&'static [&'static str]> {
         None
     }
 
-    /// Whether an update of an object that is not there creates it.
+    /// Whether an update of a missing object creates it.
     fn allows_create_on_update(&self) -> bool {
         false
     }
 
-    /// Fills in defaults that the type does not tell.
+    /// Fills in defaults that the type does not declare.
     fn fill_defaults(&self, _object: &mut Value) {}
 
-    /// Decides what the server decides about a new object.
+    /// Sets the server-controlled fields of a new object.
     fn prepare_create(&self, _object: &mut Value) {}
 
-    /// Decides what the server decides about a changed object.
+    /// Sets the server-controlled fields of an updated object.
     fn prepare_update(&self, _object: &mut Value, _old: &Value) {}
 
-    /// Decides what the server decides about an object of which one part is changed; `now` is the
-    /// time as objects have it.
+    /// Sets the server-controlled fields in a subresource update. `now` is an RFC 3339 timestamp.
     fn prepare_part_update(
         &self,
         _subresource: &str,
@@ -112,47 +110,46 @@ pub trait Strategy: Send + Sync {
     ) {
     }
 
-    /// Why an object of that name must not be deleted, if so.
+    /// Why the object with this name cannot be deleted, if so.
     fn deletion_refusal(&self, _name: &str) -> Option<&'static str> {
         None
     }
 
-    /// Whether dependents are left alone where nobody says what becomes of them.
+    /// Whether the default propagation policy is `Orphan`.
     fn orphans_by_default(&self) -> bool {
         false
     }
 
-    /// What clients are told who leave open what becomes of dependents.
+    /// The warning for a deletion without a propagation policy.
     fn deletion_warning(&self) -> Option<&'static str> {
         None
     }
 
-    /// How many seconds an object is given to end, where objects of the kind do something that
-    /// has to end; `asked` is what the client gives it.
+    /// The grace period, for kinds with graceful deletion. `asked` is the client's
+    /// `gracePeriodSeconds`.
     fn deletion_grace_seconds(&self, _object: &Value, _asked: Option<i64>) -> Option<i64> {
         None
     }
 
-    /// Whether an object stays although no finalizer in its metadata holds it.
+    /// Whether something other than `metadata.finalizers` blocks the object's removal.
     fn holds(&self, _object: &Value) -> bool {
         false
     }
 
-    /// What else changes in an object when its deletion begins.
+    /// Makes kind-specific changes when deletion begins.
     fn begin_deletion(&self, _object: &mut Value) {}
 
-    /// Where the scale subresource finds what it shows; `None` for the usual places.
+    /// The field paths of the scale subresource; `None` for those of built-in kinds.
     fn scale(&self) -> Option<&Scale> {
         None
     }
 
-    /// What clients are told of an object that is right all the same; `old` is the one that it
-    /// replaces.
+    /// Warnings about a valid object. `old` is the one that it replaces.
     fn warnings(&self, _object: &Value, _old: Option<&Value>) -> Vec<String> {
         Vec::new()
     }
 
-    /// What the maker of a new object is told before the server decides anything about it.
+    /// Warnings about a new object, computed before [`Self::prepare_create`].
     fn early_warnings(&self, _object: &Value) -> Vec<String> {
         Vec::new()
     }
@@ -173,7 +170,7 @@ pub trait Strategy: Send + Sync {
         self.validate_update(object, old, context)
     }
 
-    /// Validates an object of which another part was changed through its `subresource`.
+    /// Validates an update through a subresource other than `status`.
     fn validate_part_update(
         &self,
         _subresource: &str,

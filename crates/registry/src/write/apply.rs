@@ -10,7 +10,7 @@ use crate::errors;
 use crate::objects::metadata;
 
 impl WriteContext<'_> {
-    /// What an apply makes of the live object.
+    /// Merges an applied configuration into the live object.
     pub fn applied(
         &self,
         live: Option<&Value>,
@@ -25,17 +25,18 @@ impl WriteContext<'_> {
         if self.resource.is_typed() {
             (object, _) = self.decode(object).map_err(Status::other)?;
         } else {
-            // Metadata has a type, whatever the rest has.
+            // Metadata is typed even in a custom resource.
             let only = serde_json::json!({ "metadata": object["metadata"].take() });
             let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
             object["metadata"] = decoded.value["metadata"].take();
-            // Defaults that only this version has are never stored, and would be new each time.
+            // Skip defaults in a no-op: those of only this version are never stored, and would look
+            // like a change each time.
             if live.is_none_or(|live| desired_state(live, false) != desired_state(&object, false)) {
                 self.resource.strategy.fill_defaults(&mut object);
             }
         }
-        // The stored version is a condition only if the body names one: that of the object as it
-        // was found always holds.
+        // The resourceVersion is a precondition only if the body sets one. Otherwise use the live
+        // object's, which always matches.
         let named = |object: &Value| Some(metadata::text(object, "resourceVersion").to_owned());
         let version = named(applied).filter(|version| !version.is_empty());
         let version = version.or_else(|| live.and_then(named));

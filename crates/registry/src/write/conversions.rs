@@ -1,5 +1,5 @@
-//! Managed fields compare objects in the version of each manager. That is pure code, and cannot wait
-//! for a conversion webhook: it notes what it lacks, and is run again when that was fetched.
+//! Webhook conversions for managedFields, which compare objects in each manager's version. That
+//! code is synchronous, so it records a missing conversion and is rerun once that is fetched.
 
 use api::status::Status;
 use parking_lot::Mutex;
@@ -7,56 +7,59 @@ use serde_json::{Value, json};
 
 use super::WriteContext;
 
-/// How many conversions one write may ask for at a time; each other version takes a few.
+/// Limits the webhook calls of one managedFields update. Each other version takes a few.
 const ROUNDS_MAX: usize = 64;
 
-/// What the webhook said during one write.
+/// The conversion webhook's responses during one write.
 #[derive(Debug, Default)]
 pub struct Conversions(Mutex<State>);
 
 #[derive(Debug, Default)]
 struct State {
-    known: Vec<(Question, Value)>,
-    /// The first that was not known; what was asked after it was made of a wrong answer.
-    missed: Option<Question>,
+    known: Vec<(ConversionRequest, Value)>,
+    /// The first cache miss. Later ones are based on an unconverted object.
+    missed: Option<ConversionRequest>,
 }
 
 #[derive(Debug, PartialEq)]
-struct Question {
+struct ConversionRequest {
     object: Value,
     api_version: String,
 }
 
 impl Conversions {
-    /// The object in another version if that is known, and else as it is.
+    /// The cached conversion. On a miss, records it and returns the object unchanged.
     pub(super) fn get(&self, object: &Value, kind: &str, from: &str, to: &str) -> Value {
-        let mut asked = object.as_object().cloned().unwrap_or_default();
-        asked.extend([("apiVersion".to_owned(), json!(from)), ("kind".to_owned(), json!(kind))]);
-        let question = Question { object: asked.into(), api_version: to.to_owned() };
+        let mut source = object.as_object().cloned().unwrap_or_default();
+        source.extend([("apiVersion".to_owned(), json!(from)), ("kind".to_owned(), json!(kind))]);
+        let request = ConversionRequest { object: source.into(), api_version: to.to_owned() };
         let mut state = self.0.lock();
-        if let Some((_, answer)) = state.known.iter().find(|(known, _)| *known == question) {
-            return answer.clone();
+        if let Some((_, response)) = state.known.iter().find(|(known, _)| *known == request) {
+            return response.clone();
         }
-        state.missed.get_or_insert(question);
+        state.missed.get_or_insert(request);
         object.clone()
     }
 }
 
 impl WriteContext<'_> {
-    /// What `keep_books` gives when it lacks no conversion.
+    /// Reruns `track_fields` until it misses no conversion.
     pub(super) async fn converting<T>(&self, track_fields: impl Fn() -> T) -> Result<T, Status> {
         let Conversions(state) = &self.options.conversions;
         *state.lock() = State::default();
         for _ in 0..ROUNDS_MAX {
-            let kept = track_fields();
-            let Some(question) = state.lock().missed.take() else { return Ok(kept) };
-            let answer = Box::pin(self.ask(&question)).await?;
-            state.lock().known.push((question, answer));
+            let tracked = track_fields();
+            let Some(request) = state.lock().missed.take() else { return Ok(tracked) };
+            let response = Box::pin(self.call_webhook(&request)).await?;
+            state.lock().known.push((request, response));
         }
         Err(Status::internal_error("the managers of the object use too many versions"))
     }
 
-    async fn ask(&self, Question { object, api_version }: &Question) -> Result<Value, Status> {
+    async fn call_webhook(
+        &self,
+        ConversionRequest { object, api_version }: &ConversionRequest,
+    ) -> Result<Value, Status> {
         let served = self.registry.served();
         let wanted = served.resources.of_kind(api_version, &self.resource.kind.kind);
         let Some(reviewed) = wanted.and_then(|wanted| wanted.reviewed.as_ref()) else {

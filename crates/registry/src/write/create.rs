@@ -1,4 +1,4 @@
-//! New objects.
+//! Create.
 
 use api::status::Status;
 use api::strconv::parse_uint;
@@ -12,7 +12,7 @@ use crate::admission::Mutated;
 use crate::objects::{Object, metadata};
 use crate::{Registry, errors};
 
-/// How often a generated name is tried.
+/// The maximum number of attempts to generate a free name.
 const NAME_TRIES: u32 = 8;
 
 impl WriteContext<'_> {
@@ -32,8 +32,8 @@ impl WriteContext<'_> {
         self.store_new(object, raw).await?.map_err(|(status, _)| status)
     }
 
-    /// Stores a new object whose books are already kept. The version that it was to have means
-    /// nothing, but must be one.
+    /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
+    /// ignored, but must parse.
     pub async fn create_applied(&self, mut object: Value) -> Result<Written, Status> {
         let version = metadata::text(&object, "resourceVersion");
         if !version.is_empty() {
@@ -67,16 +67,16 @@ impl WriteContext<'_> {
         Err(Status::generate_name_conflict(self.resource.group_resource(), &last))
     }
 
-    /// Validates and stores; the inner error is that of a name that is taken.
+    /// Validates and stores. The inner error means that the name is taken.
     pub(super) async fn store_new(
         &self,
         mut object: Value,
         mut raw: RawTexts,
     ) -> Result<Result<Written, (Status, String)>, Status> {
         let name = metadata::text(&object, "name").to_owned();
-        if let Some(record) = &self.options.recorder {
+        if let Some(recorder) = &self.options.recorder {
             let warnings = self.resource.strategy.early_warnings(&object);
-            warnings.into_iter().for_each(|warning| record.warn(warning));
+            warnings.into_iter().for_each(|warning| recorder.warn(warning));
         }
         self.resource.strategy.prepare_create(&mut object);
         let Registry { admission, hooks, .. } = self.registry;
@@ -98,7 +98,8 @@ impl WriteContext<'_> {
                 Some(existing) => Ok(Err(self.taken(&name, &existing.object))),
                 None => {
                     self.reserve(&request, &mut object).await?.cancel().await;
-                    // Nobody stored it, so nobody looked at the version that it was sent with.
+                    // A dry run skips the storage check of the resourceVersion, and returns it as
+                    // sent.
                     let version = Some(version).filter(|version| !version.is_empty());
                     metadata::set(&mut object, "resourceVersion", version.into());
                     Ok(Ok(self.unstored(object, raw)))
@@ -135,8 +136,8 @@ impl WriteContext<'_> {
         }
     }
 
-    /// What is wrong with a new object. That a path left its namespace out is told behind what is
-    /// wrong with its name.
+    /// Validates a new object. A namespace missing from the URL is reported after errors in the
+    /// name.
     fn errors_of_new(&self, object: &Value) -> ErrorList {
         let errors = self.resource.strategy.validate_create(object, self.registry.validation());
         if !self.resource.described.namespaced || !self.namespace.is_empty() {
@@ -164,16 +165,16 @@ impl WriteContext<'_> {
             return Err(self.forbidden(object, why));
         }
         self.clear_metadata(object)?;
-        // A status that is sent is lost, but not on managedFields: what cannot be told apart in it
-        // leaves the object without any.
-        let mut kept = self.track_fields(None, object.clone());
-        metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
+        // The status is dropped later, but field tracking sees it: if a list item in it lacks its
+        // key, the object gets no managedFields.
+        let mut tracked = self.track_fields(None, object.clone());
+        metadata::set(object, "managedFields", tracked["metadata"]["managedFields"].take());
         Ok(())
     }
 
-    /// Takes from a new object what is not for clients to say, nor for webhooks.
+    /// Clears the metadata that neither clients nor webhooks may set, and sets the namespace.
     fn clear_metadata(&self, object: &mut Value) -> Result<(), Status> {
-        for member in [
+        for field in [
             "creationTimestamp",
             "uid",
             "deletionTimestamp",
@@ -181,12 +182,12 @@ impl WriteContext<'_> {
             "selfLink",
             "generation",
         ] {
-            metadata::set(object, member, Value::Null);
+            metadata::set(object, field, Value::Null);
         }
-        self.place(object)
+        self.ensure_namespace(object)
     }
 
-    /// Has admission look at a new object, which gets its identity only then.
+    /// Runs mutating admission, and only then sets the uid, creationTimestamp and generation.
     pub(super) async fn admit_new(
         &self,
         object: &mut Value,

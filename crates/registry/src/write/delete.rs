@@ -19,14 +19,14 @@ use crate::{Registry, conversion, errors};
 const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
 
-/// How often a deletion is tried against others who write.
+/// The maximum number of attempts when a deletion conflicts with other writes.
 const CONFLICT_TRIES: u32 = 100;
 
-/// What a deletion did.
+/// The result of a deletion.
 pub enum Deleted {
-    /// The object is gone; so it was at last.
+    /// The object was removed. This is its last state.
     Gone(Box<Object>),
-    /// The object waits for its finalizers.
+    /// The object waits for its finalizers or grace period.
     Waiting(Box<Object>),
 }
 
@@ -50,7 +50,7 @@ pub struct Deletion<'a> {
 }
 
 impl Deletion<'_> {
-    /// Deletes an object, or marks it if something holds it. Nobody is asked.
+    /// Deletes an object as the server itself, or marks it for deletion if it has to wait.
     pub async fn delete(
         &self,
         key: &str,
@@ -60,7 +60,7 @@ impl Deletion<'_> {
         self.delete_for(key, name, options, None).await
     }
 
-    /// The same for a client, or for the server itself if there is no `deleter`.
+    /// Like [`Self::delete`], on behalf of `deleter` if there is one.
     pub async fn delete_for(
         &self,
         key: &str,
@@ -84,7 +84,7 @@ impl Deletion<'_> {
                 return Err(Status::not_found(self.resource.group_resource(), name));
             };
             if options.only_unreadable {
-                return Err(self.is_readable(key, name));
+                return Err(self.decodable_conflict(key, name));
             }
             self.check_preconditions(&entry, name, options)?;
             if self.registry.admission.handles_unstored(&request) {
@@ -99,7 +99,7 @@ impl Deletion<'_> {
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
     }
 
-    /// Shows the stored object to admission, which may take a call to a conversion webhook.
+    /// Runs admission on the stored object, which may call a conversion webhook.
     async fn admit(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
         let served = vec![Arc::clone(entry)];
         let served = conversion::as_served(self.registry, self.resource, served).await?;
@@ -108,12 +108,12 @@ impl Deletion<'_> {
         self.registry.admission.admit_unstored(&request, &Value::Null).await.map(drop)
     }
 
-    /// What is at hand can be read: nothing else is ever served.
-    fn is_readable(&self, key: &str, name: &str) -> Status {
-        // kube-apiserver keeps groups in one place.
+    /// The 409 for an unsafe deletion. Every cached object counts as decodable.
+    fn decodable_conflict(&self, key: &str, name: &str) -> Status {
+        // kube-apiserver's keys of built-in resources omit the group.
         let group = format!("/{}/", self.resource.kind.group);
-        let is_apart = self.resource.is_typed() && !self.resource.kind.group.is_empty();
-        let key = if is_apart { key.replacen(&group, "/", 1) } else { key.to_owned() };
+        let omits_group = self.resource.is_typed() && !self.resource.kind.group.is_empty();
+        let key = if omits_group { key.replacen(&group, "/", 1) } else { key.to_owned() };
         let why = format!(
             "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, \
              AdditionalErrorMsg: unsafe deletion is not allowed because the object is decodable \
@@ -152,10 +152,10 @@ impl Deletion<'_> {
             }
             return Ok(Deleted::Gone(self.unstored(object, raw)));
         }
-        let hurries = grace.is_some_and(|grace| {
+        let shortens_grace = grace.is_some_and(|grace| {
             object["metadata"]["deletionGracePeriodSeconds"].as_i64().is_some_and(|g| grace < g)
         });
-        if metadata::is_being_deleted(&object) && finalizers == before && !hurries {
+        if metadata::is_being_deleted(&object) && finalizers == before && !shortens_grace {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
@@ -175,7 +175,7 @@ impl Deletion<'_> {
         Box::new(Object::with_raw(stored, None, self.resource.layout, raw))
     }
 
-    /// Writes down that the object is to be gone in `grace` seconds, if not sooner.
+    /// Sets the deletionTimestamp `grace` seconds ahead. An existing period can only shrink.
     fn mark_deleted(&self, object: &mut Value, grace: i64) {
         let was = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let begun = metadata::is_being_deleted(object);
@@ -183,14 +183,14 @@ impl Deletion<'_> {
             return;
         }
         let now = self.registry.clock.timestamp();
-        // A shorter period counts from when the first began, and ends no sooner than now.
+        // A shorter period counts from the start of the first, and ends no sooner than now.
         let due = Timestamp::deserialize(&object["metadata"]["deletionTimestamp"]).ok().zip(was);
         let since =
             due.map_or(now.unix_seconds(), |(due, was)| due.unix_seconds().saturating_sub(was));
         let at = since.saturating_add(grace).max(now.unix_seconds());
         let at = Timestamp::from_unix_seconds(at).unwrap_or(now);
         metadata::set(object, "deletionTimestamp", json!(at.to_string()));
-        // What the kind itself holds has as long as that takes, and is as wanted as before.
+        // An object that its strategy holds gets no grace period and keeps its generation.
         let strategy = &self.resource.strategy;
         let held = strategy.finalizer().is_some() || strategy.holds(object);
         if !held {
@@ -208,14 +208,16 @@ impl Deletion<'_> {
         }
     }
 
-    /// The finalizers once it is said what becomes of dependents, by the client or the kind.
-    fn finalizers_after(&self, before: Vec<String>, asked: Option<Propagation>) -> Vec<String> {
-        let says = before.iter().any(|finalizer| finalizer == ORPHAN || finalizer == FOREGROUND);
-        let usual = self.resource.strategy.orphans_by_default() && !says;
-        finalizers_after(before, asked.or(usual.then_some(Propagation::Orphan)))
+    /// The finalizers under the requested propagation policy, or else the kind's default.
+    fn finalizers_after(&self, before: Vec<String>, requested: Option<Propagation>) -> Vec<String> {
+        let has_policy =
+            before.iter().any(|finalizer| finalizer == ORPHAN || finalizer == FOREGROUND);
+        let orphans = self.resource.strategy.orphans_by_default() && !has_policy;
+        finalizers_after(before, requested.or(orphans.then_some(Propagation::Orphan)))
     }
 
-    /// Conflicts of deletions name the kind, all others the resource.
+    /// Checks the uid and resourceVersion. Unlike other conflicts, these name the kind, not the
+    /// resource.
     pub fn check_preconditions(
         &self,
         entry: &ObjectEntry,
@@ -244,7 +246,7 @@ impl Deletion<'_> {
     }
 }
 
-/// The finalizers once it was said what becomes of dependents.
+/// The finalizers under a propagation policy.
 fn finalizers_after(mut finalizers: Vec<String>, propagation: Option<Propagation>) -> Vec<String> {
     let Some(propagation) = propagation else { return finalizers };
     finalizers.retain(|finalizer| finalizer != ORPHAN && finalizer != FOREGROUND);

@@ -13,9 +13,9 @@ use crate::resources::{GroupVersionKind, Resource, Resources};
 use codec::protobuf::known;
 
 impl WriteContext<'_> {
-    /// The object with its managed fields as the write leaves them.
+    /// Returns the object with its managedFields updated for this write.
     pub fn track_fields(&self, live: Option<&Value>, mut object: Value) -> Value {
-        // Of documents kube-apiserver does not see that nothing is sent.
+        // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         self.resource.drop_empty(&mut object);
@@ -27,7 +27,7 @@ impl WriteContext<'_> {
         })
     }
 
-    /// Calls with what managed fields need to know about the place that is written to.
+    /// Calls `f` with the field manager's view of this endpoint and writer.
     pub(crate) fn with_endpoint<T>(&self, f: impl FnOnce(&Endpoint<'_>, Writer<'_>) -> T) -> T {
         let served = self.registry.catalog.peek();
         let versions = ServedVersions {
@@ -48,7 +48,7 @@ impl WriteContext<'_> {
     }
 }
 
-/// An object that is answered and never stored, with the managed fields of who sent it.
+/// Sets managedFields on an object that is returned but never stored.
 pub fn track_fields_of_unstored(
     kind: &GroupVersionKind,
     subresource: &str,
@@ -68,7 +68,7 @@ pub fn track_fields_of_unstored(
     patch::managed::update(&endpoint, None, object, writer)
 }
 
-/// The versions in which a resource is served, for managed fields.
+/// The served versions of a resource, for managedFields.
 struct ServedVersions<'a> {
     resources: &'a Resources,
     written: &'a Resource,

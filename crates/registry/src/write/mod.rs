@@ -35,31 +35,31 @@ pub use managed_fields::track_fields_of_unstored;
 pub use names::{generated_start, random_suffix};
 pub use raw::RawJson;
 
-/// How deep an object may be, its managed fields included. It is read again, also inside of lists,
-/// Tables and reviews, by a reader that takes 127 levels.
+/// The maximum nesting depth of an object, including managedFields. The parser accepts 127 levels,
+/// and must also read the object inside lists, Tables and reviews.
 const LEVELS_MAX: usize = 120;
 
-/// Who writes.
+/// The user and options of a write.
 #[derive(Debug)]
 pub struct WriteOptions {
     /// The field manager.
     pub manager: String,
     /// The user; `None` for the server itself.
     pub user: Option<Arc<User>>,
-    /// Everything is done but for storing.
+    /// Runs every step but stores nothing.
     pub dry_run: bool,
-    /// Who is warned.
+    /// Collects warnings and audit annotations.
     pub recorder: Option<Arc<dyn Recorder>>,
-    /// Webhooks and policies have already seen what is asked for.
+    /// Webhooks and policies have already admitted the request.
     pub is_admitted: bool,
-    /// How raw JSON is spelled.
+    /// How raw JSON fields are encoded.
     pub raw_json: RawJson,
-    /// What a conversion webhook said for managedFields.
+    /// Cached webhook conversions for managedFields.
     pub conversions: Conversions,
 }
 
 impl WriteOptions {
-    /// The server itself, under the name of a field manager.
+    /// The options of the server's own writes, as field manager `manager`.
     pub fn internal(manager: &str) -> Self {
         Self {
             manager: manager.to_owned(),
@@ -73,7 +73,7 @@ impl WriteOptions {
     }
 }
 
-/// Where something is written, and who writes.
+/// The target and options of a write.
 pub struct WriteContext<'a> {
     /// The registry.
     pub registry: &'a Registry,
@@ -87,25 +87,25 @@ pub struct WriteContext<'a> {
     pub name: &'a str,
     /// The subresource that is written.
     pub subresource: Subresource,
-    /// Who writes, and how.
+    /// The user and options.
     pub options: WriteOptions,
 }
 
-/// What a write would make of an object.
+/// The object that an update proposes.
 pub struct UpdatedObject {
     /// The object, decoded and with defaults.
     pub object: Value,
-    /// Whether managedFields are already kept.
+    /// Whether an apply has already updated managedFields.
     pub applied: bool,
-    /// The uid that the object must have, by the request.
+    /// The request's uid precondition.
     pub uid: Option<String>,
 }
 
-/// What a write did.
+/// The result of a write.
 pub enum Written {
-    /// The object is stored so.
+    /// The stored object.
     Stored(ObjectEntry),
-    /// It is not known how the object is stored, or nothing was; this is what it looks like.
+    /// An object that is not in the store, as after a dry run or an update that deleted it.
     Unstored(Box<Object>),
 }
 
@@ -151,12 +151,12 @@ impl<'c> WriteContext<'c> {
     }
 
     fn warn(&self, object: &Value, old: Option<&Value>) {
-        let Some(record) = &self.options.recorder else { return };
+        let Some(recorder) = &self.options.recorder else { return };
         if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
             return;
         }
         let warnings = self.resource.strategy.warnings(object, old);
-        warnings.into_iter().for_each(|warning| record.warn(warning));
+        warnings.into_iter().for_each(|warning| recorder.warn(warning));
     }
 
     /// 403 about an object.
@@ -164,8 +164,8 @@ impl<'c> WriteContext<'c> {
         Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
     }
 
-    /// Sees to it that the object is in the namespace of the request.
-    fn place(&self, object: &mut Value) -> Result<(), Status> {
+    /// Defaults the object's namespace to the request's, and rejects a mismatch.
+    fn ensure_namespace(&self, object: &mut Value) -> Result<(), Status> {
         if self.namespace.is_empty() {
             metadata::set(object, "namespace", Value::Null);
             return Ok(());
@@ -183,7 +183,7 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// The status is written through its subresource only.
+    /// Resets the status if only the status subresource may write it.
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
         let kept = old.is_none() && self.resource.strategy.keeps_status_on_create();
         if !self.resource.has_status || kept {
@@ -208,8 +208,8 @@ impl<'c> WriteContext<'c> {
         self.existing(&self.resource.key(self.namespace, self.name)).await
     }
 
-    /// The object as it is stored. What another version keeps in annotations is the client's word,
-    /// and must be of the right type to become a member.
+    /// Converts to the storage version and limits the depth. Fields that another version carries in
+    /// annotations come from the client, so their types are checked again.
     async fn stored(&self, object: Value) -> Result<Value, Status> {
         let stored = conversion::as_stored(self.registry, self.resource, object).await?;
         if levels(&stored) > LEVELS_MAX {
@@ -228,7 +228,7 @@ impl<'c> WriteContext<'c> {
         Ok(stored)
     }
 
-    /// What was stored, as the version of the request has it.
+    /// Converts a stored object to the request's version.
     async fn written(&self, entry: ObjectEntry) -> Result<Written, Status> {
         let mut served =
             conversion::as_served(self.registry, self.resource, vec![Arc::clone(&entry)]).await?;
@@ -240,7 +240,7 @@ impl<'c> WriteContext<'c> {
         Written::Unstored(Box::new(Object::with_raw(stored, None, self.resource.layout, raw)))
     }
 
-    /// Decodes what a patch made and fills in defaults. Gives also what a strict reader refuses.
+    /// Decodes and defaults a patch result. Also returns the strict decoding errors.
     pub fn decode(&self, value: Value) -> Result<(Value, Vec<String>), String> {
         let decoded = self.resource.decode(Tree::from(value))?;
         let mut object = decoded.value;
@@ -252,20 +252,20 @@ impl<'c> WriteContext<'c> {
     }
 }
 
-/// The object with that status, or with none.
+/// Sets or removes the status.
 fn put_status(object: &mut Value, status: Option<Value>) {
     match (status, object) {
         (Some(status), object) => object["status"] = status,
-        (None, Value::Object(members)) => drop(members.shift_remove("status")),
+        (None, Value::Object(fields)) => drop(fields.shift_remove("status")),
         (None, _) => {}
     }
 }
 
 /// Why a changed object was not stored.
 enum StoreError {
-    /// Somebody else wrote meanwhile.
+    /// A concurrent write came first.
     Conflict,
-    /// It must not be.
+    /// The write failed with this Status.
     Rejected(Box<Status>),
 }
 

@@ -1,8 +1,8 @@
-//! Names that the server makes.
+//! `generateName`.
 
-/// The longest start of a generated name, in bytes.
+/// The maximum length of a generated name's prefix, in bytes.
 const GENERATE_NAME_BYTES_MAX: usize = 58;
-/// What generated names end in: no vowels, so that no words come out.
+/// The alphabet of the suffix: no vowels, so that it spells no words.
 const NAME_CHARACTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
 
 /// The prefix of a name that is generated from `generateName`.
@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn generated_names_are_cut_to_make_room() {
+    fn the_prefix_is_truncated_to_fit_the_suffix() {
         assert_eq!(generated_start(&"x".repeat(100)).len(), GENERATE_NAME_BYTES_MAX);
         assert_eq!(generated_start("a-"), "a-");
         let suffix = random_suffix();

@@ -1,4 +1,4 @@
-//! What must hold of the stored object, or of who writes, before anything is changed.
+//! Checks of the stored object and the user that precede a write.
 
 use api::status::Status;
 use auth::authorize::{Attributes, ResourceTarget, Target};
@@ -12,7 +12,7 @@ use crate::objects::metadata;
 use api::strconv::parse_uint;
 
 impl WriteContext<'_> {
-    /// A request may name the uid that the object must have; where there is none, it has no uid.
+    /// Checks the request's uid precondition. A missing object has an empty uid.
     pub fn check_uid(&self, live: &Value, wanted: Option<&str>) -> Result<(), Status> {
         let actual = metadata::text(live, "uid");
         match wanted.filter(|wanted| *wanted != actual) {
@@ -39,7 +39,7 @@ impl WriteContext<'_> {
         }
     }
 
-    /// Whoever changes an object that is not there needs the right to create it.
+    /// An update that creates the object needs the `create` permission.
     pub fn check_may_create(&self) -> Result<(), Status> {
         let Some(user) = self.options.user.as_deref() else { return Ok(()) };
         let target = ResourceTarget {
@@ -51,12 +51,12 @@ impl WriteContext<'_> {
             ..ResourceTarget::default()
         };
         let attributes = Attributes { user, verb: "create", target: Target::Resource(target) };
-        self.registry.authorizer.check(&attributes).map_err(|refused| {
-            Status::forbidden(self.resource.group_resource(), &refused.name, &refused.cause)
+        self.registry.authorizer.check(&attributes).map_err(|denied| {
+            Status::forbidden(self.resource.group_resource(), &denied.name, &denied.cause)
         })
     }
 
-    /// If the object names the version that it is for, that must be the stored one.
+    /// Checks the object's resourceVersion against the stored one.
     pub(super) fn check_version(&self, object: &Value, stored: Revision) -> Result<(), StoreError> {
         let text = metadata::text(object, "resourceVersion");
         let version = if text.is_empty() { 0 } else { parse_uint(text).map_err(Status::other)? };
@@ -71,7 +71,7 @@ impl WriteContext<'_> {
         }
     }
 
-    /// The kind does not let itself be overwritten by whoever did not look at it.
+    /// The 422 for an update without a resourceVersion, where the kind requires one.
     pub(super) fn version_missing(&self) -> Status {
         let path = Path::new("metadata").child("resourceVersion");
         let error = Error::invalid(&path, Shown::json(&0), "must be specified for an update");

@@ -1,4 +1,4 @@
-//! What becomes of raw JSON, of which every byte counts ([`kinds::raw`]).
+//! Raw JSON fields in writes. They are compared byte for byte ([`kinds::raw`]).
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use codec::raw::RawTexts;
 
 const IMMUTABLE: &str = "field is immutable";
 
-/// How a write spells raw JSON.
+/// How a write encodes raw JSON fields.
 #[derive(Debug, Clone, Default)]
 pub enum RawJson {
     /// As it is stored.
@@ -21,9 +21,9 @@ pub enum RawJson {
     Stored,
     /// As the client sent it.
     Sent(Arc<RawTexts>),
-    /// As it stands in an answer: what patches change is such a document.
+    /// Compacted as in a response, which is what JSON and merge patches apply to.
     Compact,
-    /// As maps are written: strategic patches and applies are merged as maps.
+    /// Re-encoded from maps, which is how strategic merge patches and applies merge.
     Maps,
 }
 
@@ -35,7 +35,7 @@ impl RawJson {
 }
 
 impl WriteContext<'_> {
-    /// The same, with raw JSON spelled so.
+    /// Sets how raw JSON fields are encoded.
     pub fn with_raw_json(mut self, raw_json: RawJson) -> Self {
         self.options.raw_json = raw_json;
         self
@@ -43,21 +43,22 @@ impl WriteContext<'_> {
 
     /// The raw JSON of an object that was just made from the live one or from a body.
     pub(super) fn raw_texts(&self, object: &mut Value, live: Option<&Object>) -> RawTexts {
-        let members = self.resource.raw;
-        if members.is_empty() {
+        let fields = self.resource.raw;
+        if fields.is_empty() {
             return RawTexts::default();
         }
         let stored = live.map(Object::raw).unwrap_or_default();
-        let spelled = match &self.options.raw_json {
+        let texts = match &self.options.raw_json {
             RawJson::Stored => return stored,
             RawJson::Sent(texts) => RawTexts::clone(texts),
             RawJson::Compact => stored.compacted(),
-            RawJson::Maps => RawTexts::canonical(members, object),
+            RawJson::Maps => RawTexts::canonical(fields, object),
         };
-        spelled.below(self.subresource.names(), &stored)
+        texts.below(self.subresource.names(), &stored)
     }
 
-    /// Counts a change of nothing but the spelling of what is asked for, which nobody else sees.
+    /// Increments the generation if only the text of raw JSON in `spec` changed, which comparing
+    /// values misses.
     pub(super) fn count_raw_change(
         &self,
         changed: &[&RawMember],
@@ -65,44 +66,44 @@ impl WriteContext<'_> {
         live: &Value,
     ) {
         let kind = &self.resource.kind;
-        let is_asked_for = changed.iter().any(|member| member.path.first() == Some(&"spec"));
+        let is_in_spec = changed.iter().any(|field| field.path.first() == Some(&"spec"));
         let generation = |object: &Value| object["metadata"]["generation"].as_i64();
         let counts = defaults::has_generation(&kind.group, &kind.kind);
-        if is_asked_for && counts && generation(object) == generation(live) {
+        if is_in_spec && counts && generation(object) == generation(live) {
             let next = generation(live).unwrap_or(0).saturating_add(1);
             metadata::set(object, "generation", next.into());
         }
     }
 
-    /// The members of the object whose raw JSON changes.
+    /// The raw JSON fields that change.
     pub(super) fn changed_raw(
         &self,
         (object, raw): (&Value, &RawTexts),
         (live, live_raw): (&Value, &RawTexts),
     ) -> Vec<&'static RawMember> {
-        let members = self.resource.raw.iter();
-        let changed = members
-            .filter(|member| raw.of_member(member, object) != live_raw.of_member(member, live));
+        let fields = self.resource.raw.iter();
+        let changed =
+            fields.filter(|field| raw.of_member(field, object) != live_raw.of_member(field, live));
         changed.collect()
     }
 }
 
-/// Refuses changes of raw JSON that must not change.
+/// Rejects changes to immutable raw JSON fields.
 pub(super) fn check(
     changed: &[&'static RawMember],
     object: &Value,
     raw: &RawTexts,
     errors: &mut ErrorList,
 ) {
-    for member in changed {
-        let Some(name) = member.immutable else { continue };
+    for field in changed {
+        let Some(name) = field.immutable else { continue };
         if errors.iter().any(|error| error.field == name) {
             continue;
         }
-        let shown = match (member.path, &*raw.compacted().of_member(member, object)) {
+        let bad_value = match (field.path, &*raw.compacted().of_member(field, object)) {
             ([_], [(_, text)]) => Shown::plain(text.clone()),
             _ => Shown::null(),
         };
-        errors.push(Error::invalid(&Path::new(name), shown, IMMUTABLE));
+        errors.push(Error::invalid(&Path::new(name), bad_value, IMMUTABLE));
     }
 }

@@ -1,4 +1,4 @@
-//! What plugins and hooks hold from just before the commit until it is over.
+//! Reservations that plugins and hooks hold across the commit.
 
 use api::status::Status;
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Objects that change.
+//! Update.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use crate::admission::Mutated;
 use crate::objects::{ObjectEntry, metadata};
 use crate::{Registry, errors};
 
-/// How often a write that may overwrite anything is tried against others.
+/// The maximum number of attempts when an unconditional update conflicts with other writes.
 const CONFLICT_TRIES: u32 = 100;
 
 impl WriteContext<'_> {
-    /// Changes the stored object to what `propose` makes of it. What somebody else wrote meanwhile
-    /// is read again; a proposal that names another resource version is then refused.
+    /// Replaces the stored object with the result of `propose`, and retries after a concurrent
+    /// write. A result with a stale resourceVersion is rejected.
     pub async fn update(
         &self,
         propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
@@ -33,7 +33,7 @@ impl WriteContext<'_> {
             let updated = self.converting(|| propose(&live)).await??;
             match self.store_changed(&key, &existing, &live, updated).await {
                 Ok(written) => return Ok(written),
-                // If the client named a version, the next look at it refuses.
+                // If the client set a resourceVersion, the retry rejects it.
                 Err(StoreError::Conflict) => {}
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
@@ -52,12 +52,12 @@ impl WriteContext<'_> {
         self.check_uid(live, uid.as_deref())?;
         self.check_version(&object, existing.modified)?;
         let mut raw = self.raw_texts(&mut object, Some(&existing.object));
-        let noted_as_asked = self.subresource.tracks_fields_as_sent();
-        if !applied && noted_as_asked {
+        let tracks_as_sent = self.subresource.tracks_fields_as_sent();
+        if !applied && tracks_as_sent {
             self.update_managed_fields(&mut object, live).await;
         }
         self.prepare_update(&mut object, live)?;
-        if !applied && !noted_as_asked {
+        if !applied && !tracks_as_sent {
             self.update_managed_fields(&mut object, live).await;
         }
         if self.subresource.is_none() {
@@ -92,11 +92,11 @@ impl WriteContext<'_> {
         metadata::set_resource_version(&mut object, existing.modified.0);
         admission.validate(&request, &object).await?;
         self.resource.drop_empty(&mut object);
-        // Nothing is stored of what once led to an object.
+        // `selfLink` is never stored.
         metadata::set(&mut object, "selfLink", Value::Null);
 
         keep_times_if_unchanged(live, &mut object);
-        if self.may_go(&object) {
+        if self.should_delete(&object) {
             return self.remove(key, existing.modified, object, raw).await;
         }
         if changed_raw.is_empty() && object == *live && !self.is_of_former_version(key) {
@@ -113,20 +113,20 @@ impl WriteContext<'_> {
         Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
     }
 
-    /// Writing such an object as it is, is how it is brought into the version that is stored now.
+    /// Whether the object is in an earlier storage version. A no-op update then migrates it.
     fn is_of_former_version(&self, key: &str) -> bool {
         self.store.cache.peek(key).is_some_and(|entry| entry.object.is_of_former_version)
     }
 
     async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
-        let keep = || self.track_fields(Some(live), object.clone());
-        // An update does not fail for its books.
-        let mut kept = self.converting(keep).await.unwrap_or_else(|_| keep());
-        metadata::set(object, "managedFields", kept["metadata"]["managedFields"].take());
+        let track = || self.track_fields(Some(live), object.clone());
+        // A failed conversion for managedFields does not fail the update.
+        let mut tracked = self.converting(track).await.unwrap_or_else(|_| track());
+        metadata::set(object, "managedFields", tracked["metadata"]["managedFields"].take());
     }
 
-    /// Whether the object is to be deleted and nothing holds it any more.
-    pub(super) fn may_go(&self, object: &Value) -> bool {
+    /// Whether the object is being deleted and nothing blocks its removal.
+    pub(super) fn should_delete(&self, object: &Value) -> bool {
         let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
         metadata::is_being_deleted(object)
             && metadata::finalizers(object).is_empty()
@@ -134,7 +134,7 @@ impl WriteContext<'_> {
             && !self.resource.strategy.holds(object)
     }
 
-    /// The last finalizer is gone: the update deletes the object and answers with it as it was.
+    /// Deletes the object once its last finalizer is removed, and returns its last state.
     pub(super) async fn remove(
         &self,
         key: &str,
@@ -151,7 +151,7 @@ impl WriteContext<'_> {
     }
 
     pub(super) fn prepare_update(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
-        self.place(object)?;
+        self.ensure_namespace(object)?;
         if !self.subresource.is_none() {
             let also = self.subresource.metadata(self.resource);
             *object = self.subresource.put(object, live, also);
@@ -162,14 +162,14 @@ impl WriteContext<'_> {
         self.reset_status(object, Some(live));
         let old = &live["metadata"];
         metadata::set(object, "generation", old["generation"].clone());
-        for member in ["creationTimestamp", "deletionTimestamp"] {
-            if !old[member].is_null() {
-                metadata::set(object, member, old[member].clone());
+        for field in ["creationTimestamp", "deletionTimestamp"] {
+            if !old[field].is_null() {
+                metadata::set(object, field, old[field].clone());
             }
         }
-        for member in ["uid", "deletionGracePeriodSeconds"] {
-            if object["metadata"][member].is_null() {
-                metadata::set(object, member, old[member].clone());
+        for field in ["uid", "deletionGracePeriodSeconds"] {
+            if object["metadata"][field].is_null() {
+                metadata::set(object, field, old[field].clone());
             }
         }
         Ok(())
@@ -190,9 +190,9 @@ impl WriteContext<'_> {
     }
 }
 
-/// What users ask for: all members but metadata, and the status where it is a part of its own.
+/// All fields except `metadata`, and except `status` if that is a subresource.
 pub(super) fn desired_state(object: &Value, has_status: bool) -> BTreeMap<&str, &Value> {
-    let members = object.as_object().into_iter().flatten();
-    let members = members.map(|(name, value)| (name.as_str(), value));
-    members.filter(|(name, _)| *name != "metadata" && !(has_status && *name == "status")).collect()
+    let fields = object.as_object().into_iter().flatten();
+    let fields = fields.map(|(name, value)| (name.as_str(), value));
+    fields.filter(|(name, _)| *name != "metadata" && !(has_status && *name == "status")).collect()
 }

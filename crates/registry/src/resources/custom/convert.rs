@@ -1,15 +1,15 @@
-//! Versions that differ in nothing but their schemas.
+//! CRD conversion with strategy `None`.
 
 use serde_json::{Value, json};
 
-use super::review::Side;
+use super::review::VersionSchema;
 use crate::resources::Convert;
 
-/// A version that is stored as another one: `apiVersion` changes, and each version keeps only what
-/// its schema knows.
+/// A version other than the storage version. Conversion changes `apiVersion` and prunes by the
+/// target's schema.
 pub(super) struct OtherVersion {
-    pub(super) served: Side,
-    pub(super) stored: Side,
+    pub(super) served: VersionSchema,
+    pub(super) stored: VersionSchema,
 }
 
 impl Convert for OtherVersion {
@@ -19,21 +19,21 @@ impl Convert for OtherVersion {
         object
     }
 
-    /// Without the defaults of the version: they are for what clients leave out.
+    /// Does not apply this version's defaults, which are only for requests.
     fn to_served(&self, object: Value) -> Value {
         to_version(object, &self.served)
     }
 }
 
-fn to_version(mut object: Value, side: &Side) -> Value {
-    set_api_version(&mut object, &side.api_version);
-    side.schema.prune(&mut object);
-    side.schema.drop_nulls(&mut object);
+fn to_version(mut object: Value, version: &VersionSchema) -> Value {
+    set_api_version(&mut object, &version.api_version);
+    version.schema.prune(&mut object);
+    version.schema.drop_nulls(&mut object);
     object
 }
 
 pub(super) fn set_api_version(object: &mut Value, api_version: &str) {
-    if let Value::Object(members) = object {
-        members.insert("apiVersion".to_owned(), json!(api_version));
+    if let Value::Object(fields) = object {
+        fields.insert("apiVersion".to_owned(), json!(api_version));
     }
 }

@@ -1,4 +1,4 @@
-//! Reading documents as custom resources.
+//! Decodes custom resources.
 
 use api::decode::{Decoded, Tree, decode};
 use api::meta::ObjectMeta;
@@ -12,8 +12,8 @@ use crate::resources::GroupVersionKind;
 
 const METADATA: &str = "metadata";
 
-/// Reads a document: metadata as every object has it, the rest as the schema says. What it does not
-/// know is dropped. Values of the wrong type stay; they are found when the object is validated.
+/// Decodes metadata as ObjectMeta and prunes the rest by the schema. Outside metadata, values of
+/// the wrong type are left for validation to report.
 pub(super) fn read(
     kind: &GroupVersionKind,
     schema: &Schema,
@@ -31,7 +31,7 @@ pub(super) fn read(
         problems.extend(decoded.problems);
         value[METADATA] = decoded.value;
     }
-    // Documents of another kind are refused for that.
+    // An object of another kind is not pruned: it is rejected for its kind.
     if value["kind"] == *kind.kind && value["apiVersion"] == *kind.group_version() {
         let unknown = schema.prune(&mut value);
         problems
@@ -53,20 +53,20 @@ fn read_metadata(tree: Tree) -> Result<Decoded, String> {
     Ok(Decoded { value: decoded.value, problems: problems.collect() })
 }
 
-/// They were noted where the whole document was looked at.
+/// Drops duplicate fields, which [`read`] has already reported.
 fn without_duplicates(tree: Tree) -> Tree {
     Tree::from(tree.into_value())
 }
 
-/// Drops what is not written of an object's metadata: nothing of it is ever `null`.
+/// Drops empty and `null` metadata fields, which are never serialized.
 pub(super) fn drop_empty_metadata(object: &mut Value) {
     let (Some(metadata), Some(type_def)) = (object.get_mut(METADATA), ObjectMeta::type_def())
     else {
         return;
     };
     type_def.prune(metadata);
-    if let Value::Object(members) = metadata {
-        members.retain(|_, value| !value.is_null());
+    if let Value::Object(fields) = metadata {
+        fields.retain(|_, value| !value.is_null());
     }
 }
 
@@ -85,7 +85,7 @@ mod tests {
     const HEAD: &str = r#""apiVersion":"example.com/v1","kind":"Widget""#;
 
     #[test]
-    fn what_the_schema_does_not_know_is_dropped_and_noted_after_what_comes_twice() {
+    fn unknown_fields_are_pruned_and_reported_after_duplicates() {
         let text = format!(
             r#"{{{HEAD},"extra":1,"metadata":{{"name":"a","bogus":1}},
             "spec":{{"size":1,"x":2,"size":3}}}}"#
@@ -114,14 +114,14 @@ mod tests {
     }
 
     #[test]
-    fn of_another_kind_nothing_is_dropped() {
+    fn an_object_of_another_kind_is_not_pruned() {
         let text = r#"{"apiVersion":"example.com/v1","kind":"Gadget","extra":1}"#;
         let Decoded { value, problems } = decoded(text).unwrap();
         assert_eq!((value["extra"].clone(), problems), (json!(1), Vec::new()));
     }
 
     #[test]
-    fn nothing_of_metadata_is_ever_null() {
+    fn empty_and_null_metadata_fields_are_dropped() {
         let mut object = json!({
             "metadata": { "name": "a", "labels": {}, "creationTimestamp": null },
             "spec": { "size": null },

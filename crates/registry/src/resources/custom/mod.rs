@@ -1,5 +1,4 @@
-//! Custom resources: from a definition to the [`Resource`]s by which its objects are served. Crate
-//! [`custom`] says what the definition means.
+//! Builds the [`Resource`]s that serve a CRD's objects. Crate [`custom`] interprets the CRD.
 
 mod convert;
 mod decode;
@@ -27,10 +26,10 @@ use super::{Convert, GroupVersionKind, Layout, Parts, Resource, SelectableFields
 use crate::catalog::CustomResource;
 use convert::OtherVersion;
 use printer::Columns;
-use review::{ConversionWebhook, Side};
+use review::{ConversionWebhook, VersionSchema};
 use strategy::CustomStrategy;
 
-/// What may be done with custom resources, in the order in which discovery lists it.
+/// The verbs of custom resources, in discovery order.
 const VERBS: [Verb; 8] = [
     Verb::Delete,
     Verb::DeleteCollection,
@@ -46,11 +45,10 @@ pub use review::Reviewed;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
 
-/// A definition that is ready to be served: costly to make, kept as long as what it says of objects
-/// stays the same.
+/// A CRD that is ready to serve. Costly to build, so it is kept until a change affects its objects.
 #[derive(Debug)]
 pub struct Compiled {
-    definition: Definition,
+    crd: Definition,
     names: Names,
     webhook: Option<ConversionWebhook>,
     stored: Arc<Resource>,
@@ -67,9 +65,9 @@ struct Names {
 }
 
 impl Names {
-    /// Those that were accepted; what is asked for may belong to somebody else.
-    fn accepted(definition: &Value) -> Self {
-        let names = definition::accepted_names(definition);
+    /// The accepted names. The requested ones may belong to another CRD.
+    fn accepted(crd: &Value) -> Self {
+        let names = definition::accepted_names(crd);
         let text = |name: &str| names[name].as_str().unwrap_or_default().to_owned();
         let texts = |name: &str| {
             let items = names[name].as_array().into_iter().flatten();
@@ -86,45 +84,44 @@ impl Names {
 }
 
 impl Compiled {
-    /// Compiles a stored definition.
+    /// Compiles a stored CRD.
     ///
     /// # Errors
     ///
-    /// If it is none that can be served. Such a one is not stored.
-    pub fn new(definition: &Value) -> Result<Self, DefinitionError> {
-        let names = Names::accepted(definition);
-        let definition = Definition::parse(definition)?;
-        let storage =
-            definition.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
-        let webhook = match &definition.conversion {
+    /// If the CRD cannot be served. Such a CRD is never stored.
+    pub fn new(crd: &Value) -> Result<Self, DefinitionError> {
+        let names = Names::accepted(crd);
+        let crd = Definition::parse(crd)?;
+        let storage = crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
+        let webhook = match &crd.conversion {
             Conversion::None => None,
             Conversion::Webhook(config) => Some(review::webhook(config)),
         };
-        let maker = Maker {
-            definition: &definition,
+        let builder = ResourceBuilder {
+            crd: &crd,
             names: &names,
             storage,
             webhook: webhook.as_ref(),
             terminating: false,
         };
-        let stored = Arc::new(maker.resource(storage));
-        Ok(Self { definition, names, webhook, stored })
+        let stored = Arc::new(builder.resource(storage));
+        Ok(Self { crd, names, webhook, stored })
     }
 
-    /// What is served of it. While it is on its way out, nothing new can be made.
+    /// The resources to serve. They reject creates while the CRD is `terminating`.
     #[must_use]
     pub fn serve(&self, terminating: bool) -> CustomResource {
-        let Self { definition, names, webhook, stored } = self;
+        let Self { crd, names, webhook, stored } = self;
         let webhook = webhook.as_ref();
-        let served = definition.storage_version().into_iter().flat_map(|storage| {
-            let maker = Maker { definition, names, storage, webhook, terminating };
-            let versions = definition.versions.iter().filter(|version| version.served);
-            versions.map(move |version| Arc::new(maker.resource(version)))
+        let served = crd.storage_version().into_iter().flat_map(|storage| {
+            let builder = ResourceBuilder { crd, names, storage, webhook, terminating };
+            let versions = crd.versions.iter().filter(|version| version.served);
+            versions.map(move |version| Arc::new(builder.resource(version)))
         });
         CustomResource { stored: Arc::clone(stored), served: served.collect() }
     }
 
-    /// The resource of the stored version, whether that is served or not.
+    /// The resource of the storage version, served or not.
     #[must_use]
     pub fn stored(&self) -> &Arc<Resource> {
         &self.stored
@@ -171,19 +168,19 @@ impl Published for SchemaOf {
     }
 }
 
-/// Makes the resources of a definition.
+/// Builds the resources of a CRD.
 #[derive(Clone, Copy)]
-struct Maker<'a> {
-    definition: &'a Definition,
+struct ResourceBuilder<'a> {
+    crd: &'a Definition,
     names: &'a Names,
     storage: &'a Version,
     webhook: Option<&'a ConversionWebhook>,
     terminating: bool,
 }
 
-impl Maker<'_> {
+impl ResourceBuilder<'_> {
     fn resource(&self, version: &Version) -> Resource {
-        let Definition { group, namespaced, .. } = self.definition;
+        let Definition { group, namespaced, .. } = self.crd;
         let kind = GroupVersionKind::new(group, &version.name, &self.names.kind);
         let fields = version.selectable_fields.iter().map(|field| field.selector());
         let parts = Parts {
@@ -195,7 +192,7 @@ impl Maker<'_> {
                 scale: version.scale.clone(),
                 kind: kind.clone(),
                 terminating: self.terminating,
-                reviewed: self.definition.conversion != Conversion::None,
+                reviewed: self.crd.conversion != Conversion::None,
             }),
             deprecation: version
                 .deprecation_warning
@@ -208,30 +205,31 @@ impl Maker<'_> {
         Resource::new(&GroupVersion::new(group, &version.name), self.described(version), parts)
     }
 
-    fn side(&self, version: &Version) -> Side {
-        Side {
-            api_version: self.definition.api_version(&version.name),
+    fn version_schema(&self, version: &Version) -> VersionSchema {
+        VersionSchema {
+            api_version: self.crd.api_version(&version.name),
             schema: Arc::clone(&version.schema),
         }
     }
 
     fn conversion(&self, version: &Version) -> Option<Box<dyn Convert>> {
-        let by_itself = self.definition.conversion == Conversion::None;
-        (by_itself && !version.storage).then(|| {
-            let (served, stored) = (self.side(version), self.side(self.storage));
+        let without_webhook = self.crd.conversion == Conversion::None;
+        (without_webhook && !version.storage).then(|| {
+            let (served, stored) =
+                (self.version_schema(version), self.version_schema(self.storage));
             Box::new(OtherVersion { served, stored }) as _
         })
     }
 
     fn reviewed(&self, version: &Version) -> Option<Arc<Reviewed>> {
-        let Conversion::Webhook(config) = &self.definition.conversion else { return None };
-        let (served, stored) = (self.side(version), self.side(self.storage));
-        let all = self.definition.versions.iter().map(|version| self.side(version)).collect();
+        let Conversion::Webhook(config) = &self.crd.conversion else { return None };
+        let (served, stored) = (self.version_schema(version), self.version_schema(self.storage));
+        let all = self.crd.versions.iter().map(|version| self.version_schema(version)).collect();
         Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored, all)))
     }
 
     fn described(&self, version: &Version) -> Described {
-        let Definition { group, namespaced, names, .. } = self.definition;
+        let Definition { group, namespaced, names, .. } = self.crd;
         let type_def = version.schema.type_def();
         Described {
             plural: names.plural.clone(),
@@ -272,41 +270,46 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_of_another_version_has_what_that_version_knows() {
+    fn conversion_prunes_by_the_target_schema() {
         let compiled = Compiled::new(&definition()).unwrap();
         let served = compiled.serve(false).served;
         let [v1, beta] = &served[..] else { panic!("{served:?}") };
         assert!(v1.is_stored_as_served() && !beta.is_stored_as_served());
         let stored = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
             "metadata": { "name": "a" }, "spec": { "size": 1, "color": "red" } });
-        let shown = beta.to_served(stored);
-        assert_eq!(shown["apiVersion"], "example.com/v1beta1");
-        assert_eq!(shown["spec"], json!({ "size": 1 }), "defaults are those of the stored version");
-        let back = beta.to_stored(shown);
+        let converted = beta.to_served(stored);
+        assert_eq!(converted["apiVersion"], "example.com/v1beta1");
+        assert_eq!(
+            converted["spec"],
+            json!({ "size": 1 }),
+            "defaults are those of the stored version"
+        );
+        let back = beta.to_stored(converted);
         assert_eq!(back["apiVersion"], "example.com/v1");
         assert_eq!(back["spec"], json!({ "size": 1, "color": "blue" }), "v1 has a default");
     }
 
     #[test]
-    fn names_are_those_that_were_accepted() {
-        let mut definition = definition();
-        definition["spec"]["names"]["shortNames"] = json!(["taken"]);
-        let described = Compiled::new(&definition).unwrap().stored().described.clone();
+    fn the_accepted_names_are_served() {
+        let mut crd = definition();
+        crd["spec"]["names"]["shortNames"] = json!(["taken"]);
+        let described = Compiled::new(&crd).unwrap().stored().described.clone();
         assert_eq!(described.short_names, ["wd"]);
         assert_eq!(named(&described.subresources), ["status", "scale"]);
     }
 
     #[test]
-    fn what_is_on_its_way_out_takes_nothing_new() {
+    fn a_terminating_crd_rejects_creates() {
         let compiled = Compiled::new(&definition()).unwrap();
-        let refusal = |going| compiled.serve(going).served[0].strategy.creation_refusal();
-        assert_eq!(refusal(false), None);
-        assert!(refusal(true).is_some());
+        let rejection =
+            |terminating| compiled.serve(terminating).served[0].strategy.creation_refusal();
+        assert_eq!(rejection(false), None);
+        assert!(rejection(true).is_some());
         assert!(Arc::ptr_eq(&compiled.serve(true).stored, &compiled.serve(false).stored));
     }
 
     #[test]
-    fn tables_show_the_name_and_what_is_declared() {
+    fn tables_show_the_name_and_the_printer_columns() {
         let compiled = Compiled::new(&definition()).unwrap();
         let printer = &compiled.stored().printer;
         let object = json!({ "metadata": { "name": "a" }, "spec": { "size": 3 } });

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::resources::Printer;
 
-/// The name and the declared columns.
+/// The name column and the CRD's `additionalPrinterColumns`.
 pub(super) struct Columns(pub(super) Vec<Column>);
 
 impl Printer for Columns {

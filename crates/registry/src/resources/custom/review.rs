@@ -1,5 +1,4 @@
-//! Versions that a webhook converts: what it is asked, and what of its
-//! answer is taken.
+//! CRD conversion webhooks: sends ConversionReviews and checks the responses.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,25 +23,25 @@ pub struct ReviewError {
     why: String,
 }
 
-/// A version of a custom resource whose other versions are somebody else's knowledge.
+/// A version of a custom resource that a webhook converts.
 #[derive(Debug)]
 pub struct Reviewed {
     webhook: ConversionWebhook,
     review_version: String,
-    pub(super) served: Side,
-    pub(super) stored: Side,
-    /// Every version of the definition: objects may lie in any.
-    all: Vec<Side>,
+    pub(super) served: VersionSchema,
+    pub(super) stored: VersionSchema,
+    /// All versions of the CRD: objects may be stored in any.
+    all: Vec<VersionSchema>,
 }
 
-/// A version, and what objects of it look like.
+/// A CRD version and its schema.
 #[derive(Debug, Clone)]
-pub(super) struct Side {
+pub(super) struct VersionSchema {
     pub(super) api_version: String,
     pub(super) schema: Arc<Schema>,
 }
 
-/// The webhook of a definition; one that cannot be used says so whenever it is needed.
+/// A CRD's conversion webhook, or the configuration error that each call returns.
 pub(super) type ConversionWebhook = Arc<Result<Webhook, ConfigError>>;
 
 pub(super) fn webhook(config: &definition::Webhook) -> ConversionWebhook {
@@ -53,11 +52,11 @@ impl Reviewed {
     pub(super) fn new(
         webhook: &ConversionWebhook,
         config: &definition::Webhook,
-        served: Side,
-        stored: Side,
-        all: Vec<Side>,
+        served: VersionSchema,
+        stored: VersionSchema,
+        all: Vec<VersionSchema>,
     ) -> Self {
-        // Both known versions of reviews look alike.
+        // ConversionReview has the same fields in both versions.
         let known = ["v1", "v1beta1"];
         let mut versions = config.review_versions.iter();
         let version = versions.find(|version| known.contains(&version.as_str()));
@@ -71,7 +70,7 @@ impl Reviewed {
         }
     }
 
-    /// Stored objects, which may be of any version, in the version that is served.
+    /// Converts stored objects, which may be of any version, to the served version.
     ///
     /// # Errors
     ///
@@ -81,17 +80,18 @@ impl Reviewed {
         services: &dyn Services,
         mut objects: Vec<Value>,
     ) -> Result<Vec<Value>, ReviewError> {
-        // Defaults are those of the version in which an object lies, not in which it is read.
+        // Apply the defaults of the version that an object is stored in, not the served one.
         for object in &mut objects {
-            let mut sides = self.all.iter();
-            if let Some(own) = sides.find(|side| object["apiVersion"] == *side.api_version) {
+            let mut versions = self.all.iter();
+            if let Some(own) = versions.find(|version| object["apiVersion"] == *version.api_version)
+            {
                 own.schema.apply_defaults(object);
             }
         }
         self.convert(services, objects, &self.served).await
     }
 
-    /// An object, or a part of one, in the version that is served, with nothing filled in.
+    /// Converts a whole or partial object to the served version, without defaulting.
     ///
     /// # Errors
     ///
@@ -104,7 +104,7 @@ impl Reviewed {
         Ok(self.convert(services, vec![object], &self.served).await?.pop().unwrap_or_default())
     }
 
-    /// An object in the version that is stored.
+    /// Converts an object to the storage version.
     ///
     /// # Errors
     ///
@@ -118,12 +118,12 @@ impl Reviewed {
         Ok(stored.pop().unwrap_or_default())
     }
 
-    /// One question for each version that objects are of.
+    /// Calls the webhook once per source version.
     async fn convert(
         &self,
         services: &dyn Services,
         mut objects: Vec<Value>,
-        wanted: &Side,
+        wanted: &VersionSchema,
     ) -> Result<Vec<Value>, ReviewError> {
         let mut others: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (index, object) in objects.iter().enumerate() {
@@ -132,12 +132,12 @@ impl Reviewed {
                 others.entry(api_version.to_owned()).or_default().push(index);
             }
         }
-        for places in others.values() {
-            let asked: Vec<Value> = places.iter().map(|place| objects[*place].clone()).collect();
-            let converted = self.ask(services, &asked, &wanted.api_version).await;
-            let converted = converted.map_err(|why| ReviewError { kind: kind_of(&asked), why })?;
-            for (place, object) in places.iter().zip(converted) {
-                objects[*place] = object;
+        for indexes in others.values() {
+            let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
+            let converted = self.call_webhook(services, &sent, &wanted.api_version).await;
+            let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why })?;
+            for (index, object) in indexes.iter().zip(converted) {
+                objects[*index] = object;
             }
         }
         for object in &mut objects {
@@ -146,7 +146,7 @@ impl Reviewed {
         Ok(objects)
     }
 
-    async fn ask(
+    async fn call_webhook(
         &self,
         services: &dyn Services,
         objects: &[Value],
@@ -159,10 +159,10 @@ impl Reviewed {
             "apiVersion": self.review_version,
             "request": { "uid": uid, "desiredAPIVersion": wanted, "objects": objects },
         });
-        let answer = webhook.call(services, text::to_vec(&review).into()).await;
-        let answer = answer.map_err(|error| error.to_string())?;
-        let answer = https::webhook::decode(&answer)?;
-        converted(answer, &uid, objects, wanted)
+        let reply = webhook.call(services, text::to_vec(&review).into()).await;
+        let reply = reply.map_err(|error| error.to_string())?;
+        let reply = https::webhook::decode(&reply)?;
+        converted(reply, &uid, objects, wanted)
     }
 }
 
@@ -176,14 +176,14 @@ fn kind_of(objects: &[Value]) -> GroupVersionKind {
     GroupVersionKind::new(group, version, &text("kind"))
 }
 
-/// What an answer made of objects. Of their metadata it may have changed labels and annotations.
+/// The converted objects of a response. In metadata, only labels and annotations may change.
 fn converted(
-    mut answer: Value,
+    mut reply: Value,
     uid: &str,
-    asked: &[Value],
+    sent: &[Value],
     wanted: &str,
 ) -> Result<Vec<Value>, String> {
-    let mut response = answer.get_mut("response").map(Value::take).unwrap_or_default();
+    let mut response = reply.get_mut("response").map(Value::take).unwrap_or_default();
     let given = response["uid"].as_str().unwrap_or_default();
     if given != uid {
         return Err(format!("expected response.uid={uid:?}, got {given:?}"));
@@ -195,10 +195,10 @@ fn converted(
     let Value::Array(objects) = response["convertedObjects"].take() else {
         return Err("response.convertedObjects is no list".to_owned());
     };
-    if objects.len() != asked.len() {
-        return Err(format!("expected {} converted objects, got {}", asked.len(), objects.len()));
+    if objects.len() != sent.len() {
+        return Err(format!("expected {} converted objects, got {}", sent.len(), objects.len()));
     }
-    let pairs = objects.into_iter().zip(asked).enumerate();
+    let pairs = objects.into_iter().zip(sent).enumerate();
     pairs
         .map(|(index, (object, original))| {
             restored(object, original, wanted)
@@ -225,8 +225,8 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
         match changed.get(member).filter(|value| !value.is_null()) {
             Some(value) => metadata[member] = value.clone(),
             None => {
-                if let Value::Object(members) = &mut metadata {
-                    members.shift_remove(member);
+                if let Value::Object(fields) = &mut metadata {
+                    fields.shift_remove(member);
                 }
             }
         }
@@ -250,9 +250,9 @@ mod tests {
         })
     }
 
-    /// Writes where an object came from into its labels, and takes away what it must not.
-    fn convert(asked: &Value) -> Value {
-        let request = &asked["request"];
+    /// Records the source version in a label, and drops finalizers, which a webhook must not.
+    fn convert(sent: &Value) -> Value {
+        let request = &sent["request"];
         let objects = request["objects"].as_array().unwrap().iter().map(|object| {
             let mut object = object.clone();
             let metadata = json!({ "name": object["metadata"]["name"], "namespace": "default",
@@ -271,7 +271,7 @@ mod tests {
 
     #[tokio::test]
     async fn objects_of_other_versions_are_converted_and_pruned_but_get_no_defaults() {
-        let webhook = Answering::start(|asked| convert(&asked)).await;
+        let webhook = Answering::start(|sent| convert(&sent)).await;
         let reviewed = reviewed(&webhook.client_config());
         let stored = vec![widget("v1beta1", "a"), widget("v1", "b"), widget("v1alpha1", "c")];
         let served = reviewed.to_served(&NoServices, stored).await.unwrap();
@@ -291,9 +291,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_webhook_refuses_is_said_with_the_kind() {
-        let webhook = Answering::start(|asked| {
-            json!({ "response": { "uid": asked["request"]["uid"],
+    async fn a_webhook_failure_is_reported_with_the_kind() {
+        let webhook = Answering::start(|sent| {
+            json!({ "response": { "uid": sent["request"]["uid"],
                 "result": { "status": "Failed", "message": "no way" } } })
         })
         .await;
@@ -310,14 +310,14 @@ mod tests {
     #[test]
     fn nothing_but_labels_and_annotations_may_change_in_metadata() {
         let original = widget("v1beta1", "a");
-        let answer = |change: &dyn Fn(&mut Value)| {
+        let reply = |change: &dyn Fn(&mut Value)| {
             let mut object = widget("v1", "a");
             change(&mut object);
-            let answer = json!({ "response": { "uid": "u", "result": { "status": "Success" },
+            let reply = json!({ "response": { "uid": "u", "result": { "status": "Success" },
                 "convertedObjects": [object] } });
-            converted(answer, "u", std::slice::from_ref(&original), "example.com/v1")
+            converted(reply, "u", std::slice::from_ref(&original), "example.com/v1")
         };
-        assert!(answer(&|_| {}).is_ok());
+        assert!(reply(&|_| {}).is_ok());
         for (wrong, why) in [
             (
                 json!({ "metadata": { "name": "b", "namespace": "default" } }),
@@ -331,15 +331,15 @@ mod tests {
                     object[member] = value.clone();
                 }
             };
-            let error = answer(&change).unwrap_err();
+            let error = reply(&change).unwrap_err();
             assert!(error.starts_with("invalid converted object at index 0: "), "{error}");
             assert!(error.contains(why), "{error}");
         }
         let none = json!({ "response": { "uid": "u", "result": { "status": "Success" },
             "convertedObjects": [] } });
-        let asked = std::slice::from_ref(&original);
-        let error = converted(none, "u", asked, "example.com/v1").unwrap_err();
+        let sent = std::slice::from_ref(&original);
+        let error = converted(none, "u", sent, "example.com/v1").unwrap_err();
         assert_eq!(error, "expected 1 converted objects, got 0");
-        assert!(converted(json!({}), "u", asked, "example.com/v1").is_err());
+        assert!(converted(json!({}), "u", sent, "example.com/v1").is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! What is code about custom resources: little, for their schema says the rest.
+//! The [`Strategy`] of custom resources, which mostly delegates to the schema.
 
 use std::sync::Arc;
 
@@ -17,12 +17,12 @@ use super::decode;
 use crate::objects::metadata;
 use crate::resources::{GroupVersionKind, Strategy};
 
-/// The hooks of a version of a custom resource.
+/// The strategy of one CRD version.
 pub(super) struct CustomStrategy {
     pub(super) schema: Arc<Schema>,
     pub(super) scale: Option<Scale>,
     pub(super) kind: GroupVersionKind,
-    /// The definition is on its way out.
+    /// The CRD is being deleted.
     pub(super) terminating: bool,
     /// A webhook converts objects, which are stored in any version.
     pub(super) reviewed: bool,
@@ -45,7 +45,7 @@ impl Strategy for CustomStrategy {
         if self.reviewed {
             return object;
         }
-        // Version and schema may be others than when it was written.
+        // The storage version and the schema may have changed since it was written.
         set_api_version(&mut object, &self.kind.group_version());
         self.schema.prune(&mut object);
         self.schema.apply_defaults(&mut object);
@@ -122,19 +122,19 @@ impl CustomStrategy {
         errors.without_repetitions()
     }
 
-    /// What a document says it is, taken at its word until here.
+    /// Checks `kind` and `apiVersion`, which decoding left as sent.
     fn check_type_meta(&self, object: &Value) -> ErrorList {
         let group_version = self.kind.group_version();
         let wanted = [("kind", self.kind.kind.as_str()), ("apiVersion", group_version.as_str())];
-        let wrong = wanted.into_iter().find(|(member, wanted)| object[*member] != **wanted);
-        let error = wrong.map(|(member, wanted)| {
-            let found = object[member].as_str().unwrap_or_default();
-            Error::invalid(&Path::new(member), found, format!("must be {wanted}"))
+        let wrong = wanted.into_iter().find(|(field, wanted)| object[*field] != **wanted);
+        let error = wrong.map(|(field, wanted)| {
+            let found = object[field].as_str().unwrap_or_default();
+            Error::invalid(&Path::new(field), found, format!("must be {wanted}"))
         });
         error.into_iter().collect()
     }
 
-    /// What the scale subresource reads must be what it shows.
+    /// Validates the fields that the scale subresource reads.
     fn check_scale(&self, object: &Value, whole: bool) -> ErrorList {
         let mut errors = ErrorList::default();
         let Some(scale) = &self.scale else { return errors };
@@ -145,14 +145,14 @@ impl CustomStrategy {
         if let Some(path) = &scale.label_selector
             && let Err(why) = read(path, object, "string", Value::as_str)
         {
-            errors.push(Error::invalid(&Path::new(&shown(path)), "", why));
+            errors.push(Error::invalid(&Path::new(&format_path(path)), "", why));
         }
         errors
     }
 }
 
-/// As it is written in the definition.
-fn shown(path: &FieldPath) -> String {
+/// Formats a path as the CRD writes it.
+fn format_path(path: &FieldPath) -> String {
     format!(".{}", path.selector())
 }
 
@@ -167,34 +167,34 @@ fn check_replicas(errors: &mut ErrorList, object: &Value, path: &FieldPath) {
         }
         Ok(_) => return,
     };
-    errors.push(Error::invalid(&Path::new(&shown(path)), replicas, why));
+    errors.push(Error::invalid(&Path::new(&format_path(path)), replicas, why));
 }
 
-/// The value at a path, if there is one of that type.
+/// The value at a path, if set. A value of another type is an error.
 fn read<'v, T>(
     path: &FieldPath,
     object: &'v Value,
     expected: &str,
     of_type: impl Fn(&'v Value) -> Option<T>,
 ) -> Result<Option<T>, String> {
-    let refused = |names: &[String], value: &Value, expected: &str| {
+    let type_error = |names: &[String], value: &Value, expected: &str| {
         let (text, found) = (go_text::plain(value), go_text::type_name(value));
         let path = names.join(".");
         format!(".{path} accessor error: {text} is of the type {found}, expected {expected}")
     };
     let names = path.members();
-    let mut place = object;
+    let mut current = object;
     for (index, name) in names.iter().enumerate() {
-        if !place.is_object() && !place.is_null() {
-            return Err(refused(&names[..=index], place, "map[string]interface{}"));
+        if !current.is_object() && !current.is_null() {
+            return Err(type_error(&names[..=index], current, "map[string]interface{}"));
         }
-        let Some(member) = place.get(name) else { return Ok(None) };
-        place = member;
+        let Some(field) = current.get(name) else { return Ok(None) };
+        current = field;
     }
-    of_type(place).map(Some).ok_or_else(|| refused(names, place, expected))
+    of_type(current).map(Some).ok_or_else(|| type_error(names, current, expected))
 }
 
-/// Whether a finalizer's name says whose it is.
+/// Whether a finalizer is domain-qualified or built in.
 fn is_qualified(finalizer: &str) -> bool {
     finalizer.contains('/') || ["orphan", "foregroundDeletion", "kubernetes"].contains(&finalizer)
 }
@@ -228,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn replicas_are_counted_from_nothing_to_what_a_scale_can_say() {
+    fn replicas_must_be_a_non_negative_int32() {
         assert_eq!(errors(&widget(&json!({ "size": 0 }))), Vec::<String>::new());
         assert_eq!(
             errors(&widget(&json!({ "size": -1 }))),
@@ -241,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_of_another_kind_is_refused_for_nothing_else() {
+    fn a_wrong_kind_is_the_only_error_reported() {
         let mut object = widget(&json!({ "size": -1 }));
         object["kind"] = json!("Gadget");
         object["metadata"]["name"] = json!("No name");
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn finalizers_without_a_domain_are_warned_of_when_they_are_new() {
+    fn new_unqualified_finalizers_get_a_warning() {
         let mut object = widget(&json!({}));
         object["metadata"]["finalizers"] = json!(["mine", "example.com/mine", "orphan"]);
         let widgets = widgets();

@@ -1,16 +1,17 @@
-//! A definition for tests.
+//! A CRD for tests.
 
 #![allow(clippy::unwrap_used, missing_docs, reason = "only tests enable this module")]
 
 use std::sync::Arc;
 
+#[cfg(test)]
 use openapi::resource::Subresource;
 use serde_json::{Value, json};
 
 use super::{Compiled, Reviewed};
 use crate::resources::Resource;
 
-/// Widgets: `v1` is stored, `v1beta1` differs from it.
+/// The Widget CRD: `v1` is stored, `v1beta1` has another schema.
 pub fn definition() -> Value {
     let version = |name: &str, spec: Value| {
         json!({
@@ -58,20 +59,21 @@ pub fn definition() -> Value {
     })
 }
 
-/// The stored version of widgets.
+/// The storage version of widgets.
 pub fn widgets() -> Arc<Resource> {
     Arc::clone(Compiled::new(&definition()).unwrap().stored())
 }
 
-/// Version `v1` of widgets, of which a webhook knows the other versions.
+/// Version `v1` of widgets, with a conversion webhook.
 pub fn reviewed(client_config: &Value) -> Arc<Reviewed> {
-    let mut definition = definition();
-    definition["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
+    let mut crd = definition();
+    crd["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
         "clientConfig": client_config, "conversionReviewVersions": ["v1"] } });
-    let compiled = Compiled::new(&definition).unwrap();
+    let compiled = Compiled::new(&crd).unwrap();
     Arc::clone(compiled.stored().reviewed.as_ref().unwrap())
 }
 
-pub fn named(subresources: &[Subresource]) -> Vec<&str> {
+#[cfg(test)]
+pub(crate) fn named(subresources: &[Subresource]) -> Vec<&str> {
     subresources.iter().map(|subresource| subresource.name.as_str()).collect()
 }
