@@ -1,8 +1,8 @@
-//! `Accept`: which representation a client gets.
+//! Content negotiation on the `Accept` header.
 
 use super::MediaType;
 
-/// What a route can answer with.
+/// The representations that a route can respond with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Offer {
     /// The media types, preferred first.
@@ -13,22 +13,22 @@ pub struct Offer {
     pub partial_metadata: bool,
 }
 
-/// What plain documents and virtual objects are answered with.
+/// The offer for plain documents and virtual objects.
 pub const DOCUMENT: Offer =
     Offer { media_types: &MediaType::ALL, tables: false, partial_metadata: false };
 
-/// What objects are answered with that are made for the answer.
+/// The offer for objects that are built for the response and not stored.
 pub const ANSWER: Offer = Offer { partial_metadata: true, ..DOCUMENT };
 
-/// What stored objects are answered with.
+/// The offer for stored objects.
 pub const OBJECT: Offer = Offer { tables: true, partial_metadata: true, ..DOCUMENT };
 
-/// How clients name the document of whole groups.
+/// The kind and group by which clients request aggregated discovery.
 const AGGREGATED_KIND: &str = "APIGroupDiscoveryList";
 const AGGREGATED_GROUP: &str = "apidiscovery.k8s.io";
 const AGGREGATED_VERSION: &str = "v2";
 
-/// What the client gets.
+/// The negotiated representation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Accepted {
     /// The media type.
@@ -44,7 +44,7 @@ impl Accepted {
     pub const JSON: Self =
         Self { media_type: MediaType::Json, transform: Transform::None, pretty: false };
 
-    /// Whether events can be written so: there are no streams of YAML.
+    /// Checks that a watch can use this media type: YAML cannot be streamed.
     ///
     /// # Errors
     ///
@@ -59,7 +59,7 @@ impl Accepted {
     }
 }
 
-/// What becomes of the object before it is written.
+/// The conversion applied to the object before it is encoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Transform {
     /// Nothing.
@@ -101,7 +101,7 @@ pub fn negotiate(accept: &str, offer: &Offer) -> Result<Accepted, String> {
     negotiate_where(accept, offer, |_| true)
 }
 
-/// The same for a custom resource: only its metadata has a form in protobuf.
+/// [`negotiate`] for a custom resource: only its metadata can be encoded in protobuf.
 pub fn negotiate_untyped(accept: &str, offer: &Offer) -> Result<Accepted, String> {
     negotiate_where(accept, offer, |accepted| {
         accepted.media_type != MediaType::Protobuf || accepted.transform != Transform::None
@@ -125,8 +125,8 @@ fn negotiate_where(
     )
 }
 
-/// The first of the offered media types that suits the best clause: for documents that have forms of
-/// their own.
+/// The first offered media type that matches the best clause, for documents with their own media
+/// types.
 #[must_use]
 pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
     let accept = if accept.trim().is_empty() { "*/*" } else { accept };
@@ -134,15 +134,15 @@ pub fn choose<'o>(accept: &str, offered: &[&'o str]) -> Option<&'o str> {
     clauses(accept).iter().find_map(suits)
 }
 
-/// The representation of whole groups for clients that ask for those; `None` for clients that know
-/// only the older documents, or get neither.
+/// Negotiates aggregated discovery; `None` if the client prefers legacy discovery or accepts
+/// neither.
 #[must_use]
 pub fn negotiate_aggregated(accept: &str) -> Option<Accepted> {
     clauses(accept).iter().find_map(Clause::discovery).flatten()
 }
 
-/// Whether the route would be taken at all: a coarser test on the bare names that comes first.
-/// On failure, the message of the 406.
+/// Checks that the route produces an accepted media type, ignoring parameters. Runs before
+/// negotiation.
 ///
 /// # Errors
 ///
@@ -212,8 +212,8 @@ impl<'a> Clause<'a> {
             || (self.main == main && (self.sub == "*" || self.sub == sub))
     }
 
-    /// What a clause asks for where whole groups are offered: those, or the older document. `None`
-    /// if it asks for neither.
+    /// The discovery format that a clause requests: `Some(Some(_))` for aggregated, `Some(None)`
+    /// for legacy, `None` for neither.
     fn discovery(&self) -> Option<Option<Accepted>> {
         MediaType::ALL.into_iter().filter(|media| self.matches(*media)).find_map(|media_type| {
             if self.parameter("as") != Some(AGGREGATED_KIND) {
@@ -232,7 +232,7 @@ impl<'a> Clause<'a> {
         values.copied().find(|(name, _)| *name == wanted).map(|(_, value)| value)
     }
 
-    /// Whether what is said of streams, if anything, is known.
+    /// Whether the `stream` parameter is absent, empty or `watch`.
     fn streams(&self) -> bool {
         self.parameter("stream").is_none_or(|stream| stream.is_empty() || stream == "watch")
     }
@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn documents_with_forms_of_their_own_are_chosen_by_name() {
+    fn custom_media_types_are_chosen_by_name() {
         let offered = ["application/json", "application/x+protobuf"];
         for (accept, expected) in [
             ("", Some("application/json")),
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn whole_groups_are_given_to_those_who_ask_for_them_first() {
+    fn aggregated_discovery_is_chosen_when_preferred() {
         let v2 = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
         let old = "application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList";
         let binary = v2.replace("json", "vnd.kubernetes.protobuf");
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn routes_are_taken_by_bare_names_only() {
+    fn route_check_ignores_parameters() {
         let produces = ["application/json", "application/yaml"];
         assert!(check_route("application/json;q=0.1", &produces).is_ok());
         assert!(check_route("", &produces).is_ok());

@@ -1,4 +1,4 @@
-//! From a request's body to an object in canonical form.
+//! Decodes a request body into an object in canonical form.
 
 use api::decode::{Decoded, Tree, decode, parse_json};
 use api::meta::DeleteOptions;
@@ -21,7 +21,7 @@ pub use type_meta::not_text;
 /// How many bytes of a body an error quotes.
 const SUMMARY_BYTES: usize = 30;
 
-/// What is to be done about unknown and duplicate fields.
+/// How unknown and duplicate fields are handled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FieldValidation {
     /// Nothing.
@@ -32,20 +32,20 @@ pub enum FieldValidation {
     Strict,
 }
 
-/// A body that was read.
+/// A decoded body.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Body {
     /// The object, in canonical form; defaults are not yet filled in.
     pub object: Value,
     /// Texts for `Warning` headers.
     pub warnings: Vec<String>,
-    /// Its raw JSON, where the object does not tell how that was sent.
+    /// Raw JSON fields whose original text cannot be recovered from `object`.
     pub raw: RawTexts,
 }
 
 /// The kinds that are known, served or not.
 pub trait Kinds {
-    /// Whether someone registered the kind.
+    /// Whether the kind is registered.
     fn is_known(&self, kind: &GroupVersionKind) -> bool;
 }
 
@@ -64,29 +64,29 @@ pub fn is_in_each_version(kind: &str) -> bool {
     KINDS.contains(&kind)
 }
 
-/// What bodies are read as.
+/// The kind that a body is decoded as.
 pub trait ReadAs {
     /// The kind.
     fn kind(&self) -> &GroupVersionKind;
 
-    /// Whether the kind is a Rust or recorded type. Bodies of others must say what they are, and
-    /// are taken at their word until they are validated.
+    /// Whether the kind has a Rust or recorded type. Bodies of other kinds must state their kind,
+    /// which is trusted until validation.
     fn is_typed(&self) -> bool;
 
     /// Reads a document.
     ///
     /// # Errors
     ///
-    /// What has the wrong type, in words.
+    /// A message that describes the type mismatch.
     fn decode(&self, tree: Tree) -> Result<Decoded, String>;
 
-    /// The raw JSON of a body that is this object.
+    /// Extracts the raw JSON from the body that `_object` was decoded from.
     fn raw_texts(&self, _text: &[u8], _media_type: MediaType, _object: &mut Value) -> RawTexts {
         RawTexts::default()
     }
 }
 
-/// A kind that no resource is of, such as Scale.
+/// A kind without a resource of its own, such as Scale.
 pub struct Typed<'a> {
     /// The kind.
     pub kind: &'a GroupVersionKind,
@@ -125,15 +125,15 @@ pub fn read(
         return Err(cannot_be_handled(kind, kind, NOT_MARSHALABLE));
     }
     let Parsed { tree, repeated_keys } =
-        parse_strictly(text, media_type, Some(kind)).map_err(|unread| match &unread.kind {
+        parse_strictly(text, media_type, Some(kind)).map_err(|error| match &error.kind {
             Some(found) => match check_kind(found, kind, kinds) {
-                // A kind that has no form in protobuf may be known all the same.
-                Err(WrongKind::Refused(why)) if unread.why == no_kind(found) => {
+                // A kind can be known even if it has no protobuf encoding.
+                Err(WrongKind::Rejected(why)) if error.why == no_kind(found) => {
                     cannot_be_handled(found, kind, &why)
                 }
-                _ => cannot_be_handled(found, kind, &unread.why),
+                _ => cannot_be_handled(found, kind, &error.why),
             },
-            None => unrecognized(kind, &unread.why, text),
+            None => unrecognized(kind, &error.why, text),
         })?;
     let found = found_kind(&tree, kind).map_err(|why| unrecognized(kind, &why, text))?;
     let names_kind = tree.text_member("kind").is_some_and(|kind| !kind.is_empty());
@@ -146,13 +146,13 @@ pub fn read(
     };
     let checked = if read_as.is_typed() {
         check_version(&found, text)
-            .map_err(WrongKind::Refused)
+            .map_err(WrongKind::Rejected)
             .and_then(|()| check_kind(&found, kind, kinds))
     } else {
         check_type_meta(&tree, kind, text)
     };
     checked.map_err(|error| match error {
-        WrongKind::Refused(why) => refuse(&why),
+        WrongKind::Rejected(why) => refuse(&why),
         WrongKind::OtherVersion(message) => Status::bad_request(message),
     })?;
     let Decoded { mut value, problems } =
@@ -178,7 +178,7 @@ pub fn read(
     Ok(Body { object: value, warnings, raw })
 }
 
-/// Why documents without a type are neither read nor written in protobuf.
+/// The error for encoding or decoding an unstructured object in protobuf.
 pub const NOT_MARSHALABLE: &str = "object *unstructured.Unstructured does not implement the \
     protobuf marshalling interface and cannot be encoded to a protobuf message";
 
@@ -191,11 +191,11 @@ fn cannot_be_handled(found: &GroupVersionKind, kind: &GroupVersionKind, why: &st
     ))
 }
 
-/// A document must say what it is.
+/// Checks that an unstructured document states its type.
 fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<(), WrongKind> {
-    let is_missing_in = |member| tree.text_member(member).is_none_or(str::is_empty);
+    let is_missing_in = |field| tree.text_member(field).is_none_or(str::is_empty);
     if is_missing_in("kind") {
-        return Err(WrongKind::Refused(is_missing("Kind", text)));
+        return Err(WrongKind::Rejected(is_missing("Kind", text)));
     }
     if is_missing_in("apiVersion") {
         let nothing = GroupVersionKind::new("", "", "");
@@ -204,7 +204,7 @@ fn check_type_meta(tree: &Tree, kind: &GroupVersionKind, text: &[u8]) -> Result<
     Ok(())
 }
 
-/// A group alone is no version; that of the route's own group goes without saying.
+/// Rejects an `apiVersion` without a version; the route's own group has been defaulted by now.
 fn check_version(found: &GroupVersionKind, text: &[u8]) -> Result<(), String> {
     if found.version.is_empty() { Err(is_missing("apiVersion", text)) } else { Ok(()) }
 }
@@ -213,16 +213,16 @@ fn is_missing(name: &str, text: &[u8]) -> String {
     format!("Object '{name}' is missing in '{}'", String::from_utf8_lossy(text))
 }
 
-/// Parses a body without looking at what it means.
+/// Parses a body without decoding it into a type.
 ///
 /// # Errors
 ///
 /// kube-apiserver's text for bodies that do not parse.
 pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
-    parse_strictly(text, media_type, None).map(|parsed| parsed.tree).map_err(|unread| unread.why)
+    parse_strictly(text, media_type, None).map(|parsed| parsed.tree).map_err(|error| error.why)
 }
 
-/// Reads the body of a deletion: options, of whatever group and version.
+/// Decodes the body of a DELETE request as DeleteOptions of any group and version.
 ///
 /// # Errors
 ///
@@ -230,7 +230,7 @@ pub fn parse(text: &[u8], media_type: MediaType) -> Result<Tree, String> {
 pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, String> {
     let expected = GroupVersionKind::new("meta.k8s.io", "v1", "DeleteOptions");
     let parsed = parse_strictly(text, media_type, Some(&expected));
-    let tree = parsed.map_err(|unread| unread.why)?.tree;
+    let tree = parsed.map_err(|error| error.why)?.tree;
     let found = found_kind(&tree, &expected)?;
     check_version(&found, text)?;
     if is_general(&found) {
@@ -246,37 +246,37 @@ pub fn read_delete_options(text: &[u8], media_type: MediaType) -> Result<Value, 
     }
 }
 
-/// A body that was parsed, and what the parser alone knows to be wrong with it. Members that stand
-/// twice in JSON are still there in the tree.
+/// A parsed body, with the problems that only the parser can detect. Duplicate JSON fields remain
+/// in the tree.
 struct Parsed {
     tree: Tree,
     repeated_keys: RepeatedKeys,
 }
 
-/// Why a body could not be read, and of what kind it would be as far as that is known.
-struct Unread {
+/// A parse error, with the body's kind if it is known.
+struct ParseError {
     kind: Option<GroupVersionKind>,
     why: String,
 }
 
-impl From<String> for Unread {
+impl From<String> for ParseError {
     fn from(why: String) -> Self {
         Self { kind: None, why }
     }
 }
 
-impl From<DecodeError> for Unread {
+impl From<DecodeError> for ParseError {
     fn from(error: DecodeError) -> Self {
         error.to_string().into()
     }
 }
 
-/// Binary bodies need not say what they are if they are expected to be of a kind.
+/// Protobuf bodies may omit their kind if an expected kind is given.
 fn parse_strictly(
     text: &[u8],
     media_type: MediaType,
     expected: Option<&GroupVersionKind>,
-) -> Result<Parsed, Unread> {
+) -> Result<Parsed, ParseError> {
     let tree = match media_type {
         MediaType::Json => parse_json(text)
             .map_err(|error| format!("couldn't get version/kind; json parse error: {error}"))?,
@@ -288,8 +288,10 @@ fn parse_strictly(
             let kind = protobuf::Envelope::open(text)?.kind(expected)?;
             let (_kind, object) =
                 protobuf::known::read(text, expected).map_err(|error| match error {
-                    DecodeError::NoKind(kind) => Unread { why: no_kind(&kind), kind: Some(kind) },
-                    other => Unread { why: other.to_string(), kind: Some(kind) },
+                    DecodeError::NoKind(kind) => {
+                        ParseError { why: no_kind(&kind), kind: Some(kind) }
+                    }
+                    other => ParseError { why: other.to_string(), kind: Some(kind) },
                 })?;
             parse_json(object.to_string().as_bytes()).map_err(|error| error.to_string())?
         }
@@ -297,18 +299,18 @@ fn parse_strictly(
     Ok(Parsed { tree, repeated_keys: RepeatedKeys::default() })
 }
 
-/// Writes `kind` and `apiVersion` in front of an object.
+/// Sets `kind` and `apiVersion` as the object's first fields.
 pub fn set_type_meta(object: &mut Value, kind: &GroupVersionKind) {
-    if let Value::Object(members) = object {
-        members.shift_remove("kind");
-        members.shift_remove("apiVersion");
-        members.shift_insert(0, "kind".to_owned(), kind.kind.as_str().into());
-        members.shift_insert(1, "apiVersion".to_owned(), kind.group_version().into());
+    if let Value::Object(fields) = object {
+        fields.shift_remove("kind");
+        fields.shift_remove("apiVersion");
+        fields.shift_insert(0, "kind".to_owned(), kind.kind.as_str().into());
+        fields.shift_insert(1, "apiVersion".to_owned(), kind.group_version().into());
     }
 }
 
 enum WrongKind {
-    Refused(String),
+    Rejected(String),
     OtherVersion(String),
 }
 
@@ -321,14 +323,14 @@ fn check_kind(
         return Ok(());
     }
     if !is_general(found) && !kinds.is_known(found) {
-        return Err(WrongKind::Refused(no_kind(found)));
+        return Err(WrongKind::Rejected(no_kind(found)));
     }
     if found.group == expected.group && found.kind == expected.kind {
         return Err(WrongKind::OtherVersion(other_version(found, expected)));
     }
     let of_all = is_general(found) || is_in_each_version(&found.kind);
     let package = if of_all { "v1" } else { &found.version };
-    Err(WrongKind::Refused(format!(
+    Err(WrongKind::Rejected(format!(
         "converting ({package}.{}) to ({}.{}): unknown conversion",
         found.kind,
         expected.internal_package(),
@@ -351,7 +353,7 @@ fn other_version(found: &GroupVersionKind, expected: &GroupVersionKind) -> Strin
     )
 }
 
-/// The error for a kind that nobody registered.
+/// The error for an unregistered kind.
 #[must_use]
 pub fn no_kind(kind: &GroupVersionKind) -> String {
     format!(

@@ -1,4 +1,4 @@
-//! Where a list goes on. Opaque to clients.
+//! The `continue` token of a paginated list. Opaque to clients.
 
 use api::decode::{Tree, parse_json};
 use api::status::Status;
@@ -6,16 +6,16 @@ use base64::engine::general_purpose::{GeneralPurpose, NO_PAD, URL_SAFE_NO_PAD};
 use base64::{DecodeError, Engine as _, alphabet};
 use serde::Serialize;
 
-/// The bits behind the last byte may be anything.
+/// Accepts any trailing bits after the last byte.
 const LENIENT: GeneralPurpose =
     GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 const VERSION: &str = "meta.k8s.io/v1";
 
-/// The rest of a list.
+/// The position at which a list resumes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ContinueToken {
-    /// The revision of the list; `None` goes on with whatever is there now.
+    /// The revision of the list; `None` resumes at the latest one.
     pub revision: Option<u64>,
     /// The first key that may come next, relative to the resource.
     pub start: String,
@@ -59,7 +59,7 @@ impl Wire {
 }
 
 impl ContinueToken {
-    /// Behind the object of that key.
+    /// A token that resumes after `key`.
     #[must_use]
     pub fn after(key: &str, revision: Option<u64>) -> Self {
         Self { revision, start: format!("{key}\0") }
@@ -69,7 +69,7 @@ impl ContinueToken {
     #[must_use]
     pub fn encode(&self) -> String {
         let rv = self.revision.map_or(-1, |revision| i64::try_from(revision).unwrap_or(i64::MAX));
-        // A relative key begins with a slash on the wire, though none is needed to be read.
+        // The key is encoded with a leading slash, which is optional when decoding.
         let wire = Wire { v: VERSION.to_owned(), rv, start: format!("/{}", self.start) };
         URL_SAFE_NO_PAD.encode(serde_json::to_vec(&wire).unwrap_or_default())
     }
@@ -90,7 +90,7 @@ impl ContinueToken {
             let at = match error {
                 DecodeError::InvalidByte(at, _)
                 | DecodeError::InvalidLastSymbol { offset: at, .. } => at,
-                // The group that lacks bytes.
+                // The offset of the incomplete base64 group.
                 DecodeError::InvalidLength(_) => token.len() / 4 * 4,
                 DecodeError::InvalidPadding => token.trim_end_matches('=').len(),
             };
@@ -122,7 +122,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_reads_back_the_same() {
+    fn tokens_round_trip() {
         for revision in [Some(7), None] {
             let token = ContinueToken::after("a", revision);
             assert_eq!(ContinueToken::decode(&token.encode()), Ok(token));
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_are_spelled_as_kube_apiserver_spells_them() {
+    fn encoding_matches_kube_apiserver() {
         assert_eq!(
             ContinueToken::after("l-1", Some(960)).encode(),
             "eyJ2IjoibWV0YS5rOHMuaW8vdjEiLCJydiI6OTYwLCJzdGFydCI6Ii9sLTFcdTAwMDAifQ"
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_kube_apiservers() {
+    fn errors_match_kube_apiserver() {
         let array = URL_SAFE_NO_PAD.encode("[]");
         let text = URL_SAFE_NO_PAD.encode(r#"{"v":"meta.k8s.io/v1","rv":"1"}"#);
         let other = URL_SAFE_NO_PAD.encode(r#"{"v":"v2"}"#);

@@ -25,7 +25,7 @@ pub fn push_string(out: &mut Vec<u8>, text: &str) {
 
 fn write(value: &impl Serialize, formatter: impl Formatter) -> Vec<u8> {
     let mut out = Vec::with_capacity(256);
-    // Writing into memory cannot fail, and our values have text keys only.
+    // Writing to memory cannot fail, and all map keys are strings.
     let written = value.serialize(&mut Serializer::with_formatter(&mut out, formatter));
     debug_assert!(written.is_ok(), "{written:?}");
     out
@@ -64,9 +64,9 @@ impl<F: Formatter> Formatter for Escaping<F> {
     }
 }
 
-/// The first character to escape: its place, what stands for it, and its length in bytes.
+/// The first character to escape: its offset, its escape sequence and its length in bytes.
 fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
-    // Most texts have none, which their bytes tell: 0xE2 begins the two separators.
+    // Fast path: most strings have none. 0xE2 is the first byte of U+2028 and U+2029.
     if !text.bytes().any(|byte| matches!(byte, b'<' | b'>' | b'&' | 0xE2)) {
         return None;
     }
@@ -75,7 +75,7 @@ fn next_escape(text: &str) -> Option<(usize, &'static [u8], usize)> {
     })
 }
 
-/// Levels of JSON in a value; readers of JSON refuse more than they have room for.
+/// The nesting depth of a value; JSON parsers reject values that are too deep.
 pub fn levels(value: &serde_json::Value) -> usize {
     match value {
         serde_json::Value::Array(items) => 1 + items.iter().map(levels).max().unwrap_or_default(),
@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_be_html_is_escaped() {
+    fn html_characters_are_escaped() {
         let text = to_vec(&json!({"a<b": "x>y & \"z\" \u{2028}"}));
         assert_eq!(
             String::from_utf8(text).unwrap(),

@@ -37,7 +37,7 @@ impl MediaType {
         }
     }
 
-    /// The media type of that name; parameters mean nothing, but must be well formed.
+    /// Parses a `Content-Type`. Parameters are ignored, but must be well formed.
     #[must_use]
     pub fn parse(content_type: &str) -> Option<Self> {
         let (essence, parameters) = content_type.split_once(';').unwrap_or((content_type, ""));
@@ -47,7 +47,7 @@ impl MediaType {
     }
 }
 
-/// Whether a text is parameters of a media type: names with tokens or quoted texts as values.
+/// Whether `text` is valid media type parameters: names with token or quoted-string values.
 fn are_parameters(text: &str) -> bool {
     let mut rest = text.trim();
     let mut seen = Vec::new();
@@ -66,7 +66,7 @@ fn are_parameters(text: &str) -> bool {
     true
 }
 
-/// The name of the first parameter, and what comes behind its value.
+/// The name of the first parameter, and the text after its value.
 fn parameter(text: &str) -> Option<(String, &str)> {
     let is_token = |c: char| c.is_ascii_graphic() && !"()<>@,;:\\\"/[]?=".contains(c);
     let end = |text: &str| text.find(|c| !is_token(c)).unwrap_or(text.len());
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_mean_nothing_but_must_be_well_formed() {
+    fn parameters_are_ignored_but_must_be_well_formed() {
         for text in ["", "; charset=utf-8", ";a=b; c=\"d e\"", ";", "; a=b;"] {
             let content_type = format!("application/json{text}");
             assert_eq!(MediaType::parse(&content_type), Some(MediaType::Json), "{text}");

@@ -8,7 +8,7 @@ use kinds::convert::{OLDER_VERSIONS, Shares, shares};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource, Serves};
 
-/// The package of the types of v1, by which a type is told to be one of the version's own.
+/// The package prefix that identifies v1's own types.
 const PACKAGE: &str = "io.k8s.api.flowcontrol.v1.";
 /// The type that differs.
 const LIMITED: &str = "LimitedPriorityLevelConfiguration";
@@ -68,7 +68,7 @@ impl Older {
         TypeDef { openapi_name, fields: fields.collect(), ..current.clone() }
     }
 
-    /// A number that is always written; its default depends on more than itself.
+    /// A shares field that is always serialized; its default depends on more than its own value.
     fn plain_shares(&self, field: Field) -> Field {
         Field {
             name: self.shares.member.to_owned(),
@@ -111,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shares_of_limited_levels_have_the_name_of_their_version() {
+    fn shares_field_is_named_per_version() {
         assert_eq!(limited("v1beta3")[0], "nominalConcurrencyShares");
         assert_eq!(limited("v1beta2")[0], "assuredConcurrencyShares");
         assert_eq!(limited("v1beta1")[0], "assuredConcurrencyShares");

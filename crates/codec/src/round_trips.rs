@@ -1,4 +1,4 @@
-//! Whatever an object of any served kind looks like: no form that it is written in loses anything.
+//! Objects of every served kind survive a round trip through every media type.
 
 use api::decode::{Decoded, decode, parse_json};
 use api::schema::TypeDef;
@@ -9,14 +9,14 @@ use super::protobuf::known;
 use super::{MediaType, body, json, yaml};
 use api::meta::GroupVersionKind;
 
-/// Objects of each kind.
+/// The number of objects per kind.
 const OBJECTS: u64 = 12;
-/// How deep they get.
-const ROOM: usize = 8;
+/// Their maximum depth.
+const DEPTH: usize = 8;
 
-/// An object as the server holds it, made of a seed.
+/// An object in canonical form, generated from a seed.
 fn canonical(kind: &GroupVersionKind, type_def: &TypeDef, seed: u64) -> Value {
-    let mut value = object(&mut Source::new(seed), type_def, ROOM);
+    let mut value = object(&mut Source::new(seed), type_def, DEPTH);
     body::set_type_meta(&mut value, kind);
     let tree = parse_json(value.to_string().as_bytes()).unwrap();
     let Decoded { value, problems } = decode(type_def, tree).unwrap();

@@ -27,7 +27,7 @@ fn kind_and_version_may_be_left_out() {
 }
 
 #[test]
-fn another_kind_is_refused() {
+fn another_kind_is_rejected() {
     assert_eq!(
         read_flow_schema(r#"{"kind":"PriorityLevelConfiguration"}"#, FieldValidation::Warn)
             .unwrap_err(),
@@ -38,7 +38,7 @@ fn another_kind_is_refused() {
 }
 
 #[test]
-fn bodies_of_deletions_are_options_of_some_group() {
+fn delete_options_are_accepted_from_any_group() {
     let read = |text: &str| read_delete_options(text.as_bytes(), MediaType::Json);
     assert_eq!(read("null").unwrap(), read("{}").unwrap());
     assert_eq!(read(r#"{"gracePeriodSeconds":5}"#).unwrap()["gracePeriodSeconds"], 5);
@@ -73,7 +73,7 @@ fn bodies_of_deletions_are_options_of_some_group() {
 }
 
 #[test]
-fn kinds_of_all_groups_are_known_in_all_versions() {
+fn unversioned_kinds_are_known_in_all_versions() {
     for api_version in ["", "x/v9"] {
         let text = format!(r#"{{"kind":"Status","apiVersion":"{api_version}"}}"#);
         let error = read_flow_schema(&text, FieldValidation::Warn).unwrap_err();
@@ -84,7 +84,7 @@ fn kinds_of_all_groups_are_known_in_all_versions() {
 }
 
 #[test]
-fn what_a_version_lacks_is_the_routes_if_the_group_is_its_own() {
+fn missing_version_defaults_to_the_route_in_its_own_group() {
     let read = |api_version: &str| {
         let text = format!(r#"{{"apiVersion":"{api_version}"}}"#);
         read_flow_schema(&text, FieldValidation::Strict).map(|body| body.object)
@@ -109,7 +109,7 @@ fn what_a_version_lacks_is_the_routes_if_the_group_is_its_own() {
 }
 
 #[test]
-fn another_version_is_refused() {
+fn another_version_is_rejected() {
     let text = r#"{"apiVersion":"flowcontrol.apiserver.k8s.io/v1beta3","kind":"FlowSchema"}"#;
     assert_eq!(
         read_flow_schema(text, FieldValidation::Warn).unwrap_err(),
@@ -119,7 +119,7 @@ fn another_version_is_refused() {
 }
 
 #[test]
-fn a_body_that_ends_too_early_is_quoted() {
+fn truncated_body_is_quoted() {
     assert_eq!(
         read_flow_schema(r#"{"metadata":{"name":"c"}"#, FieldValidation::Warn).unwrap_err(),
         "the object provided is unrecognized (must be of type FlowSchema): couldn't get \
@@ -129,7 +129,7 @@ fn a_body_that_ends_too_early_is_quoted() {
 }
 
 #[test]
-fn keys_that_stand_twice_in_yaml_are_told_with_their_lines_before_unknown_fields() {
+fn duplicate_yaml_keys_are_reported_with_lines_before_unknown_fields() {
     let kind = GroupVersionKind::new(api::flowcontrol::GROUP, "v1", "FlowSchema");
     let type_def = FlowSchema::type_def().unwrap();
     let text = b"kind: FlowSchema\nzz: 1\nspec:\n  foo: 1\n  rules: []\n  rules: []\nzz: 2\n";

@@ -1,10 +1,10 @@
-//! What a body says it is.
+//! Reads `apiVersion` and `kind` from a body.
 
 use api::decode::Tree;
 
 use api::meta::GroupVersionKind;
 
-/// The kind that the body names; what it leaves out is the route's.
+/// The body's kind; missing parts default to the route's.
 pub(super) fn found_kind(
     tree: &Tree,
     expected: &GroupVersionKind,
@@ -21,7 +21,7 @@ pub(super) fn found_kind(
         }
     }
     check_type_is_text(tree)?;
-    let text = |member: &str| last_text(tree, member);
+    let text = |field: &str| last_text(tree, field);
     let mut found = expected.clone();
     let kind = text("kind");
     if !kind.is_empty() {
@@ -41,23 +41,23 @@ pub(super) fn found_kind(
     Ok(found)
 }
 
-/// What a document says of its kind must be text; the first member that is not is named.
+/// Checks that `apiVersion` and `kind` are strings; the error names the first that is not.
 fn check_type_is_text(tree: &Tree) -> Result<(), String> {
-    let Tree::Object(members) = tree else { return Ok(()) };
-    for (name, value) in members {
-        if let Some(member) = names_type(name)
+    let Tree::Object(fields) = tree else { return Ok(()) };
+    for (name, value) in fields {
+        if let Some(field) = names_type(name)
             && !matches!(value, Tree::Null | Tree::String(_))
         {
-            return Err(not_text(member, value.kind()));
+            return Err(not_text(field, value.kind()));
         }
     }
     Ok(())
 }
 
-/// The text of the last of the members that are read as this one.
+/// The string value of the last field whose name matches `wanted`.
 fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
-    let Tree::Object(members) = tree else { return "" };
-    let texts = members.iter().rev().filter(|(name, _)| names_type(name) == Some(wanted));
+    let Tree::Object(fields) = tree else { return "" };
+    let texts = fields.iter().rev().filter(|(name, _)| names_type(name) == Some(wanted));
     let mut texts = texts.filter_map(|(_, value)| match value {
         Tree::String(text) => Some(text.as_str()),
         _ => None,
@@ -65,14 +65,14 @@ fn last_text<'t>(tree: &'t Tree, wanted: &str) -> &'t str {
     texts.next().unwrap_or_default()
 }
 
-/// Which member of a document's type a name stands for. kube-apiserver looks for them with the one
-/// parser it has that does not care for the case of letters, whatever it reads the rest with.
+/// The TypeMeta field that a name matches. kube-apiserver finds these two case-insensitively,
+/// however it decodes the rest.
 fn names_type(name: &str) -> Option<&'static str> {
     let is = |wanted: &str| name.chars().map(folded).eq(wanted.chars().map(folded));
     ["kind", "apiVersion"].into_iter().find(|wanted| is(wanted))
 }
 
-/// The least of the letters that differ only in case; two that are not of ASCII have one there.
+/// Folds case as Go does; two non-ASCII letters fold to ASCII ones.
 fn folded(letter: char) -> char {
     match letter {
         '\u{212a}' => 'k',
@@ -81,12 +81,12 @@ fn folded(letter: char) -> char {
     }
 }
 
-/// The error for a kind or version that is no text.
+/// The error for a `kind` or `apiVersion` that is not a string.
 #[must_use]
-pub fn not_text(member: &str, found: &str) -> String {
+pub fn not_text(field: &str, found: &str) -> String {
     format!(
         "couldn't get version/kind; json parse error: json: cannot unmarshal {found} into Go struct \
-         field .{member} of type string"
+         field .{field} of type string"
     )
 }
 
@@ -102,9 +102,9 @@ mod tests {
         Ok(format!("{} {}", kind.group_version(), kind.kind))
     }
 
-    /// As kube-apiserver answered to creates.
+    /// Matches kube-apiserver's responses to creates.
     #[test]
-    fn kind_and_version_are_found_whatever_the_case_of_their_letters() {
+    fn kind_and_version_are_matched_case_insensitively() {
         for (text, expected) in [
             (r#"{"Kind": "Foo"}"#, "apps/v1 Foo"),
             (r#"{"apiversion": "v2"}"#, "v2 Deployment"),
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_that_is_no_text_is_refused_by_its_right_name() {
+    fn non_string_kind_is_rejected_under_its_canonical_name() {
         assert_eq!(
             found(r#"{"KIND": 5}"#).unwrap_err(),
             "couldn't get version/kind; json parse error: json: cannot unmarshal number into Go \

@@ -1,5 +1,4 @@
-//! Values of any form: JSON inside a message, and the schemas of CRDs that may stand beside
-//! something else.
+//! Free-form values: JSON embedded in a message, and CRD unions such as `JSONSchemaPropsOrBool`.
 
 use api::schema::Shape;
 use serde_json::Value;
@@ -13,7 +12,7 @@ use crate::json;
 
 const SCHEMA: &str = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
-/// How a value of any form is written.
+/// The message layout of a free-form value.
 #[derive(Clone, Copy)]
 enum Form {
     /// `{1 raw}`
@@ -44,12 +43,12 @@ impl Form {
     }
 }
 
-/// Writes what is in the message of a value.
+/// Writes the message body of a value.
 pub(super) fn put(out: &mut Vec<u8>, openapi_name: &str, value: &Value) {
     let form = Form::of(openapi_name);
     match (form, value) {
         (Form::Raw, Value::Null) => {}
-        // Spelled as it is where it stands in an answer in JSON.
+        // Escaped as in a JSON response.
         (Form::Raw, value) if openapi_name == RAW_EXTENSION => {
             put_bytes(out, 1, &json::to_vec(value));
         }

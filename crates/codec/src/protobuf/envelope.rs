@@ -1,4 +1,4 @@
-//! What is around an object: the prefix, its kind, and for watches a frame.
+//! The envelope around an object: the prefix, its kind, and for watches a frame.
 
 use validation::text::go_quote as quote;
 
@@ -6,7 +6,7 @@ use super::wire::{BYTES, Cursor, put_bytes, put_message};
 use super::{DecodeError, PREFIX};
 use api::meta::GroupVersionKind;
 
-/// An object of which only the kind was read.
+/// An object whose kind is decoded and whose message is not.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Envelope {
     /// The API version, such as `v1`; empty if the body has none.
@@ -18,7 +18,7 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    /// Reads what is around an object.
+    /// Decodes the envelope.
     ///
     /// # Errors
     ///
@@ -75,7 +75,7 @@ impl Envelope {
         Ok(())
     }
 
-    /// The kind; what the body leaves out is that of `default`.
+    /// The kind; missing parts come from `default`.
     ///
     /// # Errors
     ///
@@ -86,7 +86,7 @@ impl Envelope {
     ) -> Result<GroupVersionKind, DecodeError> {
         let (group, version) = match self.api_version.split_once('/') {
             None => ("", self.api_version.as_str()),
-            // kube-apiserver does not look at versions that it cannot take apart.
+            // kube-apiserver ignores an `apiVersion` that it cannot parse.
             Some((_, version)) if version.contains('/') => ("", ""),
             Some(parts) => parts,
         };
@@ -119,7 +119,7 @@ impl Envelope {
     }
 }
 
-/// Puts an object's message into an envelope. kube-apiserver writes both empty texts at the end.
+/// Wraps a message in an envelope, with the two empty strings that kube-apiserver appends.
 pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
     out.extend_from_slice(&PREFIX);

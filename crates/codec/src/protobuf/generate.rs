@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use api::schema::{Presence, Shape, TypeDef};
 use serde_json::{Map, Value, json};
 
-/// Numbers that look random and are the same each time (SplitMix64).
+/// A seeded RNG (SplitMix64).
 pub(crate) struct Source {
     state: u64,
     /// How many more structs get fields that may be absent.
@@ -28,7 +28,7 @@ impl Source {
         usize::try_from(self.next() % end as u64).unwrap()
     }
 
-    /// Text of what YAML, JSON and people have opinions on.
+    /// A string that is likely to need quoting or escaping in YAML or JSON.
     pub(crate) fn text(&mut self) -> String {
         const WHOLE: [&str; 12] = [
             "",
@@ -108,7 +108,7 @@ impl Source {
             6 => (0..self.below(3)).map(|_| self.json(room - 1)).collect(),
             _ => {
                 let members = (0..self.below(4)).map(|_| (self.text(), self.json(room - 1)));
-                // In order, as YAML is read.
+                // Sorted, as YAML decoding returns them.
                 Value::Object(members.collect::<BTreeMap<_, _>>().into_iter().collect())
             }
         }
@@ -133,7 +133,7 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
         let value = match field.presence {
             Presence::Optional | Presence::OmitZero if absent => continue,
             Presence::Nullable if absent => Value::Null,
-            // Inside a type there is always an end to what is always written.
+            // Terminates: fields that are always written never form a cycle.
             _ => value(source, &field.shape, room.saturating_sub(1)),
         };
         let omitted = match &field.shape {

@@ -1,4 +1,4 @@
-//! Documents of the kinds that kube-apiserver has, in protobuf.
+//! Protobuf encoding of kube-apiserver's built-in kinds.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
@@ -15,15 +15,15 @@ use super::{DecodeError, decode, encode, encode_list};
 use crate::older_versions;
 use api::meta::GroupVersionKind;
 
-/// What stands in metadata only; kube-apiserver has it in no group of its own.
+/// The group of metadata kinds; kube-apiserver does not serve it as an API group.
 const META: &str = "meta.k8s.io";
 
-/// Holds nothing but the documents of discovery.
+/// The group that contains only the discovery documents.
 const DISCOVERY: &str = "apidiscovery.k8s.io";
 
 const DELETE_OPTIONS: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
 
-/// The types of all kinds, by group, version and kind; read when protobuf is first asked for.
+/// The types of all kinds, by group, version and kind; loaded on first use.
 static TYPES: LazyLock<BTreeMap<(String, String, String), Arc<TypeDef>>> = LazyLock::new(|| {
     let mut types = BTreeMap::new();
     for recorded in recorded::group_versions() {
@@ -57,19 +57,18 @@ pub fn kinds() -> impl Iterator<Item = (GroupVersionKind, Arc<TypeDef>)> {
 #[must_use]
 pub fn type_of(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     if kind.kind == "DeleteOptions" {
-        // Every group version takes them.
+        // Every group version accepts DeleteOptions.
         return recorded::type_def(DELETE_OPTIONS).map(Arc::clone);
     }
     let key = (kind.group.clone(), kind.version.clone(), kind.kind.clone());
     TYPES.get(&key).map(Arc::clone)
 }
 
-/// Reads an object of any kind that kube-apiserver has; what it does not say of its kind is that of
-/// `expected`.
+/// Decodes an object of any built-in kind; missing parts of its kind come from `expected`.
 ///
 /// # Errors
 ///
-/// [`DecodeError`] for what is none.
+/// [`DecodeError`] if the bytes are not such an object.
 pub fn read(
     bytes: &[u8],
     expected: Option<&GroupVersionKind>,
@@ -77,27 +76,27 @@ pub fn read(
     decode(bytes, expected, &type_of)
 }
 
-/// A document that is given as JSON in protobuf; `None` where its kind has no protobuf form.
+/// Converts JSON text to protobuf; `None` if its kind has no protobuf encoding.
 #[must_use]
 pub fn write_text(text: &[u8]) -> Option<Vec<u8>> {
     write(&serde_json::from_slice(text).ok()?)
 }
 
-/// The kind that a document says it is of.
+/// The kind that a document declares.
 fn kind_of(document: &Value) -> GroupVersionKind {
     let text = |member: &str| document[member].as_str().unwrap_or_default();
     let (group, version) = text("apiVersion").rsplit_once('/').unwrap_or(("", text("apiVersion")));
     GroupVersionKind::new(group, version, text("kind"))
 }
 
-/// A document in protobuf, by its own kind; `None` where that has no protobuf form.
+/// Encodes a document as the kind it declares; `None` if that has no protobuf encoding.
 #[must_use]
 pub fn write(document: &Value) -> Option<Vec<u8>> {
     let kind = kind_of(document);
     let of = |name: &str| GroupVersionKind { kind: name.to_owned(), ..kind.clone() };
     match (kind.group.as_str(), kind.kind.as_str()) {
         ("", "Status") => as_type::<Status>(&kind, document),
-        // What is told of the core group has no version.
+        // The core group's discovery documents have no `apiVersion`.
         ("", "APIVersions") => as_type::<ApiVersions>(&kind, document),
         ("", "APIGroupList") => as_type::<ApiGroupList>(&kind, document),
         ("", "APIGroup") => as_type::<ApiGroup>(&kind, document),

@@ -1,8 +1,8 @@
 //! `application/vnd.kubernetes.protobuf`: objects as protobuf messages in an envelope.
 //!
-//! There are no generated messages: the table of a type says where each field stands. What is
-//! written is what kube-apiserver writes byte for byte: fields in the order of their numbers, map
-//! entries in the order of their keys, and plain values even where they are zero.
+//! There is no generated code: each type's table gives the field numbers. The output matches
+//! kube-apiserver byte for byte: fields ordered by number, map entries ordered by key, and
+//! non-pointer values written even when zero.
 
 mod any;
 mod envelope;
@@ -32,13 +32,13 @@ pub use partial::partial_object_metadata;
 pub use read::Lookup;
 pub use wire::WireError;
 
-/// What every object begins with: `k8s` and a zero byte.
+/// The prefix of every object: `k8s` and a zero byte.
 pub const PREFIX: [u8; 4] = *b"k8s\0";
 
-/// How many levels of JSON an object may have, so that it can be read from JSON again.
+/// The maximum nesting depth, so that the object can be parsed again as JSON.
 const LEVELS_MAX: usize = 127;
 
-/// Bytes that are no object, in kube-apiserver's words where it has some.
+/// A decoding error, with kube-apiserver's message where it has one.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// There are no bytes.
@@ -64,16 +64,16 @@ pub enum DecodeError {
     /// The bytes are not in the wire format.
     #[error(transparent)]
     Wire(#[from] WireError),
-    /// A value is to be JSON and is not.
+    /// Embedded JSON is invalid.
     #[error("not JSON: {0}")]
     Json(String),
     /// A time that RFC 3339 cannot write.
     #[error("Time.MarshalJSON: year outside of range [0,9999]")]
     Time,
-    /// Messages stand in messages more often than the server has room for.
+    /// Messages are nested too deeply.
     #[error("exceeded max depth")]
     TooDeep,
-    /// The object would become larger than the server has room for.
+    /// The decoded object would be too large.
     #[error("the object has too many fields")]
     TooLarge,
 }
@@ -84,7 +84,7 @@ pub fn encode(type_def: &TypeDef, kind: &GroupVersionKind, object: &Value) -> Ve
     seal(kind, &message(type_def, object, None))
 }
 
-/// A list in its envelope; `kind` is that of the list, `item` the type of what is in it.
+/// Encodes a list in its envelope; `kind` is the list's kind, `item` the type of its items.
 #[must_use]
 pub fn encode_list<'v>(
     item: &TypeDef,
@@ -95,7 +95,7 @@ pub fn encode_list<'v>(
     seal_list(kind, metadata, items.into_iter().map(|value| message(item, value, None)))
 }
 
-/// An object without an envelope, as it stands in lists, with raw JSON in its places.
+/// Encodes an object without an envelope, as a list item is, preserving its raw JSON.
 #[must_use]
 pub fn message(type_def: &TypeDef, object: &Value, texts: Option<&RawTexts>) -> Vec<u8> {
     let mut message = Vec::new();
@@ -133,7 +133,7 @@ pub fn seal_list(
 #[must_use]
 pub fn encode_status(status: &Status) -> Vec<u8> {
     let mut raw = Vec::new();
-    // A Status is made of texts and numbers, which always become JSON.
+    // A Status holds only strings and numbers, so serializing it cannot fail.
     let value = serde_json::to_value(status).unwrap_or_default();
     if let Some(type_def) = api::meta::status::Status::type_def() {
         write::message(&mut raw, type_def, &value);
@@ -141,12 +141,12 @@ pub fn encode_status(status: &Status) -> Vec<u8> {
     envelope::seal("v1", "Status", &raw)
 }
 
-/// Reads an object in its envelope into canonical form; defaults are not yet filled in. What the
-/// envelope leaves out of the kind is that of `default`.
+/// Decodes an object in its envelope into canonical form, without defaulting. Missing parts of the
+/// kind come from `default`.
 ///
 /// # Errors
 ///
-/// [`DecodeError`] for what is no object of a type that `lookup` knows.
+/// [`DecodeError`] unless the bytes are an object of a type that `lookup` knows.
 pub fn decode(
     bytes: &[u8],
     default: Option<&GroupVersionKind>,

@@ -1,4 +1,4 @@
-//! The type of objects of which only the metadata is shown.
+//! The type of metadata-only objects.
 
 use std::sync::LazyLock;
 

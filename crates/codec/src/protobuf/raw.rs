@@ -1,7 +1,7 @@
 //! Raw JSON in messages, byte for byte.
 //!
-//! Reading and writing go by values, which forget how raw JSON was spelled. For the few kinds that
-//! have some ([`kinds::raw`]) the messages are walked once more: along the ways to raw JSON only.
+//! Encoding and decoding use values, which lose the original text of raw JSON. For the few kinds
+//! that have any ([`kinds::raw`]), a second pass walks only the paths that lead to it.
 
 use api::schema::{Shape, TypeDef};
 use kinds::raw::{EACH, RawMember};
@@ -11,11 +11,11 @@ use super::scalar;
 use super::wire::{BYTES, Cursor, Tag, WireError, put_bytes};
 use crate::raw::{RawTexts, Step};
 
-/// The texts in an object's message.
+/// Extracts the raw JSON from an object's message.
 pub(super) fn read(type_def: &TypeDef, members: &[RawMember], message: &[u8]) -> RawTexts {
     let mut texts = RawTexts::default();
     for member in members {
-        // Bytes that are no message were refused before.
+        // Malformed messages have already been rejected.
         let _read = collect(type_def, member.path, message, &mut Vec::new(), &mut texts);
     }
     texts
@@ -62,25 +62,25 @@ fn collect(
     Ok(())
 }
 
-/// The message with these texts in their places.
+/// Rewrites a message with `texts` as its raw JSON.
 pub(super) fn write(type_def: &TypeDef, message: &[u8], texts: &RawTexts) -> Vec<u8> {
-    let ways: Vec<_> = texts.iter().map(|text| (text.path(), text.text())).collect();
+    let paths: Vec<_> = texts.iter().map(|text| (text.path(), text.text())).collect();
     let mut out = Vec::with_capacity(message.len());
-    match put(&mut out, type_def, message, &ways) {
+    match put(&mut out, type_def, message, &paths) {
         Ok(()) => out,
-        // It was written a moment ago, so that this does not happen.
+        // Unreachable: the message was just encoded.
         Err(_) => message.to_vec(),
     }
 }
 
-/// A way from a message to raw JSON, and its text.
-type Way<'t> = (&'t [Step], &'t str);
+/// A path from a message to raw JSON, and its text.
+type TextAt<'t> = (&'t [Step], &'t str);
 
 fn put(
     out: &mut Vec<u8>,
     type_def: &TypeDef,
     message: &[u8],
-    ways: &[Way<'_>],
+    paths: &[TextAt<'_>],
 ) -> Result<(), WireError> {
     let layout = Layout::of(type_def);
     let mut seen = vec![0; type_def.fields.len()];
@@ -91,17 +91,17 @@ fn put(
         let found = layout.field(tag.number).filter(|_| tag.wire_type == BYTES);
         let below = found.map(|(index, field)| {
             let at = seen.get_mut(index).map(|seen| std::mem::replace(seen, *seen + 1));
-            (&field.shape, below(ways, &field.name, &field.shape, at.unwrap_or_default()))
+            (&field.shape, below(paths, &field.name, &field.shape, at.unwrap_or_default()))
         });
         match below {
-            Some((shape, ways)) if !ways.is_empty() => {
+            Some((shape, paths)) if !paths.is_empty() => {
                 let bytes = cursor.bytes()?;
                 let mut inner = Vec::with_capacity(bytes.len());
-                match (shape, ways.iter().find(|(path, _)| path.is_empty())) {
+                match (shape, paths.iter().find(|(path, _)| path.is_empty())) {
                     (_, Some((_, text))) => put_bytes(&mut inner, 1, text.as_bytes()),
-                    (Shape::Struct(type_def), None) => put(&mut inner, type_def, bytes, &ways)?,
+                    (Shape::Struct(type_def), None) => put(&mut inner, type_def, bytes, &paths)?,
                     (Shape::List(list), None) => match &list.item {
-                        Shape::Struct(type_def) => put(&mut inner, type_def, bytes, &ways)?,
+                        Shape::Struct(type_def) => put(&mut inner, type_def, bytes, &paths)?,
                         _ => inner.extend_from_slice(bytes),
                     },
                     _ => inner.extend_from_slice(bytes),
@@ -117,9 +117,9 @@ fn put(
     }
 }
 
-/// The ways that lead through a field, from behind it; `index` is that of an item.
-fn below<'t>(ways: &[Way<'t>], name: &str, shape: &Shape, index: usize) -> Vec<Way<'t>> {
-    let through = ways.iter().filter_map(|(path, text)| {
+/// The remainders of the paths that go through a field; `index` selects a list item.
+fn below<'t>(paths: &[TextAt<'t>], name: &str, shape: &Shape, index: usize) -> Vec<TextAt<'t>> {
+    let through = paths.iter().filter_map(|(path, text)| {
         let rest = match path {
             [Step::Member(member), rest @ ..] if *member == name => rest,
             _ => return None,

@@ -1,4 +1,4 @@
-//! From messages to values.
+//! Decodes messages into values.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -9,39 +9,39 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
 use super::envelope::Envelope;
-use super::layout::{Layout, Place, go_name, is_wrapped_list};
+use super::layout::{Layout, Slot, go_name, is_wrapped_list};
 use super::wire::{BYTES, Cursor, DOUBLE, Payload, Tag, VARINT};
 use super::{DecodeError, any, scalar};
 use api::meta::GroupVersionKind;
 
-/// How deep messages may stand in each other; the stack has to hold them.
+/// The maximum nesting of messages, which bounds stack use.
 const DEPTH_MAX: usize = 64;
-/// How much an object may become: two bytes can stand for a struct of many members.
+/// The maximum cost of a decoded object: two bytes can expand to a struct of many fields.
 const COST_MAX: usize = 1 << 20;
-/// What a struct costs besides its members.
+/// The cost of a struct, excluding its fields.
 const STRUCT_COST: usize = 4;
 
 /// Finds the type of a kind.
 pub type Lookup<'l> = dyn Fn(&GroupVersionKind) -> Option<Arc<TypeDef>> + 'l;
 
-/// Reads objects within bounds.
+/// Decodes objects within the depth and cost limits.
 pub(super) struct Reader<'l> {
     lookup: &'l Lookup<'l>,
     depth: usize,
     cost: usize,
 }
 
-/// What was found of a field so far.
+/// The data read so far for a field.
 enum Found<'b> {
     Value(Value),
-    /// A message; what comes later is merged into what came before, which is the same as if the
-    /// bytes had come in one piece.
+    /// A message. Later occurrences merge into earlier ones, which is the same as concatenating
+    /// their bytes.
     Message(Cow<'b, [u8]>),
     Items(Vec<Value>),
     Members(Map<String, Value>),
 }
 
-/// What was found of each field of a type.
+/// The data read so far for each field of a type.
 type FoundFields<'b> = Vec<Option<Found<'b>>>;
 
 impl<'l> Reader<'l> {
@@ -72,7 +72,7 @@ impl<'l> Reader<'l> {
         self.charge(STRUCT_COST)?;
         let mut found: FoundFields<'_> = Vec::new();
         found.resize_with(type_def.fields.len(), || None);
-        self.places(type_def, &Layout::of(type_def), bytes, &mut found)?;
+        self.slots(type_def, &Layout::of(type_def), bytes, &mut found)?;
         let mut members = Map::new();
         for (field, found) in type_def.fields.iter().zip(found) {
             if let Some(value) = self.canonical(type_def, field, found)? {
@@ -84,7 +84,7 @@ impl<'l> Reader<'l> {
         Ok(Value::Object(members))
     }
 
-    /// The value of a field that is not repeated and whose form is a length and bytes.
+    /// Decodes a non-repeated, length-delimited field.
     pub(super) fn single(&mut self, shape: &Shape, bytes: &[u8]) -> Result<Value, DecodeError> {
         Ok(match shape {
             Shape::Bytes => Value::from(STANDARD.encode(bytes)),
@@ -98,13 +98,13 @@ impl<'l> Reader<'l> {
         })
     }
 
-    /// Counts what an object becomes.
+    /// Adds to the object's cost; fails above [`COST_MAX`].
     pub(super) fn charge(&mut self, cost: usize) -> Result<(), DecodeError> {
         self.cost += cost;
         if self.cost > COST_MAX { Err(DecodeError::TooLarge) } else { Ok(()) }
     }
 
-    fn places<'b>(
+    fn slots<'b>(
         &mut self,
         type_def: &TypeDef,
         layout: &Layout<'_>,
@@ -115,11 +115,11 @@ impl<'l> Reader<'l> {
         while let Some(tag) = cursor.tag(&type_def.name)? {
             match layout.find(tag.number) {
                 None => cursor.skip(tag)?,
-                Some(Place::Message(inner)) => {
+                Some(Slot::Message(inner)) => {
                     tag.expect(BYTES, &type_def.name)?;
-                    self.places(type_def, inner, cursor.bytes()?, found)?;
+                    self.slots(type_def, inner, cursor.bytes()?, found)?;
                 }
-                Some(Place::Field(index, field)) => {
+                Some(Slot::Field(index, field)) => {
                     let Some(found) = found.get_mut(*index) else { continue };
                     if is_wrapped_list(type_def, field) {
                         tag.expect(BYTES, &go_name(field))?;
@@ -172,7 +172,7 @@ impl<'l> Reader<'l> {
         Ok(())
     }
 
-    /// A value of one of the forms.
+    /// Decodes a payload of any wire type.
     pub(super) fn value(
         &mut self,
         shape: &Shape,
@@ -188,7 +188,7 @@ impl<'l> Reader<'l> {
         })
     }
 
-    /// What is written for a field; `None` if nothing is.
+    /// The canonical value of a field; `None` if it is omitted.
     fn canonical(
         &mut self,
         type_def: &TypeDef,
@@ -207,7 +207,7 @@ impl<'l> Reader<'l> {
         };
         let value = value.filter(|value| !value.is_null());
         Ok(match field.presence {
-            // What says of which kind an object is stands in its envelope.
+            // `apiVersion` and `kind` are in the envelope.
             _ if value.is_none() && Layout::is_outside(type_def, field) => None,
             Presence::Optional => value,
             Presence::OmitZero => value.filter(|value| !is_zero(&field.shape, value)),
@@ -237,7 +237,7 @@ fn is_zero(shape: &Shape, value: &Value) -> bool {
     }
 }
 
-/// The form of a value that is not packed.
+/// The wire type of an unpacked value.
 pub(super) fn wire_type(shape: &Shape) -> u8 {
     match shape {
         Shape::Bool | Shape::Int32 | Shape::Int64 => VARINT,

@@ -1,4 +1,4 @@
-//! Lists and maps: fields that come once for each item.
+//! Repeated fields: lists and maps.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use super::read::{Reader, wire_type};
 use super::wire::{BYTES, Cursor, Payload, Tag};
 
 impl Reader<'_> {
-    /// One item, or for numbers any count of them in one piece.
+    /// Decodes one item, or a packed run of numbers.
     pub(super) fn items(
         &mut self,
         shape: &Shape,
@@ -54,7 +54,8 @@ impl Reader<'_> {
         Ok(Value::Array(items))
     }
 
-    /// A key and a value; absent ones are zero. kube-apiserver does not ask for their forms.
+    /// Decodes a map entry; a missing key or value is zero. kube-apiserver ignores their wire
+    /// types.
     pub(super) fn entry(
         &mut self,
         shape: &Shape,

@@ -1,4 +1,4 @@
-//! Times, quantities and numbers-or-text: single values that are messages.
+//! Scalars that are encoded as messages: Time, Quantity and IntOrString.
 
 use api::time::{Timestamp, UtcTime};
 use jiff::SignedDuration;
@@ -10,7 +10,7 @@ use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer};
 /// The zero time of Go, in seconds since the Unix epoch; it is written as an empty message.
 const ZERO_SECONDS: i64 = -62_135_596_800;
 
-/// Writes a time; anything that is none is the zero time.
+/// Writes a time; anything else is written as the zero time.
 pub(super) fn put_time(out: &mut Vec<u8>, value: &Value, with_nanos: bool) {
     let Some(time) = value.as_str().and_then(|text| text.parse::<UtcTime>().ok()) else {
         return;
@@ -45,7 +45,7 @@ pub(super) fn time(bytes: &[u8], with_nanos: bool) -> Result<Value, DecodeError>
             _ => cursor.skip(tag)?,
         }
     }
-    // JSON has no more digits, and the same object must come out of both.
+    // Truncate to JSON's precision, so that both encodings give the same object.
     let nanos = if with_nanos { nanos / 1000 * 1000 } else { 0 };
     if seconds == ZERO_SECONDS && nanos == 0 {
         return Ok(Value::Null);
@@ -75,7 +75,7 @@ pub(super) fn quantity(bytes: &[u8]) -> Result<Value, DecodeError> {
     Ok(if text.is_empty() { Value::from("0") } else { self::text(text) })
 }
 
-/// Writes a number or text.
+/// Writes an IntOrString.
 pub(super) fn put_int_or_string(out: &mut Vec<u8>, value: &Value) {
     let text = value.as_str();
     put_integer(out, 1, i64::from(text.is_some()));
@@ -83,7 +83,7 @@ pub(super) fn put_int_or_string(out: &mut Vec<u8>, value: &Value) {
     put_bytes(out, 3, text.unwrap_or_default().as_bytes());
 }
 
-/// Reads a number or text.
+/// Reads an IntOrString.
 pub(super) fn int_or_string(bytes: &[u8]) -> Result<Value, DecodeError> {
     let (mut is_text, mut number, mut text) = (false, 0_i32, &[][..]);
     let mut cursor = Cursor::new(bytes);
@@ -126,12 +126,12 @@ pub(super) fn last_bytes<'b>(
     Ok(found)
 }
 
-/// Text; what is not UTF-8 is replaced, as kube-apiserver does when it writes JSON.
+/// A string; invalid UTF-8 is replaced, as kube-apiserver does when it writes JSON.
 pub(super) fn text(bytes: &[u8]) -> Value {
     Value::from(String::from_utf8_lossy(bytes))
 }
 
-/// A floating-point number as JSON would have it: without a fraction where there is none.
+/// A double as JSON has it: whole numbers become integers.
 pub(super) fn double(number: f64) -> Value {
     const EXACT: f64 = 9_007_199_254_740_992.0;
     if number.fract() == 0.0 && number.abs() <= EXACT {

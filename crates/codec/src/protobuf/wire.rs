@@ -7,7 +7,7 @@ const GROUP: u8 = 3;
 const END_OF_GROUP: u8 = 4;
 const FIXED32: u8 = 5;
 
-/// Bytes that are not in the wire format, in kube-apiserver's words.
+/// A wire format error, with kube-apiserver's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
     /// The bytes end inside a value.
@@ -16,39 +16,39 @@ pub enum WireError {
     /// A varint of more than ten bytes.
     #[error("proto: integer overflow")]
     Overflow,
-    /// A length that kube-apiserver's signed numbers cannot hold.
+    /// A length that overflows kube-apiserver's signed integer.
     #[error("proto: negative length found during unmarshaling")]
     NegativeLength,
-    /// The end of a group that did not begin, inside something unknown.
+    /// An unmatched end-group tag inside an unknown field.
     #[error("proto: unexpected end of group")]
     UnexpectedEndOfGroup,
-    /// The end of a group that did not begin.
+    /// An unmatched end-group tag.
     #[error("proto: {0}: wiretype end group for non-group")]
     EndOfGroup(String),
     /// A wire type that does not exist.
     #[error("proto: illegal wireType {0}")]
     IllegalWireType(u8),
-    /// A field number that cannot be.
+    /// An invalid field number.
     #[error("proto: {message}: illegal tag {number} (wire type {wire})")]
     IllegalTag {
         /// The message that was read.
         message: String,
-        /// The number, as kube-apiserver's signed numbers show it.
+        /// The field number, signed as kube-apiserver prints it.
         number: i32,
         /// The whole tag; kube-apiserver shows it as the wire type.
         wire: u64,
     },
-    /// A field in another form than its type has.
+    /// A field with the wrong wire type.
     #[error("proto: wrong wireType = {wire_type} for field {field}")]
     WrongWireType {
-        /// The form that was found.
+        /// The wire type that was found.
         wire_type: u8,
         /// The field's name in Go.
         field: String,
     },
 }
 
-/// A field's number and the form its value has.
+/// A field number and wire type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Tag {
     pub(super) number: u32,
@@ -56,7 +56,7 @@ pub(super) struct Tag {
 }
 
 impl Tag {
-    /// An error unless the value has the form `wanted`.
+    /// Fails unless the wire type is `wanted`.
     pub(super) fn expect(self, wanted: u8, field: &str) -> Result<(), WireError> {
         if self.wire_type == wanted {
             return Ok(());
@@ -84,7 +84,7 @@ impl<'b> Cursor<'b> {
         Self { rest: bytes }
     }
 
-    /// What was not read yet.
+    /// The unread bytes.
     pub(super) fn rest(&self) -> &'b [u8] {
         self.rest
     }
@@ -139,7 +139,7 @@ impl<'b> Cursor<'b> {
         self.take(usize::try_from(length).map_err(|_| WireError::UnexpectedEnd)?)
     }
 
-    /// The value of a field, which must have the form `wanted`.
+    /// Reads a field's value, which must have the wire type `wanted`.
     pub(super) fn payload(
         &mut self,
         tag: Tag,
@@ -150,7 +150,7 @@ impl<'b> Cursor<'b> {
         self.value(wanted)
     }
 
-    /// A value of that form without a tag in front of it.
+    /// Reads an untagged value of that wire type.
     pub(super) fn value(&mut self, wire_type: u8) -> Result<Payload<'b>, WireError> {
         match wire_type {
             VARINT => self.varint().map(Payload::Varint),
@@ -159,7 +159,7 @@ impl<'b> Cursor<'b> {
         }
     }
 
-    /// Passes over the value of an unknown field.
+    /// Skips the value of an unknown field.
     pub(super) fn skip(&mut self, tag: Tag) -> Result<(), WireError> {
         let mut wire_type = tag.wire_type;
         let mut groups = 0_usize;
@@ -193,5 +193,5 @@ fn low_bits(wire: u64) -> u8 {
     (wire & 7) as u8
 }
 
-/// The form of a double.
+/// The wire type of a double.
 pub(super) const DOUBLE: u8 = FIXED64;

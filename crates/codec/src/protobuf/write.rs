@@ -1,17 +1,17 @@
-//! From values to messages.
+//! Encodes values as messages.
 
 use api::schema::{Field, Shape, TypeDef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
-use super::layout::{Layout, Place, is_plain, is_wrapped_list};
+use super::layout::{Layout, Slot, is_plain, is_wrapped_list};
 use super::wire::{put_bytes, put_double, put_integer, put_message};
 use super::{any, scalar};
 
 /// Writes the fields of a struct; anything but an object is a struct of zero values.
 pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
-    Struct { type_def, members: value.as_object() }.places(out, &Layout::of(type_def));
+    Struct { type_def, members: value.as_object() }.slots(out, &Layout::of(type_def));
 }
 
 struct Struct<'v> {
@@ -20,11 +20,11 @@ struct Struct<'v> {
 }
 
 impl Struct<'_> {
-    fn places(&self, out: &mut Vec<u8>, layout: &Layout<'_>) {
-        for (number, place) in layout.places() {
-            match place {
-                Place::Field(_, field) => self.field(out, *number, field),
-                Place::Message(inner) => put_message(out, *number, |out| self.places(out, inner)),
+    fn slots(&self, out: &mut Vec<u8>, layout: &Layout<'_>) {
+        for (number, slot) in layout.slots() {
+            match slot {
+                Slot::Field(_, field) => self.field(out, *number, field),
+                Slot::Message(inner) => put_message(out, *number, |out| self.slots(out, inner)),
             }
         }
     }
@@ -82,7 +82,7 @@ fn put_entries(out: &mut Vec<u8>, number: u32, shape: &Shape, value: &Value) {
         put_message(out, number, |out| {
             put_bytes(out, 1, key.as_bytes());
             match shape {
-                // An entry has one value, so that lists are messages of their own there.
+                // An entry has a single value, so a list is wrapped in a message.
                 Shape::List(_) => put_message(out, 2, |out| put_value(out, 1, shape, value)),
                 shape => put_value(out, 2, shape, value),
             }

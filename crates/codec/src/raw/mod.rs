@@ -1,11 +1,10 @@
-//! Raw JSON inside objects, of which every byte counts ([`kinds::raw`]).
+//! Raw JSON fields, which are preserved byte for byte ([`kinds::raw`]).
 //!
-//! An object is a value all the way, and a value knows neither spaces nor how a number was spelled.
-//! Where its raw JSON was written in another way than we would write the value, [`RawTexts`] goes
-//! beside the object: from the body to what is stored, which has the text in the member's own place,
-//! and from there to whoever compares it. Answers in JSON have it without spaces, those in protobuf
-//! byte for byte. A text that no longer says what the value says is dropped; what has none is what
-//! we would write.
+//! Objects are handled as values, which lose whitespace and number formatting. When raw JSON
+//! differs from how its value would be serialized, [`RawTexts`] travels with the object: from the
+//! request body to storage, which has the text in the field itself, and on to comparisons. JSON
+//! responses have it compacted, protobuf responses byte for byte. A text that no longer matches its
+//! value is dropped; a field without a text is serialized normally.
 
 mod text;
 
@@ -21,13 +20,13 @@ use super::json;
 /// A step from an object to a value inside it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// To a member.
+    /// To a field.
     Member(&'static str),
     /// To an item of a list.
     Item(usize),
 }
 
-/// Raw JSON that is written in another way than its value would be, and where it stands.
+/// Raw JSON that differs from its value's serialization, and its path.
 #[derive(Debug, Clone)]
 pub struct RawText {
     path: Vec<Step>,
@@ -41,7 +40,7 @@ impl RawText {
         self.text.get()
     }
 
-    /// Where it stands.
+    /// The path to the field.
     #[must_use]
     pub fn path(&self) -> &[Step] {
         &self.path
@@ -54,12 +53,12 @@ impl PartialEq for RawText {
     }
 }
 
-/// The raw JSON of an object that its value does not tell.
+/// The raw JSON of an object that cannot be recovered from its value.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct RawTexts(Vec<RawText>);
 
 impl RawTexts {
-    /// Those of an object in JSON.
+    /// Extracts the raw JSON from an object's JSON text.
     #[must_use]
     pub fn of_json(members: &[RawMember], object: &[u8]) -> Self {
         let mut texts = Self::default();
@@ -74,17 +73,17 @@ impl RawTexts {
         texts
     }
 
-    /// Brings the raw JSON of an object into the form that it has when kube-apiserver writes what
-    /// it read into maps: keys in order, numbers spelled in one way.
+    /// Normalizes an object's raw JSON as kube-apiserver does by decoding into maps and encoding
+    /// again: sorted keys, one number format.
     #[must_use]
     pub fn canonical(members: &[RawMember], object: &mut Value) -> Self {
         let mut texts = Self::default();
-        let places: Vec<_> = members.iter().flat_map(|member| places(member, object)).collect();
-        for path in places {
+        let paths: Vec<_> = members.iter().flat_map(|member| paths(member, object)).collect();
+        for path in paths {
             if let Some(value) = at_mut(object, &path) {
                 let text = text::of_maps(value);
-                // The value becomes what the text says, which then is noted only if it is spelled
-                // in another way than we would.
+                // Set the value from the text, so that the text is kept only if it differs from the
+                // value's serialization.
                 if let Ok(said) = serde_json::from_str(&text) {
                     *value = said;
                 }
@@ -94,7 +93,7 @@ impl RawTexts {
         texts
     }
 
-    /// Takes down a text, unless the value tells it.
+    /// Records a text, unless it equals its value's serialization.
     pub fn note(&mut self, path: Vec<Step>, text: String) {
         let Ok(value) = serde_json::from_str::<Value>(&text) else { return };
         if json::to_vec(&value) == text.as_bytes() {
@@ -105,7 +104,7 @@ impl RawTexts {
         }
     }
 
-    /// The same as it stands in an answer in JSON.
+    /// The texts compacted, as in a JSON response.
     #[must_use]
     pub fn compacted(&self) -> Self {
         let mut texts = Self::default();
@@ -115,7 +114,7 @@ impl RawTexts {
         texts
     }
 
-    /// Those that stand below a path of names from here, those that do not from `others`.
+    /// Keeps the texts under the path `names`, and takes the rest from `others`.
     #[must_use]
     pub fn below(mut self, names: &[&str], others: &Self) -> Self {
         self.0.retain(|text| leads_below(&text.path, names));
@@ -123,11 +122,11 @@ impl RawTexts {
         self
     }
 
-    /// Drops those that no longer say what the object says.
+    /// Drops the texts that no longer match the object.
     pub fn keep_to(&mut self, object: &Value) {
         self.0.retain(|RawText { path, text }| {
             let says = serde_json::from_str::<Value>(text.get());
-            // Values are equal in any order of their keys; their texts are not.
+            // Compare serializations, because value equality ignores key order.
             says.is_ok_and(|says| {
                 at(object, path).is_some_and(|value| json::to_vec(value) == json::to_vec(&says))
             })
@@ -145,18 +144,18 @@ impl RawTexts {
         self.0.iter()
     }
 
-    /// The raw JSON of a member, place by place, as it is kept.
+    /// The stored text at each path of a raw JSON field.
     #[must_use]
     pub fn of_member(&self, member: &RawMember, object: &Value) -> Vec<(Vec<Step>, String)> {
         let written = |path: &[Step]| match self.0.iter().find(|text| text.path == path) {
             Some(text) => text.text().to_owned(),
             None => at(object, path).map(plain).unwrap_or_default(),
         };
-        let places = places(member, object).into_iter();
-        places.map(|path| (path.clone(), written(&path))).collect()
+        let paths = paths(member, object).into_iter();
+        paths.map(|path| (path.clone(), written(&path))).collect()
     }
 
-    /// An object in JSON, with these texts in their places.
+    /// Serializes an object as JSON, with these texts substituted.
     #[must_use]
     pub fn write(&self, object: &Value) -> Vec<u8> {
         let texts: Vec<_> = self.0.iter().map(|text| (&*text.path, &*text.text)).collect();
@@ -198,8 +197,8 @@ impl<'t> IntoIterator for &'t RawTexts {
     }
 }
 
-/// Puts raw JSON that a merge patch went into in the order in which kube-apiserver writes it: it
-/// sorts the objects that a patch meets, and leaves those in them as they are.
+/// Sorts merge-patched raw JSON as kube-apiserver does: objects that the patch touches are sorted,
+/// and untouched ones inside them are not.
 pub fn sort_merged(members: &[RawMember], object: &mut Value, patch: &Value) {
     for member in members.iter().filter(|member| !member.path.contains(&EACH)) {
         let path: Vec<Step> = member.path.iter().map(|name| Step::Member(name)).collect();
@@ -228,8 +227,8 @@ fn leads_below(path: &[Step], names: &[&str]) -> bool {
     names.iter().all(|name| matches!(steps.next(), Some(Step::Member(step)) if step == name))
 }
 
-/// Where raw JSON of a member stands in an object.
-fn places(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
+/// The paths at which a raw JSON field occurs in an object.
+fn paths(member: &RawMember, object: &Value) -> Vec<Vec<Step>> {
     let mut found = vec![(Vec::new(), object)];
     for name in member.path {
         let mut next = Vec::new();
@@ -270,10 +269,10 @@ fn at_mut<'v>(object: &'v mut Value, path: &[Step]) -> Option<&'v mut Value> {
     })
 }
 
-/// A value in which texts stand in the place of some of its parts.
+/// A value that is serialized with raw texts substituted for some of its parts.
 struct WithTexts<'t> {
     value: &'t Value,
-    /// The way from here, and the text at its end.
+    /// Each text, with its path relative to `value`.
     texts: &'t [(&'t [Step], &'t RawValue)],
 }
 

@@ -12,7 +12,7 @@ fn texts_of(members: &[RawMember], object: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_text_is_taken_down_only_if_its_value_would_be_written_in_another_way() {
+fn text_is_kept_only_if_it_differs_from_the_serialization() {
     for plain in [r#"{"b":1,"a":"é"}"#, "{}", "[1,2]", "5", "null"] {
         assert!(texts_of(DATA, &format!(r#"{{"data":{plain}}}"#)).is_empty(), "{plain}");
     }
@@ -24,7 +24,7 @@ fn a_text_is_taken_down_only_if_its_value_would_be_written_in_another_way() {
 }
 
 #[test]
-fn texts_are_found_in_the_items_of_lists_and_written_where_they_stood() {
+fn texts_in_list_items_are_found_and_written_back() {
     let object =
         r#"{"spec":{"config":[{"parameters":{"a":1}},{"x":1},{"parameters":{ "b": 2 }}]}}"#;
     let texts = RawTexts::of_json(IN_LIST, object.as_bytes());
@@ -49,8 +49,8 @@ fn compact_text_keeps_all_but_spaces() {
 }
 
 #[test]
-fn what_was_read_into_maps_has_its_keys_in_order_and_numbers_in_one_spelling() {
-    // As kube-apiserver answers to an apply of each.
+fn canonical_form_sorts_keys_and_normalizes_numbers() {
+    // Matches kube-apiserver's response to an apply of each.
     for (sent, kept) in [
         (r#"{"b":1,"a":{"d":1,"c":2}}"#, r#"{"a":{"c":2,"d":1},"b":1}"#),
         (r#"{"a":1.0,"b":1e3,"c":1E5}"#, r#"{"a":1,"b":1000,"c":100000}"#),
@@ -66,14 +66,14 @@ fn what_was_read_into_maps_has_its_keys_in_order_and_numbers_in_one_spelling() {
 }
 
 #[test]
-fn a_merge_patch_sorts_the_objects_that_it_meets() {
+fn merge_patch_sorts_the_objects_it_touches() {
     let mut object = json!({"data": {"b": {"y": 1, "x": 2}, "a": {"d": 1, "c": 2}}});
     sort_merged(DATA, &mut object, &json!({"data": {"a": {"d": 1}}}));
     assert_eq!(object.to_string(), r#"{"data":{"a":{"c":2,"d":1},"b":{"y":1,"x":2}}}"#);
 }
 
 #[test]
-fn a_text_goes_with_its_value() {
+fn text_is_dropped_when_its_value_changes() {
     let mut texts = RawTexts::of_json(DATA, br#"{"data":{"b": 1,"a":2}}"#);
     texts.keep_to(&json!({"data": {"b": 1, "a": 2}, "more": 1}));
     assert!(!texts.is_empty());
@@ -85,7 +85,7 @@ fn a_text_goes_with_its_value() {
 }
 
 #[test]
-fn what_is_kept_differs_by_every_byte() {
+fn stored_text_is_byte_exact() {
     let kept = |text: &str| {
         let object = format!(r#"{{"data":{text}}}"#);
         let value: Value = serde_json::from_str(&object).unwrap();
@@ -100,7 +100,7 @@ fn what_is_kept_differs_by_every_byte() {
 }
 
 #[test]
-fn a_part_has_its_own_texts_and_leaves_those_of_others() {
+fn subresource_replaces_only_its_own_texts() {
     let members: &[RawMember] = &[
         RawMember { path: &["spec", "raw"], immutable: None },
         RawMember { path: &["status", "raw"], immutable: None },
@@ -111,7 +111,7 @@ fn a_part_has_its_own_texts_and_leaves_those_of_others() {
     assert_eq!(texts.iter().map(RawText::text).collect::<Vec<_>>(), ["[ 2]", "[3 ]"]);
 }
 
-/// The types know where raw JSON stands; the list of kinds must say the same.
+/// The list of kinds must agree with the types on where raw JSON is.
 #[test]
 fn the_list_of_kinds_names_all_raw_json_of_their_types() {
     use api::schema::{Shape, TypeDef};

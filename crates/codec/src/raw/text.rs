@@ -1,4 +1,4 @@
-//! JSON text that is brought into another form without being understood.
+//! Reformats raw JSON text.
 
 use patch::go_text;
 use serde_json::Value;
@@ -6,8 +6,8 @@ use validation::text::json_escape;
 
 use crate::json;
 
-/// JSON without spaces, and with what could be taken for HTML escaped, as it stands in answers.
-/// Everything else stays: the order of keys, those that stand twice, the spelling of numbers.
+/// Removes whitespace and escapes HTML characters, as in responses. Key order, duplicate keys and
+/// number formatting are preserved.
 pub(super) fn compact(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut quoted, mut escaped) = (false, false);
@@ -29,7 +29,7 @@ pub(super) fn compact(text: &str) -> String {
     out
 }
 
-/// A value as kube-apiserver writes maps: keys in order, and numbers as it understood them.
+/// Serializes a value as kube-apiserver does maps: sorted keys, normalized numbers.
 pub(super) fn of_maps(value: &Value) -> String {
     let mut out = String::new();
     put(&mut out, value);

@@ -13,7 +13,7 @@ use regex::{Captures, Regex};
 /// YAML counts it as a line break, and keeps it as it is, so it can be told from a real one.
 const LINE_SEPARATOR: char = '\u{2028}';
 
-/// The marker goes behind the first group that matches:
+/// The marker goes after the first group that matches:
 /// - `\'`, an escape that only go-yaml has. `\/` is one in both.
 /// - A colon that ends a word in a flow collection, as in `[redis:, b]`.
 /// - A tag that runs into a comma, on which the port panics. With the marker it is an error.
@@ -50,7 +50,7 @@ impl<'t> Prepared<'t> {
         Self { text, marker, is_padded }
     }
 
-    /// Whether a byte offset lies behind the original text.
+    /// Whether a byte offset lies past the original text.
     pub(super) fn is_in_padding(&self, offset: u64) -> bool {
         self.is_padded && offset == self.text.len() as u64
     }

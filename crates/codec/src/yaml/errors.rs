@@ -1,8 +1,8 @@
-//! What is wrong with YAML, in the words of go-yaml, which clients know.
+//! YAML errors, with the go-yaml messages that clients know.
 
 use super::limits;
 
-/// A text that cannot be read.
+/// A YAML error and its line.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Error {
     /// From 0.
@@ -67,7 +67,7 @@ impl Error {
     }
 }
 
-/// What is wrong with bytes that are not UTF-8.
+/// The error for invalid UTF-8.
 pub(super) fn no_text(bytes: &[u8], error: &std::str::Utf8Error) -> Error {
     let at = error.valid_up_to();
     let first = bytes.get(at).copied().unwrap_or_default();
@@ -95,7 +95,7 @@ mod tests {
     use super::super::parse;
 
     #[test]
-    fn bytes_that_are_no_text_are_refused_before_anything_else() {
+    fn invalid_characters_are_rejected_first() {
         for (bytes, expected) in [
             (&b"a: [\xa1"[..], "invalid leading UTF-8 octet"),
             (b"a: \xc3", "incomplete UTF-8 octet sequence"),
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_have_the_names_and_lines_that_clients_know() {
+    fn messages_and_lines_match_go_yaml() {
         for (text, expected) in [
             ("a: [", "line 1: did not find expected node content"),
             ("a: [1,", "line 1: did not find expected node content"),

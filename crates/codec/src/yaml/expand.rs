@@ -20,7 +20,7 @@ pub struct RepeatedKey {
     pub is_merged: bool,
 }
 
-/// The tree of a document, and the keys that stand twice in it.
+/// The tree of a document, and its duplicate keys.
 pub(super) fn expand(nodes: &[Node]) -> Result<(Tree, Vec<RepeatedKey>), Error> {
     if nodes.is_empty() {
         return Ok((Tree::Null, Vec::new()));

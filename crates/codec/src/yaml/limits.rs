@@ -1,6 +1,6 @@
-//! What one YAML document may hold. Nodes that are written out are limited only by its size.
+//! Limits on one YAML document. Nodes that are not aliased are limited only by its size.
 
-/// Collections inside each other, as in JSON.
+/// The maximum nesting of collections, as in JSON.
 pub(super) const DEPTH_MAX: usize = 127;
 
 /// The text that aliases may add to a document.

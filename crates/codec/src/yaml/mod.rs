@@ -22,17 +22,17 @@ use expand::RepeatedKey;
 pub use outline::Outline;
 pub use write::to_vec;
 
-/// A document, and what a strict reader has to say of it.
+/// A parsed document, and its strict-mode errors.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Document {
-    /// What it says. Members are in the order of their names, and none stands twice:
-    /// kube-apiserver makes JSON of YAML, and that is how it does.
+    /// The content. Fields are sorted by name and unique, as in kube-apiserver's conversion of YAML
+    /// to JSON.
     pub tree: Tree,
-    /// What stands twice all the same.
+    /// The duplicate keys in the source.
     pub repeated_keys: RepeatedKeys,
 }
 
-/// The keys that stand twice in a document.
+/// The duplicate keys of a document.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct RepeatedKeys {
     /// One text for each, as `line 8: key "type" already set in map`.
@@ -65,7 +65,7 @@ pub fn read(text: &[u8]) -> Result<Document, String> {
     })
 }
 
-/// UTF-8, or UTF-16 behind a byte order mark.
+/// Decodes UTF-8, or UTF-16 after a byte order mark.
 fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, Error> {
     if let [0xff, 0xfe, ..] | [0xfe, 0xff, ..] = bytes {
         return api::text::decode(bytes)
@@ -84,7 +84,7 @@ pub fn read_manifest(text: &str) -> Result<(Tree, Vec<RepeatedKey>), Error> {
     }
 }
 
-/// What a document says.
+/// Parses a document, ignoring duplicate keys.
 ///
 /// # Errors
 ///
@@ -110,14 +110,14 @@ mod tests {
         );
     }
 
-    /// What kube-apiserver's own parser makes of texts.
+    /// Recorded output of kube-apiserver's parser.
     #[derive(serde::Deserialize)]
     struct Recorded {
         text: String,
         /// The JSON it makes; empty where there is an error.
         json: String,
         error: Option<String>,
-        /// What it says if it is strict.
+        /// The error in strict mode.
         strict: Option<String>,
     }
 
@@ -151,13 +151,13 @@ mod tests {
     }
 
     #[test]
-    fn members_are_in_the_order_of_their_names() {
+    fn fields_are_sorted_by_name() {
         let tree = parse(b"b: 1\na: 2\n10: 3\n9: 4\n").unwrap();
         assert_eq!(tree.into_value().to_string(), r#"{"10":3,"9":4,"a":2,"b":1}"#);
     }
 
     #[test]
-    fn texts_are_read_as_they_were_written() {
+    fn strings_round_trip() {
         let mut source = Source::new(1);
         for _ in 0..1_000 {
             let text = source.text();
@@ -180,21 +180,21 @@ mod tests {
     }
 
     #[test]
-    fn what_follows_a_document_is_not_looked_at() {
+    fn content_after_the_document_is_ignored() {
         for text in ["{\"a\": 1} x", "\n[é] {} {}"] {
             assert!(parse(text.as_bytes()).is_ok(), "{text}");
         }
     }
 
     #[test]
-    fn utf_16_is_read_behind_its_byte_order_mark() {
+    fn utf_16_is_read_after_a_byte_order_mark() {
         let bytes: Vec<_> =
             "\u{feff}a: \u{e4}\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(parse(&bytes).unwrap().into_value(), json!({ "a": "\u{e4}" }));
     }
 
     #[test]
-    fn limits_lie_above_real_documents_and_are_named() {
+    fn limits_allow_real_documents_and_are_named_in_errors() {
         let nested = |depth: usize| "[".repeat(depth) + &"]".repeat(depth);
         let aliased = |anchor: &str, times| format!("a: &a {anchor}\nb: [{}]", "*a,".repeat(times));
         for text in [nested(127), aliased("1", 10_000), format!("[{}]", "1,".repeat(300_000))] {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_reads_back_the_same() {
+    fn values_round_trip() {
         let value = json!({
             "text": "a: b", "number like": "12", "bool like": "yes", "time": "2026-11-30T00:00:00Z",
             "lines": "one\ntwo\n", "no end": "one\ntwo", "empty": "", "spaces": " x ", "quote": "it's",

@@ -25,7 +25,7 @@ pub(super) struct Node {
 pub(super) enum Content {
     Scalar(Scalar),
     Sequence(Vec<Id>),
-    /// Keys and values in turns.
+    /// Alternating keys and values.
     Mapping(Vec<Id>),
     Alias {
         name: String,
@@ -43,7 +43,7 @@ pub(super) struct Scalar {
 /// The nodes of a text's first document, the root first; none if the text is empty.
 pub(super) struct Nodes {
     pub(super) all: Vec<Node>,
-    /// The line from which there is more than comments behind the document.
+    /// The first line after the document with anything but comments.
     pub(super) trailing_line: Option<usize>,
 }
 

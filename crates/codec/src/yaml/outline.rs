@@ -1,11 +1,11 @@
-//! On which line of a document each field stands.
+//! The line number of each field of a document.
 
 use std::collections::BTreeMap;
 
 use super::node::{self, Content, Id, Node};
 use super::resolve::Typed;
 
-/// A value and what is inside it. Aliases are not followed: what they bring has the alias's line.
+/// A value and its children. Aliases are not followed: their content has the alias's line.
 #[derive(Debug, Default)]
 pub struct Outline {
     /// The line of its key, or of itself if it has none; from 0.
@@ -49,8 +49,8 @@ impl Outline {
         self.fields.get("items")?.items.get(index)
     }
 
-    /// The value at a path such as `spec.ports[0].name` or `data[a.b]`. Of one that is missing,
-    /// the nearest value around it.
+    /// The value at a path such as `spec.ports[0].name` or `data[a.b]`, or its nearest ancestor if
+    /// it is missing.
     pub fn nearest(&self, path: &str) -> &Self {
         let path = path.strip_prefix('.').unwrap_or(path);
         let step = match path.strip_prefix('[').and_then(|rest| rest.split_once(']')) {

@@ -79,7 +79,7 @@ fn plain(text: &str) -> Typed {
     }
 }
 
-/// Underscores count for nothing; behind a leading point they must stand between digits.
+/// Underscores are ignored; after a leading point they must be between digits.
 fn number(text: &str) -> Option<Typed> {
     let is_digit = |character: char| character.is_ascii_digit();
     let is_between_digits =
@@ -129,7 +129,7 @@ impl Typed {
         }
     }
 
-    /// The value after its way through JSON, where a whole float has no point.
+    /// The value after a round trip through JSON, where a whole float becomes an integer.
     pub(super) fn into_tree(self) -> Result<Tree, Problem> {
         Ok(match self {
             Self::Null => Tree::Null,

@@ -1,16 +1,16 @@
-//! How a text is written as a YAML scalar: plain where it reads back as itself, else quoted.
+//! Writes a string as a YAML scalar: plain if it reads back unchanged, otherwise quoted.
 
 use std::fmt::Write as _;
 
 /// The column after which the next space becomes a line break.
 const WIDTH: usize = 80;
 
-/// Begins some files; kube-apiserver writes nothing as it is of a text that begins with it.
+/// kube-apiserver escapes every character of a string that begins with this.
 const BYTE_ORDER_MARK: char = '\u{feff}';
 
-/// Where a scalar stands.
+/// The position of a scalar.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Place {
+pub(super) struct Position {
     /// The column it starts at.
     pub(super) column: usize,
     /// How far its further lines are indented.
@@ -19,29 +19,29 @@ pub(super) struct Place {
     width: usize,
 }
 
-impl Place {
-    /// Where long lines are broken.
+impl Position {
+    /// A position at which long lines are wrapped.
     pub(super) fn new(column: usize, indent: usize) -> Self {
-        // A document that is nothing but text is indented as well.
+        // A top-level string is indented too.
         Self { column, indent: indent.max(2), width: WIDTH }
     }
 
-    /// In front of a colon: a key that has no sign in front of it stays on its line.
+    /// The position of a simple key (one without `?`), which is never wrapped.
     pub(super) fn of_key(column: usize) -> Self {
         Self { column, indent: column, width: usize::MAX }
     }
 }
 
 /// Writes `text` as a scalar.
-pub(super) fn write(out: &mut String, text: &str, place: Place) {
+pub(super) fn write(out: &mut String, text: &str, position: Position) {
     if text.contains('\n') && fits_a_block(text) {
-        literal(out, text, place.indent);
+        literal(out, text, position.indent);
     } else if !resolves_to_text(text) || has_special_characters(text) || text.contains('\n') {
-        double_quoted(out, text, place);
+        double_quoted(out, text, position);
     } else if may_be_plain(text) {
-        plain(out, text, place);
+        plain(out, text, position);
     } else {
-        single_quoted(out, text, place);
+        single_quoted(out, text, position);
     }
 }
 
@@ -73,7 +73,7 @@ fn is_number(text: &str) -> bool {
     looks_decimal && unsigned.parse::<f64>().is_ok()
 }
 
-/// `2006-01-02`, or with a time behind it.
+/// Whether the text is `2006-01-02`, optionally followed by a time.
 pub(super) fn is_time(text: &str) -> bool {
     let bytes = text.as_bytes();
     let digits = |range: std::ops::Range<usize>| {
@@ -85,7 +85,7 @@ pub(super) fn is_time(text: &str) -> bool {
         || text.parse::<jiff::civil::DateTime>().is_ok())
 }
 
-/// `1:20`, which older readers take for a number to the base of sixty.
+/// Whether the text is like `1:20`, which older parsers read as a base-60 number.
 fn is_base_sixty(text: &str) -> bool {
     let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
     let mut parts = unsigned.split(':');
@@ -102,7 +102,7 @@ fn is_base_sixty(text: &str) -> bool {
         })
 }
 
-/// Of what needs more than sixteen bits, such as emoji, kube-apiserver prints nothing.
+/// kube-apiserver escapes characters above U+FFFF, such as emoji.
 fn is_printable(character: char) -> bool {
     matches!(character, '\n' | ' '..='~' | '\u{a0}'..='\u{d7ff}' | '\u{e000}'..='\u{fffd}')
         && character != BYTE_ORDER_MARK
@@ -112,7 +112,7 @@ fn has_special_characters(text: &str) -> bool {
     !text.chars().all(is_printable) || text.contains(['\u{85}', '\u{2028}', '\u{2029}'])
 }
 
-/// Whether nothing in the text means something to YAML.
+/// Whether the text is free of YAML syntax.
 fn may_be_plain(text: &str) -> bool {
     let starts_badly = text.starts_with([
         '#', ',', '[', ']', '{', '}', '&', '*', '!', '|', '>', '\'', '"', '%', '@', '`', ' ',
@@ -129,14 +129,14 @@ fn fits_a_block(text: &str) -> bool {
     !has_special_characters(text) && !text.contains(" \n") && !text.ends_with(' ')
 }
 
-fn plain(out: &mut String, text: &str, place: Place) {
-    wrapped(out, text, place, |out, character| out.push(character));
+fn plain(out: &mut String, text: &str, position: Position) {
+    wrapped(out, text, position, |out, character| out.push(character));
 }
 
-fn single_quoted(out: &mut String, text: &str, place: Place) {
+fn single_quoted(out: &mut String, text: &str, position: Position) {
     out.push('\'');
-    let place = Place { column: place.column + 1, ..place };
-    wrapped(out, text, place, |out, character| {
+    let position = Position { column: position.column + 1, ..position };
+    wrapped(out, text, position, |out, character| {
         if character == '\'' {
             out.push('\'');
         }
@@ -145,9 +145,14 @@ fn single_quoted(out: &mut String, text: &str, place: Place) {
     out.push('\'');
 }
 
-/// Writes words, breaking the line at single spaces behind the width.
-fn wrapped(out: &mut String, text: &str, place: Place, mut push: impl FnMut(&mut String, char)) {
-    let Place { mut column, indent, width } = place;
+/// Writes words, wrapping at single spaces past the width.
+fn wrapped(
+    out: &mut String,
+    text: &str,
+    position: Position,
+    mut push: impl FnMut(&mut String, char),
+) {
+    let Position { mut column, indent, width } = position;
     let characters: Vec<char> = text.chars().collect();
     for (at, &character) in characters.iter().enumerate() {
         let inside = at > 0 && at + 1 < characters.len();
@@ -164,8 +169,8 @@ fn wrapped(out: &mut String, text: &str, place: Place, mut push: impl FnMut(&mut
     }
 }
 
-fn double_quoted(out: &mut String, text: &str, place: Place) {
-    let Place { mut column, indent, width } = place;
+fn double_quoted(out: &mut String, text: &str, position: Position) {
+    let Position { mut column, indent, width } = position;
     let by_code = text.starts_with(BYTE_ORDER_MARK);
     out.push('"');
     column += 1;
@@ -205,7 +210,7 @@ fn double_quoted(out: &mut String, text: &str, place: Place) {
     out.push('"');
 }
 
-/// Whether a line may end instead of that space: behind another one, that would be lost.
+/// Whether this space can become a line break; after another space, that one would be lost.
 fn may_break_at(characters: &[char], at: usize) -> bool {
     at > 0 && at + 1 < characters.len() && characters[at - 1] != ' '
 }
@@ -246,12 +251,12 @@ mod tests {
 
     fn scalar(text: &str) -> String {
         let mut out = String::new();
-        write(&mut out, text, Place::new(0, 2));
+        write(&mut out, text, Position::new(0, 2));
         out
     }
 
     #[test]
-    fn text_that_looks_like_something_else_is_quoted() {
+    fn strings_that_resolve_to_other_types_are_quoted() {
         for text in ["true", "yes", "12", "1.5", "0x1f", "null", "", "2026-11-30T00:00:00Z", "1:20"]
         {
             assert_eq!(scalar(text), format!("\"{text}\""), "{text}");
@@ -259,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_means_something_is_put_in_single_quotes() {
+    fn strings_with_yaml_syntax_are_single_quoted() {
         assert_eq!(scalar("a: b"), "'a: b'");
         assert_eq!(scalar("*"), "'*'");
         assert_eq!(scalar("- x"), "'- x'");
@@ -275,24 +280,24 @@ mod tests {
     }
 
     #[test]
-    fn what_needs_more_than_sixteen_bits_is_written_by_its_code() {
+    fn characters_above_u_ffff_are_escaped() {
         assert_eq!(scalar("😀 a\n"), r#""\U0001F600 a\n""#);
     }
 
     #[test]
-    fn nothing_behind_a_byte_order_mark_at_the_start_is_written_as_it_is() {
+    fn leading_byte_order_mark_escapes_the_whole_string() {
         assert_eq!(scalar("\u{feff}a é\t"), r#""\uFEFF\x61\x20\xE9\t""#);
         assert_eq!(scalar("a\u{feff}b"), r#""a\uFEFFb""#);
     }
 
     #[test]
-    fn long_lines_are_broken_at_the_first_space_behind_the_width() {
+    fn long_lines_wrap_at_the_first_space_past_the_width() {
         let text = format!("{} b", "a".repeat(81));
         assert_eq!(scalar(&text), format!("{}\n  b", "a".repeat(81)));
     }
 
     #[test]
-    fn between_quotes_no_line_ends_behind_a_space() {
+    fn quoted_lines_never_end_in_a_space() {
         for (count, rest, written) in [
             (72, "  b", "  b"),
             (73, "   b", "\n    \\  b"),
@@ -301,7 +306,7 @@ mod tests {
             (72, "  b c  d", "  b\n    c  d"),
         ] {
             let (word, mut out) = ("a".repeat(count), String::new());
-            write(&mut out, &format!("\t{word}{rest}"), Place::new(5, 4));
+            write(&mut out, &format!("\t{word}{rest}"), Position::new(5, 4));
             assert_eq!(out, format!("\"\\t{word}{written}\""));
         }
     }

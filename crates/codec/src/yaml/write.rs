@@ -4,9 +4,9 @@ use std::cmp::Ordering;
 
 use serde_json::{Map, Value};
 
-use super::scalar::{self, Place};
+use super::scalar::{self, Position};
 
-/// Longer keys stand behind a question mark.
+/// Longer keys are written as explicit keys, after `?`.
 const KEY_BYTES_MAX: usize = 128;
 
 /// The value as a YAML document.
@@ -14,15 +14,15 @@ const KEY_BYTES_MAX: usize = 128;
 pub fn to_vec(value: &Value) -> Vec<u8> {
     let mut out = String::new();
     node(&mut out, value, 0);
-    // A block of text that ends with an empty line needs its end as well.
+    // Also needed after a block scalar that ends with an empty line.
     out.push('\n');
     out.into_bytes()
 }
 
-/// Writes a value that stands where the line stands; its further lines are indented by `indent`.
+/// Writes a value at the current position; continuation lines are indented by `indent`.
 fn node(out: &mut String, value: &Value, indent: usize) {
     match value {
-        Value::Object(members) if !members.is_empty() => mapping(out, members, indent),
+        Value::Object(fields) if !fields.is_empty() => mapping(out, fields, indent),
         Value::Array(items) if !items.is_empty() => sequence(out, items, indent),
         _ => inline(out, value, indent),
     }
@@ -35,32 +35,32 @@ fn inline(out: &mut String, value: &Value, indent: usize) {
         Value::Number(number) => out.push_str(&number.to_string()),
         Value::String(text) => {
             let column = out.len() - out.rfind('\n').map_or(0, |at| at + 1);
-            scalar::write(out, text, Place::new(column, indent));
+            scalar::write(out, text, Position::new(column, indent));
         }
         Value::Array(_) => out.push_str("[]"),
         Value::Object(_) => out.push_str("{}"),
     }
 }
 
-fn mapping(out: &mut String, members: &Map<String, Value>, indent: usize) {
-    for (at, (key, value)) in by_key(members.iter().collect()).into_iter().enumerate() {
+fn mapping(out: &mut String, fields: &Map<String, Value>, indent: usize) {
+    for (at, (key, value)) in by_key(fields.iter().collect()).into_iter().enumerate() {
         if at > 0 {
             new_line(out, indent);
         }
         if needs_question(key) {
             out.push_str("? ");
-            scalar::write(out, key, Place::new(indent + 2, indent + 2));
+            scalar::write(out, key, Position::new(indent + 2, indent + 2));
             new_line(out, indent);
             out.push_str(": ");
             node(out, value, indent + 2);
             continue;
         }
-        scalar::write(out, key, Place::of_key(indent));
+        scalar::write(out, key, Position::of_key(indent));
         out.push(':');
         match value {
-            Value::Object(members) if !members.is_empty() => {
+            Value::Object(fields) if !fields.is_empty() => {
                 new_line(out, indent + 2);
-                mapping(out, members, indent + 2);
+                mapping(out, fields, indent + 2);
             }
             Value::Array(items) if !items.is_empty() => {
                 new_line(out, indent);
@@ -74,7 +74,7 @@ fn mapping(out: &mut String, members: &Map<String, Value>, indent: usize) {
     }
 }
 
-/// Whether a key is too long to be one without a sign in front of it.
+/// Whether a key needs `?`, because it is too long or has a line break.
 fn needs_question(key: &str) -> bool {
     key.len() > KEY_BYTES_MAX || key.contains(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}'])
 }
@@ -94,24 +94,24 @@ fn new_line(out: &mut String, indent: usize) {
     out.extend(std::iter::repeat_n(' ', indent));
 }
 
-/// Sorts by merging. The order goes in circles (`1a`, `2`, `12`, `1a`), at which `sort_by` panics.
-fn by_key<'a>(mut members: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
-    if members.len() < 2 {
-        return members;
+/// Merge sort. The order has cycles (`1a`, `2`, `12`, `1a`), on which `sort_by` panics.
+fn by_key<'a>(mut fields: Vec<(&'a String, &'a Value)>) -> Vec<(&'a String, &'a Value)> {
+    if fields.len() < 2 {
+        return fields;
     }
-    let mut sorted = Vec::with_capacity(members.len());
-    let mut back = by_key(members.split_off(members.len() / 2)).into_iter().peekable();
-    for member in by_key(members) {
-        while let Some(earlier) = back.next_if(|(key, _)| natural_order(key, member.0).is_lt()) {
+    let mut sorted = Vec::with_capacity(fields.len());
+    let mut back = by_key(fields.split_off(fields.len() / 2)).into_iter().peekable();
+    for field in by_key(fields) {
+        while let Some(earlier) = back.next_if(|(key, _)| natural_order(key, field.0).is_lt()) {
             sorted.push(earlier);
         }
-        sorted.push(member);
+        sorted.push(field);
     }
     sorted.extend(back);
     sorted
 }
 
-/// Keys in kube-apiserver's order: letters behind other characters, digits by their number.
+/// kube-apiserver's key order: letters after other characters, digit runs by value.
 fn natural_order(a: &str, b: &str) -> Ordering {
     let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
     let Some(at) = a.iter().zip(&b).position(|(x, y)| x != y) else {
@@ -124,7 +124,7 @@ fn natural_order(a: &str, b: &str) -> Ordering {
         (false, true) => Ordering::Less,
         (false, false) => {
             let (first, second) = (digits(&a[at..]), digits(&b[at..]));
-            // A zero counts where it is inside of a number: `100` is behind `19`.
+            // Zeros inside a number count: `100` sorts after `19`.
             let mut before = a[..at].iter().rev().take_while(|c| c.is_ascii_digit());
             let lead = u128::from((x == '0' || y == '0') && before.any(|digit| *digit != '0'));
             let by_number = number(lead, first).cmp(&number(lead, second));
@@ -152,7 +152,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lists_stand_level_with_their_key_and_keys_are_sorted() {
+    fn lists_are_not_indented_and_keys_are_sorted() {
         let value = json!({
             "versions": [{"version": "v1", "groupVersion": "g/v1"}], "kind": "APIGroup", "e": {}, "l": [],
         });
@@ -175,7 +175,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_whose_order_goes_in_circles_are_all_written() {
+    fn keys_with_a_cyclic_order_are_all_written() {
         let keys = (1..=500_u32).map(|number| format!("k{:x}", number.wrapping_mul(0x9e37_79b9)));
         let (mut written, mut given) = (keys_as_written(keys.clone()), keys.collect::<Vec<_>>());
         written.sort();
@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn no_line_of_a_document_that_is_a_long_text_begins_another_document() {
+    fn long_top_level_string_does_not_start_another_document() {
         let word = "a".repeat(81);
         let written = to_vec(&json!(format!("{word} --- b")));
         assert_eq!(String::from_utf8(written).unwrap(), format!("{word}\n  --- b\n"));

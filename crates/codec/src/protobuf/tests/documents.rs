@@ -1,4 +1,4 @@
-//! The documents of discovery.
+//! Discovery documents.
 
 use openapi::discovery;
 use openapi::resource::GroupVersion;
@@ -19,7 +19,7 @@ fn round_trip<T: Described>(document: &impl serde::Serialize) {
 }
 
 #[test]
-fn every_document_of_discovery_is_the_same_after_writing_and_reading() {
+fn discovery_documents_round_trip() {
     use api::meta::{aggregated, discovery as types};
     let groups = openapi::recorded::groups();
     round_trip::<types::ApiVersions>(&discovery::core_versions(&groups, "192.0.2.1:6443"));
@@ -39,7 +39,7 @@ fn every_document_of_discovery_is_the_same_after_writing_and_reading() {
 }
 
 #[test]
-fn the_verbs_of_a_resource_are_a_message_of_their_own() {
+fn resource_verbs_are_wrapped_in_a_message() {
     let list = serde_json::json!({
         "kind": "APIResourceList", "groupVersion": "v1",
         "resources": [{

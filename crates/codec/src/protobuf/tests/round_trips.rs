@@ -12,7 +12,7 @@ fn kinds() -> Vec<Arc<TypeDef>> {
 }
 
 #[test]
-fn every_kind_is_the_same_after_writing_and_reading() {
+fn every_kind_round_trips() {
     let kinds = kinds();
     assert!(kinds.len() > 50, "{}", kinds.len());
     for (index, type_def) in kinds.iter().enumerate() {
@@ -57,7 +57,7 @@ fn numbers_in_lists_may_come_packed() {
 }
 
 #[test]
-fn the_objects_that_every_server_has_are_the_same_after_writing_and_reading() {
+fn bootstrap_objects_round_trip() {
     let (type_def, kind) = flow_schema();
     let schemas = bootstrap::flow_schemas();
     assert!(!schemas.is_empty());
@@ -71,7 +71,7 @@ fn the_objects_that_every_server_has_are_the_same_after_writing_and_reading() {
 }
 
 #[test]
-fn an_object_as_kube_apiserver_answered_it_is_the_same_after_writing_and_reading() {
+fn object_from_kube_apiserver_round_trips() {
     let (type_def, kind) = flow_schema();
     let recorded = json!({
         "kind": "FlowSchema", "apiVersion": "flowcontrol.apiserver.k8s.io/v1",

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::*;
 
-/// Both directions between a value in canonical form and the bytes of its message.
+/// Checks encoding and decoding between a canonical value and its message bytes.
 #[track_caller]
 fn same(type_def: &TypeDef, value: &Value, text: &str) {
     assert_eq!(raw(type_def, value), bytes(text), "written");
@@ -14,7 +14,7 @@ fn same(type_def: &TypeDef, value: &Value, text: &str) {
 }
 
 #[test]
-fn an_envelope_holds_version_kind_message_and_two_empty_texts() {
+fn envelope_holds_version_kind_message_and_two_empty_strings() {
     let (type_def, kind) = flow_schema();
     let value = json!({
         "kind": "FlowSchema", "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
@@ -37,7 +37,7 @@ fn an_envelope_holds_version_kind_message_and_two_empty_texts() {
 }
 
 #[test]
-fn metadata_has_its_plain_values_even_where_they_are_zero() {
+fn non_pointer_metadata_is_written_when_zero() {
     same(
         ObjectMeta::type_def().unwrap(),
         &json!({
@@ -72,7 +72,7 @@ fn absent_pointers_are_not_written_and_present_zeroes_are() {
 }
 
 #[test]
-fn numbers_or_texts_have_all_three_fields() {
+fn int_or_string_has_all_three_fields() {
     let port = recorded("io.k8s.api.core.v1.HTTPGetAction");
     same(port, &json!({"port": 80}), "0a 00 12 06 08 00 10 50 1a 00 1a 00 22 00");
     same(port, &json!({"port": "web"}), "0a 00 12 09 08 01 10 00 1a 03 'web' 1a 00 22 00");
@@ -80,7 +80,7 @@ fn numbers_or_texts_have_all_three_fields() {
 }
 
 #[test]
-fn quantities_are_texts_in_a_message() {
+fn quantities_are_strings_in_a_message() {
     let resources = recorded("io.k8s.api.core.v1.ResourceRequirements");
     let value = json!({"limits": {"cpu": "100m"}});
     same(resources, &value, "0a 0d 0a 03 'cpu' 12 06 0a 04 '100m'");
@@ -107,7 +107,7 @@ fn lists_in_maps_and_the_verbs_of_resources_are_messages_of_their_own() {
 }
 
 #[test]
-fn times_that_are_plain_are_empty_messages_when_they_are_zero() {
+fn zero_non_pointer_times_are_empty_messages() {
     let event = recorded("io.k8s.api.core.v1.EventSeries");
     same(event, &json!({"lastObservedTime": null}), "08 00 12 00");
     same(
@@ -126,7 +126,7 @@ fn bytes_are_base64_in_json_only() {
 }
 
 #[test]
-fn json_of_any_form_is_text_as_go_writes_it() {
+fn free_form_json_is_encoded_as_go_does() {
     let revision = recorded("io.k8s.api.apps.v1.ControllerRevision");
     let value = json!({"metadata": {}, "data": {"a<b": [1, null]}, "revision": 7});
     let written = raw(revision, &value);
@@ -136,7 +136,7 @@ fn json_of_any_form_is_text_as_go_writes_it() {
 }
 
 #[test]
-fn schemas_may_stand_beside_truth_lists_and_names() {
+fn schema_unions_hold_bools_lists_and_names() {
     let schema =
         recorded("io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps");
     for value in [
