@@ -21,49 +21,49 @@ use admission::dynamic::DynamicAdmission;
 use registry::catalog::{Catalog, Served};
 use registry::hooks::services::ServiceNetwork;
 
-/// Everything that answers requests.
+/// The state shared by all requests.
 pub struct Server {
     /// Creates, updates and deletes objects.
     pub registry: Arc<registry::Registry>,
     /// The kinds that are served, their objects and documents.
     pub catalog: Arc<Catalog>,
-    /// Who senders are and what they may do.
+    /// Authentication and authorization.
     pub access: Access,
-    /// What service accounts' tokens are signed with.
+    /// The keys for service account tokens.
     pub keys: TokenKeys,
-    /// What is looked at before it is stored.
+    /// The configuration of built-in admission.
     pub admission: admission::Config,
-    /// Who else looks at it: webhooks and policies.
+    /// Webhook and policy admission.
     pub dynamic: DynamicAdmission,
-    /// Where services get their addresses and ports from.
+    /// ClusterIP and NodePort allocation.
     pub services: ServiceNetwork,
-    /// Who may charge quotas.
+    /// The locks that serialize ResourceQuota charges.
     pub quota_locks: QuotaLocks,
-    /// When they may do it.
+    /// API Priority and Fairness, or the max-in-flight limit.
     pub flow_control: FlowControl,
-    /// How many objects there are.
+    /// The number of stored objects per resource.
     pub object_counts: Arc<ObjectCounts>,
-    /// What is counted.
+    /// The server's metrics.
     pub metrics: Arc<Metrics>,
-    /// The time.
+    /// The clock.
     pub clock: Arc<dyn Clock>,
-    /// Which rules are enforced.
+    /// The feature gates of validation.
     pub gates: Gates,
-    /// Who counts what is found out about the rules.
+    /// Records validation metrics.
     pub rules_observer: ValidationObserver,
     /// How long a request may take.
     pub request_timeout: Duration,
-    /// How long a watch lasts at the least.
+    /// The minimum timeout of a watch that sets none.
     pub min_request_timeout: Duration,
-    /// Whether it is well.
+    /// The state of the health checks.
     pub health: Health,
-    /// The audit log, where there is one.
+    /// The audit log, if enabled.
     pub audit: Option<Arc<Audit>>,
-    /// What is being served, and whether the server is about to end.
+    /// Tracks in-flight requests and shutdown.
     pub draining: Draining,
-    /// Where its tasks run.
+    /// The runtimes that run the server's tasks.
     pub runtimes: Vec<Handle>,
-    /// The chance that a request ends its connection of many streams.
+    /// The probability that a request closes its HTTP/2 connection.
     pub goaway_chance: f64,
     /// Cancelled when the server stops.
     pub stop: CancellationToken,
@@ -77,19 +77,19 @@ impl Server {
         self.catalog.now()
     }
 
-    /// How the store is.
+    /// The status of the storage backend.
     #[must_use]
     pub fn storage_status(&self) -> storage::Status {
         self.backend.status()
     }
 
-    /// What decides about validation, and who is told about it.
+    /// The feature gates and observer for validation.
     #[must_use]
     pub fn validation(&self) -> Context<'_> {
         Context { gates: self.gates, observer: &self.rules_observer }
     }
 
-    /// Forgets what was overwritten or deleted, each interval, for ever.
+    /// Compacts old revisions at every `interval`.
     pub fn keep_compacting(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
         storage::compact_each(interval, &self.backend)
     }

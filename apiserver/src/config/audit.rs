@@ -3,27 +3,27 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// The audit log that is asked for.
+/// The audit flags.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct AuditFlags {
     /// The file with the policy.
     pub policy_file: Option<PathBuf>,
-    /// The log, if there is to be one.
+    /// The log backend, if enabled.
     pub log: Option<AuditLogFlags>,
 }
 
 /// How the log is written.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AuditLogFlags {
-    /// Where to.
+    /// The destination.
     pub path: LogPath,
-    /// In which form.
+    /// The event format.
     pub format: AuditFormat,
-    /// Who waits for it.
+    /// Whether requests wait for the write.
     pub mode: AuditMode,
-    /// When files are put aside; never, if it is absent.
+    /// File rotation; `None` disables it.
     pub rotation: Option<Rotation>,
-    /// How many bytes an event may have; any number, if it is absent.
+    /// The maximum size of an event; `None` is unlimited.
     pub event_bytes_max: Option<usize>,
 }
 
@@ -59,27 +59,27 @@ pub enum AuditFormat {
     Legacy,
 }
 
-/// Who waits for events to be written.
+/// Whether requests wait for their events to be written.
 #[derive(Debug, Clone, PartialEq)]
 pub enum AuditMode {
-    /// Nobody.
+    /// Events are buffered and written in the background.
     Batch(BatchFlags),
-    /// The request.
+    /// The request waits.
     Blocking,
-    /// The request, which is refused if it cannot be told of.
+    /// The request waits, and is rejected if its event cannot be written.
     BlockingStrict,
 }
 
-/// How events are gathered.
+/// The settings of batch mode.
 #[derive(Debug, Clone, PartialEq)]
 pub struct BatchFlags {
-    /// How many wait before more are lost.
+    /// The number of buffered events, beyond which new ones are dropped.
     pub buffer_size: usize,
-    /// How many are written together.
+    /// The maximum number of events in a batch.
     pub max_size: usize,
     /// How long a batch may wait until it is full.
     pub max_wait: Duration,
-    /// So many batches a second, and so many at once after a pause.
+    /// The rate limit: batches per second, and burst.
     pub throttle: Option<(f64, u32)>,
 }
 
@@ -90,10 +90,10 @@ impl Default for BatchFlags {
     }
 }
 
-/// When files are put aside, and for how long they are kept.
+/// The rotation and retention of log files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rotation {
-    /// How large a file gets.
+    /// The size at which a file is rotated.
     pub bytes_max: u64,
     /// How many older files are kept; any number, if 0.
     pub backups_max: usize,

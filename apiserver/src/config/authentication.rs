@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use auth::authenticate::FrontProxy;
 use auth::authenticate::jwt::SigningAlgorithm;
 
-/// Where issuers come from.
+/// The source of the JWT issuer configuration.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum IssuerFlags {
     /// There are none.
@@ -39,11 +39,11 @@ pub struct OidcFlags {
     pub ca_file: Option<PathBuf>,
 }
 
-/// Proxies that name users in headers.
+/// The settings for authenticating front proxies (`--requestheader-*`).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrontProxyFlags {
-    /// Who signs their certificates.
+    /// The CA of their client certificates.
     pub client_ca_file: PathBuf,
-    /// Which of them are trusted with what.
+    /// The allowed proxies and their headers.
     pub proxy: FrontProxy,
 }

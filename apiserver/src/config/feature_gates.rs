@@ -103,8 +103,7 @@ impl FeatureGates {
         Ok(())
     }
 
-    /// Every gate as metrics tell it: its name, its stage (empty for a settled one), whether it is
-    /// on.
+    /// Every gate as reported in metrics: name, stage (empty for GA) and whether it is enabled.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &'static str, bool)> + '_ {
         known().map(|gate| {
             let stage = if gate.stage == "GA" { "" } else { gate.stage };
@@ -134,7 +133,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn errors_are_kube_apiservers() {
+    fn errors_match_kube_apiserver() {
         for (value, error) in [
             ("Bogus=true", "unrecognized feature gate: Bogus"),
             (

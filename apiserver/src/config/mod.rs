@@ -31,10 +31,10 @@ pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The subdirectory of the data directory that holds the store.
 pub(crate) const OBJECTS: &str = "objects";
 
-/// How the server is to run.
+/// The server's configuration.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
-    /// Where everything is kept.
+    /// The data directory.
     pub data_dir: PathBuf,
     /// Where objects are stored.
     pub storage_backend: BackendKind,
@@ -46,29 +46,29 @@ pub struct Config {
     pub bind_address: IpAddr,
     /// The port to listen on; 0 takes any free one.
     pub secure_port: u16,
-    /// Where made certificates and keys are kept.
+    /// The directory for generated certificates and keys.
     pub cert_dir: PathBuf,
     /// Whether they are kept there; otherwise they stay in memory.
     pub keeps_pki: bool,
-    /// Certificate and key to serve with, instead of made ones.
+    /// The serving certificate and key, instead of generated ones.
     pub tls: Option<(PathBuf, PathBuf)>,
-    /// How TLS is spoken.
+    /// TLS versions and cipher suites.
     pub tls_protocol: Protocol,
-    /// How many connections there may be, and what they may hold.
+    /// Connection and stream limits.
     pub connections: Bounds,
-    /// The address that discovery tells clients.
+    /// The address advertised in discovery.
     pub advertise_address: Option<IpAddr>,
-    /// A host name that the made certificate is valid for.
+    /// A host name for the generated serving certificate.
     pub external_hostname: Option<String>,
-    /// The first address of services, which is the server's own.
+    /// The first service IP, which is the server's own.
     pub service_address: Option<IpAddr>,
-    /// The networks that services have addresses of; the first is the usual one.
+    /// The service CIDRs; the first is the primary one.
     pub service_networks: Vec<Network>,
-    /// The ports of nodes that services can have.
+    /// The NodePort range.
     pub service_node_ports: NodePorts,
     /// How long a request may take.
     pub request_timeout: Duration,
-    /// How long a watch lasts at the least.
+    /// The minimum timeout of a watch that sets none.
     pub min_request_timeout: Duration,
     /// Seats for requests.
     pub max_requests_inflight: u32,
@@ -84,25 +84,25 @@ pub struct Config {
     pub goaway_chance: f64,
     /// Whether paths below `/debug` are served.
     pub profiling: bool,
-    /// Whether requests without credentials are taken.
+    /// Whether anonymous requests are allowed.
     pub anonymous_auth: bool,
-    /// Whether a flag says so.
+    /// Whether `--anonymous-auth` was set explicitly.
     pub anonymous_auth_given: bool,
-    /// Where issuers of tokens come from.
+    /// The source of the JWT issuer configuration.
     pub issuers: IssuerFlags,
     /// Files with the keys of issuers.
     pub issuer_key_files: Vec<(String, PathBuf)>,
-    /// Proxies that name users in headers.
+    /// Authenticating front proxies.
     pub front_proxy: Option<FrontProxyFlags>,
-    /// Certificates that sign client certificates, besides the made one.
+    /// Client CAs in addition to the generated one.
     pub client_ca_file: Option<PathBuf>,
-    /// Whether secrets can hold tokens with which machines join the cluster.
+    /// Whether bootstrap token authentication is enabled.
     pub bootstrap_tokens: bool,
     /// A file of bearer tokens.
     pub token_auth_file: Option<PathBuf>,
     /// Keys that service account tokens are checked with.
     pub service_account_key_files: Vec<PathBuf>,
-    /// The key that service account tokens are signed with, instead of a made one.
+    /// The signing key for service account tokens, instead of a generated one.
     pub service_account_signing_key_file: Option<PathBuf>,
     /// The issuers of service account tokens; the first signs.
     pub service_account_issuers: Vec<String>,
@@ -110,17 +110,17 @@ pub struct Config {
     pub token_seconds_max: Option<i64>,
     /// The audiences of tokens.
     pub api_audiences: Vec<String>,
-    /// Who decides what a user may do, in order.
+    /// The authorizers, in order.
     pub authorization_modes: Vec<AuthorizationMode>,
-    /// What is looked at before it is stored, but for what the file says.
+    /// The admission settings, apart from those in `admission_config`.
     pub admission: admission::Config,
     /// A file with an `AdmissionConfiguration`.
     pub admission_config: Option<PathBuf>,
-    /// What the server does by itself.
+    /// The built-in controllers to run.
     pub controllers: Controllers,
-    /// Whether kubelets write about their own node only: the admission plugin NodeRestriction.
+    /// Whether the NodeRestriction admission plugin is enabled.
     pub restricts_nodes: bool,
-    /// A file with the modes, instead.
+    /// A file that configures the authorizers, instead of `authorization_modes`.
     pub authorization_config: Option<PathBuf>,
     /// Where to write the kubeconfig.
     pub kubeconfig_out: PathBuf,
@@ -132,7 +132,7 @@ pub struct Config {
     pub ends_with_parent: bool,
     /// The audit log.
     pub audit: AuditFlags,
-    /// How the server ends.
+    /// The shutdown settings.
     pub shutdown: ShutdownFlags,
     /// How logs are written.
     pub logging_format: LoggingFormat,
@@ -150,14 +150,14 @@ impl Config {
     }
 }
 
-/// How the server ends.
+/// The graceful shutdown settings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ShutdownFlags {
-    /// How long it goes on as ever, but for `/readyz`.
+    /// How long the server keeps serving normally while `/readyz` fails.
     pub delay: Duration,
-    /// Whether it goes on listening, and sends new requests elsewhere.
+    /// Whether it keeps listening and rejects new requests with `Retry-After`.
     pub send_retry_after: bool,
-    /// How long watches may go on after that.
+    /// The grace period for watches after that.
     pub watch_grace: Duration,
 }
 

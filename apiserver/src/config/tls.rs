@@ -1,12 +1,12 @@
-//! Which versions of TLS are spoken, and with which ciphers.
+//! TLS versions and cipher suites.
 
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::version::{TLS12, TLS13};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion};
 
-/// The suites that kube-apiserver knows and that are not safe enough to be spoken here. Naming them
-/// is no mistake, and has no effect.
-const UNSPOKEN: [&str; 16] = [
+/// Suites that kube-apiserver knows but that are too weak to support. Their names are accepted and
+/// ignored.
+const UNSUPPORTED: [&str; 16] = [
     "TLS_ECDHE_ECDSA_WITH_3DES_EDE_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
     "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA256",
@@ -25,7 +25,7 @@ const UNSPOKEN: [&str; 16] = [
     "TLS_RSA_WITH_AES_256_GCM_SHA384",
 ];
 
-/// The oldest version of TLS that is spoken.
+/// The minimum TLS version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum MinVersion {
     /// 1.2
@@ -35,12 +35,12 @@ pub enum MinVersion {
     Tls13,
 }
 
-/// The cipher suites of TLS 1.2 that are spoken; the default is all that are safe. Those of TLS 1.3
-/// are all safe, and always spoken.
+/// The enabled TLS 1.2 cipher suites; by default all secure ones. TLS 1.3 suites are always
+/// enabled.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CipherSuites(Option<Vec<String>>);
 
-/// How TLS is spoken.
+/// The TLS protocol settings.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Protocol {
     /// The oldest version.
@@ -54,15 +54,16 @@ impl CipherSuites {
     ///
     /// # Errors
     ///
-    /// A name that is no suite's.
+    /// The first unknown name.
     pub fn named<'a>(names: &[&'a str]) -> Result<Self, &'a str> {
-        let spoken: Vec<_> = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(name).collect();
+        let supported: Vec<_> = aws_lc_rs::ALL_CIPHER_SUITES.iter().map(name).collect();
         // kube-apiserver's older names of two of them.
         let modern = |given: &str| match given.strip_suffix("_CHACHA20_POLY1305") {
             Some(_) => format!("{given}_SHA256"),
             None => given.to_owned(),
         };
-        let is_known = |given: &str| spoken.contains(&modern(given)) || UNSPOKEN.contains(&given);
+        let is_known =
+            |given: &str| supported.contains(&modern(given)) || UNSUPPORTED.contains(&given);
         match names.iter().find(|given| !is_known(given)) {
             Some(unknown) => Err(unknown),
             None if names.is_empty() => Ok(Self(None)),
@@ -108,7 +109,7 @@ fn name(suite: &SupportedCipherSuite) -> String {
 mod tests {
     use super::*;
 
-    fn spoken(names: &[&str]) -> Vec<String> {
+    fn supported(names: &[&str]) -> Vec<String> {
         let cipher_suites = CipherSuites::named(names).unwrap();
         let protocol = Protocol { cipher_suites, ..Protocol::default() };
         let suites = protocol.restrict(https::crypto::provider()).cipher_suites;
@@ -117,18 +118,18 @@ mod tests {
 
     #[test]
     fn suites_of_tls_1_2_are_chosen_by_name() {
-        assert_eq!(spoken(&[]).len(), 6);
+        assert_eq!(supported(&[]).len(), 6);
         let one = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256";
-        assert_eq!(spoken(&[one, "TLS_RSA_WITH_AES_128_CBC_SHA"]), [one]);
+        assert_eq!(supported(&[one, "TLS_RSA_WITH_AES_128_CBC_SHA"]), [one]);
         assert_eq!(
-            spoken(&["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "TLS_AES_128_GCM_SHA256"]),
+            supported(&["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", "TLS_AES_128_GCM_SHA256"]),
             ["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256"]
         );
-        assert_eq!(spoken(&["TLS_RSA_WITH_AES_128_CBC_SHA"]), [""; 0]);
+        assert_eq!(supported(&["TLS_RSA_WITH_AES_128_CBC_SHA"]), [""; 0]);
     }
 
     #[test]
-    fn names_of_no_suite_are_mistakes() {
+    fn unknown_suite_names_are_rejected() {
         assert_eq!(CipherSuites::named(&["TLS_AES_128_GCM_SHA256", "X"]), Err("X"));
     }
 }

@@ -1,4 +1,4 @@
-//! What is left to do when the answer is written: seats, metrics and the audit log.
+//! Completes a request once its response is built: seats, metrics and the audit log.
 
 use axum::body::Body;
 use http::{Response, StatusCode};
@@ -11,22 +11,22 @@ use crate::metrics::Answer;
 use crate::request::Record;
 use crate::response;
 use crate::state::Server;
-use crate::transport::in_pieces;
+use crate::transport::in_chunks;
 
-/// Connections buffer so much anyway.
+/// Connections buffer this much anyway.
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
-/// Frees the seats now or, if the answer is large, when its client has taken it: the seats of a list
-/// stand for its memory.
-pub(super) fn give_seats_back(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
+/// Releases the seats now or, for a large response, when the client has read it or at `deadline`:
+/// the seats of a list account for its memory.
+pub(super) fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
     if response.body().size_hint().lower() > BUFFERED_BYTES {
-        let body = in_pieces(std::mem::take(response.body_mut()), || ());
+        let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
     }
 }
 
-/// Tells the audit log how the request was answered; that an answer ended, when it does.
-pub(super) async fn tell(
+/// Records the response in the audit log; for a stream, also its end.
+pub(super) async fn audit_response(
     trail: Trail,
     ending: Ending,
     record: &Record,
@@ -35,7 +35,7 @@ pub(super) async fn tell(
     let code = response.status();
     let Next::Streams(trail) = trail.answered(ending, code.as_u16()).await else { return };
     if code == StatusCode::SWITCHING_PROTOCOLS {
-        // It goes with whoever took the connection over.
+        // The task that takes over the upgraded connection logs its end.
         *record.trail.lock() = Some(trail);
         return;
     }
@@ -43,8 +43,8 @@ pub(super) async fn tell(
     *response.body_mut() = response::with_guard(body, trail);
 }
 
-/// Counts the answer; that to a watch when it ends.
-pub(super) fn count(
+/// Records the request's metrics; for a watch, when it ends.
+pub(super) fn record_metrics(
     server: &Server,
     record: &Record,
     since: Instant,
@@ -60,7 +60,7 @@ pub(super) fn count(
         return;
     }
     if code == StatusCode::SWITCHING_PROTOCOLS {
-        // Whoever took the connection over counts how it ends.
+        // The task that takes over the upgraded connection records them.
         return;
     }
     let answer = Answer {

@@ -1,7 +1,7 @@
 //! The filter chain that every request passes: deadline, authentication, impersonation, API
 //! Priority and Fairness, authorization, and then its handler. Start reading at `process`.
 
-mod answered;
+mod completion;
 
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use tracing::{Instrument as _, Span};
 use validation::text::go_quote;
 
-use self::answered::{count, give_seats_back, tell};
+use self::completion::{audit_response, record_metrics, release_seats};
 use crate::access::Access;
 use crate::access_log::{self, AccessLog};
 use crate::audit::{Ending, NotStored, Part, Trail};
@@ -43,10 +43,10 @@ use registry::blocking;
 /// The audit annotations of authorization.
 const DECISION: &str = "authorization.k8s.io/decision";
 const REASON: &str = "authorization.k8s.io/reason";
-/// How the media types of server-side apply begin.
+/// The prefix of the server-side apply media types.
 const APPLY: &str = "application/apply-patch+";
 
-/// The server, as connections see it.
+/// The server as a connection's request handler.
 #[derive(Clone)]
 pub struct Service(pub Arc<Server>);
 
@@ -74,7 +74,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     let (is_head, at) = (received.parts.method == http::Method::HEAD, received.at);
     let log = AccessLog::of(&received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
-    end_connection_by_chance(server, &received);
+    maybe_goaway(server, &received);
     let span = access_log::span(&received);
     let outcome = AssertUnwindSafe(pin!(process(server, received, &span)))
         .catch_unwind()
@@ -92,10 +92,10 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
         Err(_panic) => response::write_panic(&record),
     };
     record.audit.took(Part::SerializeResponseObject, begin.elapsed());
-    give_seats_back(record.take_seats(), at + server.request_timeout, &mut response);
-    count(server, &record, at, is_terminated, &mut response);
+    release_seats(record.take_seats(), at + server.request_timeout, &mut response);
+    record_metrics(server, &record, at, is_terminated, &mut response);
     if let Some((trail, ending)) = trail.zip(ending) {
-        Box::pin(tell(trail, ending, &record, &mut response)).await;
+        Box::pin(audit_response(trail, ending, &record, &mut response)).await;
     }
     if let Some(log) = log {
         log.write(&record, &response);
@@ -107,7 +107,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
 }
 
 /// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
-fn end_connection_by_chance(server: &Server, received: &Received) {
+fn maybe_goaway(server: &Server, received: &Received) {
     let chance = server.goaway_chance;
     if chance > 0.0 && received.parts.version == Version::HTTP_2 && fraction() < chance {
         received.connection.close();
@@ -120,7 +120,7 @@ fn fraction() -> f64 {
     f64::from(u32::from_be_bytes([a, b, c, d])) / (f64::from(u32::MAX) + 1.0)
 }
 
-/// From the first to the last phase, in order.
+/// Runs the filters in order, then the handler.
 async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Result<Reply, Failure> {
     let (request, _running) = set_deadline(server, received)?;
     span.record("verb", request.info.verb.as_str());
@@ -137,23 +137,23 @@ async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Resul
         dispatch(server, authorized, route, &endpoint).await
     });
     let late = || {
-        answered_as(&record, &endpoint);
+        set_endpoint(&record, &endpoint);
         Err(Failure::TimedOut)
     };
     match deadline {
         None => rest.await,
-        // However quick the answer would be.
+        // An expired deadline fails even a request that would complete at once.
         Some(deadline) if deadline <= Instant::now() => late(),
         Some(deadline) => tokio::select! {
             biased;
             outcome = rest => outcome,
-            // No timer is made for those that never wait.
+            // Lazy, so that requests that never wait create no timer.
             () = async { tokio::time::sleep_until(deadline).await } => late(),
         },
     }
 }
 
-/// Tells how long each phase took; one begins when the last one ends.
+/// Times consecutive phases.
 struct Stopwatch(Instant);
 
 impl Stopwatch {
@@ -161,14 +161,14 @@ impl Stopwatch {
         Self(Instant::now())
     }
 
-    /// How long the phase took that ends now.
+    /// Ends the current phase and returns its duration.
     fn lap(&mut self) -> Duration {
         let begin = std::mem::replace(&mut self.0, Instant::now());
         self.0.saturating_duration_since(begin)
     }
 }
 
-/// Where the request leads, and what it counts as.
+/// The request's route and metric labels.
 fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
     let WithDeadline { received, info, .. } = request;
     let route = route(&server.catalog.peek().resources, &info.path);
@@ -178,9 +178,9 @@ fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>
     (route, Arc::new(endpoint))
 }
 
-/// From here on the answer counts, as one of that endpoint.
-fn answered_as(record: &Record, endpoint: &Arc<Endpoint>) {
-    // Later calls say the same.
+/// Sets the endpoint under which the response is counted; without one it is not counted.
+fn set_endpoint(record: &Record, endpoint: &Arc<Endpoint>) {
+    // Later calls pass the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
 
@@ -195,7 +195,7 @@ fn set_deadline(
         if matches!(error, RequestInfoError::BadEscape(_)) {
             received.connection.close();
         }
-        undetermined(&error)
+        request_info_failure(&error)
     })?;
     let running = enter(server, &received, &info)?;
     let deadline = if info.is_long_running() {
@@ -222,9 +222,9 @@ fn enter(
     server.draining.enter(info, agent).inspect_err(|_| received.connection.close())
 }
 
-fn undetermined(error: &RequestInfoError) -> Failure {
+fn request_info_failure(error: &RequestInfoError) -> Failure {
     match error {
-        // It is not known what the client would understand, so it is plain text.
+        // Plain text, because no media type has been negotiated.
         RequestInfoError::NoResource { url } => {
             let text = format!(
                 "Internal Server Error: {}: failed to create RequestInfo: {error}\n",
@@ -344,12 +344,12 @@ async fn admit(
     }
     match &admitted {
         Ok(_) => server.metrics.requests.passed(Filter::PriorityAndFairness, took),
-        Err(_) => answered_as(record, endpoint),
+        Err(_) => set_endpoint(record, endpoint),
     }
     admitted
 }
 
-/// The request as flow control looks at it.
+/// Describes the request for flow control.
 fn applicant(authenticated: &Authenticated, now: Instant) -> Applicant<'_> {
     let Authenticated { request, user } = authenticated;
     Applicant {
@@ -390,7 +390,7 @@ async fn dispatch(
     route: Route,
     endpoint: &Arc<Endpoint>,
 ) -> Result<Reply, Failure> {
-    answered_as(&request.record, endpoint);
+    set_endpoint(&request.record, endpoint);
     match route {
         Route::Objects(place) => {
             if endpoint.is_watch() {

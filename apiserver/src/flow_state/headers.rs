@@ -9,18 +9,18 @@ const FLOW_SCHEMA_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-flo
 const PRIORITY_LEVEL_UID: HeaderName = HeaderName::from_static("x-kubernetes-pf-prioritylevel-uid");
 
 pub(crate) const NOT_CACHED: HeaderValue = HeaderValue::from_static("no-cache, private");
-/// Keeps the place of what each answer says for itself: a copied map has no room to spare.
-const TO_BE_TOLD: HeaderValue = HeaderValue::from_static("");
+/// Reserves the entry for a per-response value, because a cloned map has no spare capacity.
+const PLACEHOLDER: HeaderValue = HeaderValue::from_static("");
 
-/// The headers that answers begin with if their requests were classified alike. To copy a map is
-/// cheaper than to fill one, which hashes long names byte by byte.
+/// The initial response headers, shared by requests with the same classification. Cloning a map is
+/// cheaper than filling one, which hashes long names byte by byte.
 #[derive(Debug)]
 pub struct ClassifiedHeaders(HeaderMap);
 
 impl ClassifiedHeaders {
     pub(crate) fn of(classification: &Classification) -> Self {
         let usual =
-            [(CONTENT_TYPE, TO_BE_TOLD), (CACHE_CONTROL, NOT_CACHED), (AUDIT_ID, TO_BE_TOLD)];
+            [(CONTENT_TYPE, PLACEHOLDER), (CACHE_CONTROL, NOT_CACHED), (AUDIT_ID, PLACEHOLDER)];
         let uids = [
             (FLOW_SCHEMA_UID, classification.flow_schema_uid()),
             (PRIORITY_LEVEL_UID, classification.priority_level_uid()),
@@ -34,7 +34,7 @@ impl ClassifiedHeaders {
         self.0.clone()
     }
 
-    /// Those that tell how the request was classified.
+    /// The FlowSchema and priority level UID headers.
     pub(crate) fn uids(&self) -> impl Iterator<Item = (HeaderName, HeaderValue)> {
         let with_value = |name| self.0.get(&name).cloned().map(|uid| (name, uid));
         [FLOW_SCHEMA_UID, PRIORITY_LEVEL_UID].into_iter().filter_map(with_value)

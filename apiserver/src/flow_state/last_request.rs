@@ -1,4 +1,4 @@
-//! What a connection remembers of its last request: the next one mostly has the same user and flow.
+//! Caches a connection's last classification: the next request usually has the same user and flow.
 
 use std::sync::Arc;
 
@@ -14,20 +14,20 @@ pub struct LastRequest(Mutex<Option<Classified>>);
 
 #[derive(Debug)]
 struct Classified {
-    /// Requests with the same credential share it, so that it is known by its address.
+    /// Shared by requests with the same credential, so it is compared by pointer.
     user: Arc<User>,
     precedent: Precedent,
     headers: Arc<ClassifiedHeaders>,
 }
 
 impl LastRequest {
-    /// What it says about the next request, if that is the same user's.
+    /// The cached classification, if the last request was from the same user.
     pub(crate) fn precedent_for(&self, user: &Arc<User>) -> Option<Precedent> {
         let last = self.0.lock();
         last.as_ref().filter(|last| Arc::ptr_eq(&last.user, user)).map(|last| last.precedent)
     }
 
-    /// Makes a request the last one, and gives the headers for its answer.
+    /// Caches a request's classification, and returns its initial response headers.
     pub(crate) fn note(&self, user: &Arc<User>, now: &Classification) -> Arc<ClassifiedHeaders> {
         let precedent = now.precedent();
         let mut last = self.0.lock();
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn what_one_user_asked_says_nothing_about_another() {
+    fn classification_is_not_reused_for_another_user() {
         let controller = FlowController::new(Options::default(), &SystemClock);
         let [alice, bob] = ["alice", "bob"].map(|name| Arc::new(User::new(name)));
         let last = LastRequest::default();

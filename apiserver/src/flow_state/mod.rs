@@ -17,14 +17,14 @@ pub use self::headers::ClassifiedHeaders;
 pub(crate) use self::headers::{AUDIT_ID, NOT_CACHED};
 pub use self::last_request::LastRequest;
 
-/// How a request got its turn, or why not yet.
+/// The result of flow control for a request, whether admitted or rejected.
 #[derive(Debug)]
 pub struct Turn {
     /// How it was classified.
     pub classification: Classification,
-    /// What its answer begins with, which tells of that.
+    /// The initial response headers, which report the classification.
     pub headers: Arc<ClassifiedHeaders>,
-    /// How much work it was taken for.
+    /// Its estimated work.
     pub work: WorkEstimate,
     /// How long it waited for seats.
     pub waited: Duration,
@@ -38,12 +38,12 @@ pub enum Seats {
     Unlimited,
     /// Seats of a priority level.
     Level(apf::gate::Seats),
-    /// A place among the requests in flight, without Priority and Fairness.
+    /// A max-in-flight permit, used when Priority and Fairness is disabled.
     InFlight(Permit),
 }
 
-/// Seats that are held while a client takes its answer. They are free when this is dropped, and at
-/// a deadline: who takes nothing is never heard of again.
+/// Seats held while a client reads its response. They are released on drop, or at a deadline,
+/// because the body of a client that never reads is never polled again.
 pub(crate) struct Sending {
     _seats: Arc<Mutex<Seats>>,
     _deadline: AbortOnDropHandle<()>,

@@ -1,4 +1,4 @@
-//! `/metrics/slis`: what health checks found when somebody asked for them.
+//! `/metrics/slis`: the results of the health checks that clients requested.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -7,35 +7,35 @@ use parking_lot::Mutex;
 
 use super::Endpoint;
 
-/// What a check found so far.
+/// The results of one check so far.
 #[derive(Debug, Clone, Copy, Default)]
-struct Findings {
+struct Results {
     passed: u64,
     failed: u64,
     passed_last: bool,
 }
 
-/// What all checks found. There are only so many: names of checks are the server's own.
+/// The results by check and endpoint. Bounded, because the server defines the check names.
 #[derive(Debug, Default)]
-pub(crate) struct Indicators(Mutex<BTreeMap<(&'static str, &'static str), Findings>>);
+pub(crate) struct Indicators(Mutex<BTreeMap<(&'static str, &'static str), Results>>);
 
 impl Indicators {
-    /// Notes what a check found for somebody who asked an endpoint for all its checks.
+    /// Records a check's result from a request for a whole endpoint.
     pub(crate) fn note(&self, check: &'static str, endpoint: Endpoint, passed: bool) {
         let mut all = self.0.lock();
-        let findings = all.entry((check, endpoint.name())).or_default();
-        findings.passed += u64::from(passed);
-        findings.failed += u64::from(!passed);
-        findings.passed_last = passed;
+        let results = all.entry((check, endpoint.name())).or_default();
+        results.passed += u64::from(passed);
+        results.failed += u64::from(!passed);
+        results.passed_last = passed;
     }
 
-    /// All of it in the text format of metrics, with when the server started, in seconds since 1970.
+    /// Renders the Prometheus text format; `start_seconds` is the server's start as Unix time.
     pub(crate) fn text(&self, start_seconds: f64) -> String {
         let all = self.0.lock().clone();
         let (mut last, mut total) = (String::new(), Vec::new());
         for ((check, endpoint), found) in &all {
             let passed = u8::from(found.passed_last);
-            // Writing to a text does not fail.
+            // Writing to a `String` cannot fail.
             let _written = writeln!(
                 last,
                 "kubernetes_healthcheck{{name=\"{check}\",type=\"{endpoint}\"}} {passed}"
@@ -49,7 +49,7 @@ impl Indicators {
                 }
             }
         }
-        // In the order of all labels, as kube-apiserver has it.
+        // Sorted by all labels, as in kube-apiserver.
         total.sort_unstable();
         let mut text = String::new();
         for (name, about, kind, lines) in [
@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_result_and_the_number_of_each_are_told() {
+    fn last_result_and_totals_are_reported() {
         let indicators = Indicators::default();
         indicators.note("etcd", Endpoint::Livez, false);
         indicators.note("etcd", Endpoint::Livez, true);

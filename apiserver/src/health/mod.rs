@@ -10,13 +10,12 @@ use crate::request::Authorized;
 use crate::response::Reply;
 use validation::text::go_quote;
 
-/// The checks of kube-apiserver, in the order in which they are listed. Those of parts that this
-/// server does not have pass: there is nothing that could fail.
+/// kube-apiserver's checks, in its order. Checks of components that this server lacks always pass.
 const CHECKS: &str = include_str!("health_checks.txt");
 
 /// The check that the configuration of flow control was read.
 const CONSUMER_CHECK: &str = "poststarthook/priority-and-fairness-config-consumer";
-/// The check that flow control watches over requests, and what is there without it.
+/// The check of the Priority and Fairness filter, and its replacement when that is disabled.
 const FILTER_CHECK: &str = "poststarthook/priority-and-fairness-filter";
 const MAX_IN_FLIGHT_CHECK: &str = "poststarthook/max-in-flight-filter";
 
@@ -69,7 +68,7 @@ pub(crate) struct Probed<'a> {
     pub(crate) draining: &'a Draining,
 }
 
-/// Whether the server is well.
+/// The state of the health checks.
 #[derive(Debug)]
 pub struct Health {
     priority_and_fairness: bool,
@@ -79,7 +78,7 @@ pub struct Health {
 }
 
 impl Health {
-    /// Nothing has been done yet.
+    /// The state before any post-start hook has finished.
     #[must_use]
     pub fn new(priority_and_fairness: bool) -> Self {
         Self {
@@ -95,12 +94,12 @@ impl Health {
         endpoint.checks(self.priority_and_fairness)
     }
 
-    /// The first configuration was taken into use.
+    /// Records that the first flow control configuration was applied.
     pub fn set_consumer_synced(&self) {
         self.consumer_synced.store(true, Ordering::Relaxed);
     }
 
-    /// The objects that every server has are there.
+    /// Records that the bootstrap objects exist.
     pub fn set_bootstrapped(&self) {
         self.bootstrapped.store(true, Ordering::Relaxed);
     }
@@ -111,7 +110,7 @@ impl Health {
             |done: &AtomicBool| (!done.load(Ordering::Relaxed)).then(|| "not finished".to_owned());
         match check {
             "etcd" => probed.storage.status().failure,
-            // Restarting a server with a full disk helps nobody: only its readiness ends.
+            // A full disk fails only readiness, because a restart would not help.
             "etcd-readiness" => {
                 let storage = probed.storage.status();
                 storage.failure.or(storage.full.then(|| "the disk is full".to_owned()))
@@ -125,7 +124,7 @@ impl Health {
         }
     }
 
-    /// Answers a request for an endpoint or for one of its checks.
+    /// Responds to a request for an endpoint or for one of its checks.
     pub(crate) fn answer(
         &self,
         probed: Probed<'_>,

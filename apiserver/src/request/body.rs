@@ -1,4 +1,4 @@
-//! Reading bodies, up to a bound.
+//! Reads request bodies, up to a size limit.
 
 use std::sync::Arc;
 
@@ -24,17 +24,17 @@ impl RequestBody {
         Self { incoming, record }
     }
 
-    /// How large its client says that it is.
+    /// The body size that the client declared.
     pub(crate) fn announced_bytes(&self) -> Option<usize> {
         self.incoming.size_hint().exact()?.try_into().ok()
     }
 }
 
-/// Reads a whole body, and notes how large it is.
+/// Reads a whole body, and records its size.
 ///
 /// # Errors
 ///
-/// 413 for one that is too large, 400 for one that breaks off.
+/// 413 if it is too large, 400 if it is truncated.
 pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
     let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();

@@ -35,11 +35,11 @@ pub use https::header_text;
 
 /// A request as it came in.
 pub struct Received {
-    /// What is noted about it, for its answer, the logs and the metrics.
+    /// The request context, for the response, logs and metrics.
     pub record: Arc<Record>,
     /// Where it came from.
     pub connection: Arc<ConnectionInfo>,
-    /// Boxed, since every phase would have room for it and copy it.
+    /// Boxed, so that each phase does not store and copy it.
     pub(crate) parts: Box<Parts>,
     pub(crate) query: Query,
     pub(crate) body: RequestBody,
@@ -47,7 +47,7 @@ pub struct Received {
 }
 
 impl Received {
-    /// Takes a request in.
+    /// Wraps an incoming request and creates its context.
     #[must_use]
     pub fn new(request: Request<Arriving>, connection: Arc<ConnectionInfo>) -> Self {
         let at = Instant::now();
@@ -75,7 +75,7 @@ impl Received {
 pub struct WithDeadline {
     pub(crate) received: Received,
     pub(crate) info: Arc<RequestInfo>,
-    /// `None` for requests that may take as long as they like.
+    /// `None` for long-running requests.
     pub(crate) deadline: Option<Instant>,
 }
 
@@ -97,15 +97,15 @@ impl Admitted {
 
 /// A request that holds its seats and that the authorizer has allowed. Handlers take nothing else.
 pub struct Authorized {
-    /// What is noted about it.
+    /// The request context.
     pub record: Arc<Record>,
     /// Its head.
     pub parts: Box<Parts>,
     /// Its query.
     pub query: Query,
-    /// What it asks for.
+    /// The verb and the resource or path.
     pub info: Arc<RequestInfo>,
-    /// Who asks.
+    /// The user, after impersonation.
     pub user: Arc<User>,
     pub(crate) body: RequestBody,
     pub(crate) deadline: Option<Instant>,
@@ -121,13 +121,13 @@ impl Authorized {
         Self { record, parts, query, info, user, body, deadline, connection, _proof: proof }
     }
 
-    /// A header as text; empty if it is absent or no text.
+    /// A header's value; empty if it is absent or not valid text.
     #[must_use]
     pub fn header(&self, name: &header::HeaderName) -> &str {
         header_text(&self.parts.headers, name)
     }
 
-    /// The representation for an answer of that kind.
+    /// Negotiates the response's representation.
     ///
     /// # Errors
     ///
@@ -137,11 +137,11 @@ impl Authorized {
             .map_err(|message| Status::media_type(406, Reason::NotAcceptable, message))
     }
 
-    /// Who writes: what the request says, or else the first word of the client's name.
+    /// The field manager: `requested` if it is not empty, else derived from `User-Agent`.
     #[must_use]
-    pub fn field_manager(&self, said: &str) -> String {
-        if !said.is_empty() {
-            return said.to_owned();
+    pub fn field_manager(&self, requested: &str) -> String {
+        if !requested.is_empty() {
+            return requested.to_owned();
         }
         let manager = manager_from_user_agent(self.header(&header::USER_AGENT));
         if manager.is_empty() { "unknown".to_owned() } else { manager }

@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_are_true_unless_they_say_no() {
+    fn flags_are_true_unless_false_or_zero() {
         let query = Query::parse("a&b=False&c=0&d=zzz");
         assert_eq!(query.flag("a"), Some(true));
         assert_eq!(query.flag("b"), Some(false));
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_a_number_is_named() {
+    fn invalid_numbers_are_quoted_in_errors() {
         assert_eq!(
             Query::parse("limit=x").number("limit").unwrap_err(),
             "strconv.ParseInt: parsing \"x\": invalid syntax"

@@ -1,4 +1,4 @@
-//! What is noted about a request while it is served.
+//! The request context: state collected while a request is served.
 
 use std::sync::{Arc, OnceLock};
 
@@ -15,30 +15,30 @@ use crate::metrics::{Endpoint, Watching};
 use crate::request::query::Query;
 use codec::accept::{self, Accepted};
 
-/// How many bytes the texts of all warnings may have; beyond that each is cut.
+/// The limit on the total size of warnings; above it, each is truncated.
 const WARNINGS_BYTES_MAX: usize = 4096;
 const CUT_WARNING_BYTES: usize = 256;
 
-/// What is noted about a request.
+/// The context of one request.
 #[derive(Debug)]
 pub struct Record {
-    /// Names the request in logs and in its answer.
+    /// Identifies the request in logs and in the response.
     pub audit_id: String,
-    /// How it got its turn, once it was classified.
+    /// The result of flow control, once the request is classified.
     pub turn: OnceLock<Turn>,
-    /// What it holds until it is answered.
+    /// The seats held until the response is ready.
     pub seats: Mutex<Seats>,
-    /// On whose behalf it acts, once that is known.
+    /// The user after impersonation, once known.
     pub user: OnceLock<Arc<User>>,
-    /// How large its body is, once it was read.
+    /// The body size, once it is read.
     pub body_bytes: OnceLock<usize>,
-    /// What it counts as, once somebody answers for it.
+    /// The metric labels; a response without them is not counted.
     pub endpoint: OnceLock<Arc<Endpoint>>,
-    /// The watch that it is, until the answer takes it along.
+    /// The metrics guard of a watch, until it moves into the response body.
     pub watching: Mutex<Option<Watching>>,
-    /// What its audit events are to tell.
+    /// The data for the request's audit events.
     pub audit: Arc<Notes>,
-    /// Tells of its end, where it goes on after its answer.
+    /// The audit context of an upgraded connection, which logs its end.
     pub trail: Mutex<Option<Trail>>,
     warnings: Mutex<Vec<String>>,
     /// All `Accept` headers in one.
@@ -75,13 +75,13 @@ impl Record {
         }
     }
 
-    /// The seats, for whoever knows best when they are to be free.
+    /// Takes the seats, so that the caller decides when to release them.
     pub(crate) fn take_seats(&self) -> Seats {
         std::mem::take(&mut self.seats.lock())
     }
 
-    /// Adds a warning to the answer while there is room; the same text is added once. One that
-    /// is empty or has control characters is dropped, as by kube-apiserver.
+    /// Adds a warning to the response, unless it is a duplicate or the size limit is reached. Empty
+    /// warnings and those with control characters are dropped, as in kube-apiserver.
     pub fn warn(&self, text: String) {
         if text.is_empty() || text.contains(char::is_control) {
             return;
@@ -98,7 +98,7 @@ impl Record {
         self.audit.annotate(key, value);
     }
 
-    /// The warnings, as they stand in headers.
+    /// The values of the `Warning` headers.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
@@ -110,8 +110,7 @@ impl Record {
         warnings.iter().map(|text| warning_header(&cut(text))).collect()
     }
 
-    /// The representation of an answer that is an error. Who takes nothing that an error could be
-    /// written in gets indented JSON.
+    /// The representation for error responses; indented JSON if the client accepts none.
     #[must_use]
     pub fn accepted_for_errors(&self) -> Accepted {
         let otherwise = Accepted { pretty: true, ..Accepted::JSON };
@@ -124,7 +123,7 @@ impl Record {
         self.pretty
     }
 
-    /// Whether the client takes gzip.
+    /// Whether the client accepts gzip.
     #[must_use]
     pub fn accepts_gzip(&self) -> bool {
         self.accept_encoding.split(',').any(|coding| {
@@ -161,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn people_who_look_at_answers_get_them_indented() {
+    fn pretty_follows_the_query_or_else_the_user_agent() {
         assert!(record("/", "curl/8.0").pretty());
         assert!(record("/?pretty=1", "x").pretty());
         assert!(!record("/?pretty=false", "curl/8.0").pretty());
@@ -169,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn errors_are_indented_for_who_takes_none_of_their_forms() {
+    fn errors_are_indented_json_if_no_media_type_is_accepted() {
         let errors = |accept: &str| {
             let request = http::Request::get("/").header("accept", accept).body(()).unwrap();
             Record::new(&request.into_parts().0, &Query::parse(""), Instant::now())
@@ -181,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn gzip_is_not_sent_to_who_refuses_it() {
+    fn gzip_follows_accept_encoding() {
         for (encodings, expected) in
             [("gzip", true), ("br, GZIP;q=0.5", true), ("gzip;q=0", false), ("identity", false)]
         {
@@ -193,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn warnings_are_said_once_and_quoted() {
+    fn warnings_are_deduplicated_and_quoted() {
         let record = record("/", "x");
         record.warn("unknown field \"a\"".to_owned());
         record.warn("unknown field \"a\"".to_owned());
@@ -203,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn many_warnings_are_cut() {
+    fn warnings_are_truncated_above_the_limit() {
         let record = record("/", "x");
         for number in 0..20 {
             record.warn(format!("{number} {}", "x".repeat(300)));
@@ -212,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn warnings_without_room_are_left_out() {
+    fn excess_warnings_are_dropped() {
         let record = record("/", "x");
         (0..1_000).for_each(|number| record.warn(format!("{number:064}")));
         assert_eq!(record.warnings().len(), WARNINGS_BYTES_MAX / 64);

@@ -10,37 +10,37 @@ const STATUS: &[u8] = br#"{"kind":"Status","#;
 impl Ending {
     const OTHER: Self = Self::Given { status: None, object: None };
 
-    /// What there is to tell of what a handler gave. No text is kept that is not told: who writes
-    /// the answer would have to copy it.
+    /// The audit data of a handler's result. The body is kept only if it is logged, because sharing
+    /// it forces the response writer to copy it.
     #[must_use]
     pub fn of(outcome: &Result<Reply, Failure>, notes: &Notes) -> Self {
         if !notes.tells(Level::Metadata) {
             return Self::OTHER;
         }
-        let tells_objects = notes.tells(Level::RequestResponse);
+        let logs_objects = notes.tells(Level::RequestResponse);
         match outcome {
             Ok(Reply::Json { text, .. }) => {
                 let is_status = text.starts_with(STATUS);
                 Self::Given {
                     status: is_status.then(|| serde_json::from_slice(text).ok()).flatten(),
-                    object: tells_objects.then(|| text.clone()),
+                    object: logs_objects.then(|| text.clone()),
                 }
             }
             Ok(Reply::Protobuf { audited, .. }) => {
                 Self::Given { status: None, object: audited.clone() }
             }
-            Ok(Reply::Status(status, _)) => Self::of_status(status, tells_objects),
-            // Who takes no form that there is gets a text that nobody logs.
+            Ok(Reply::Status(status, _)) => Self::of_status(status, logs_objects),
+            // The body of a 406 is not logged.
             Err(Failure::Status(status) | Failure::Forbidden(status)) if status.code != 406 => {
-                Self::of_status(status, tells_objects)
+                Self::of_status(status, logs_objects)
             }
             Ok(Reply::Text { .. } | Reply::Raw(_) | Reply::Handshake(_)) | Err(_) => Self::OTHER,
         }
     }
 
-    fn of_status(status: &api::status::Status, tells_objects: bool) -> Self {
+    fn of_status(status: &api::status::Status, logs_objects: bool) -> Self {
         let value = serde_json::to_value(status).ok();
-        let object = tells_objects.then(|| json::to_vec(status).into());
+        let object = logs_objects.then(|| json::to_vec(status).into());
         Self::Given { status: value, object }
     }
 }
@@ -54,7 +54,7 @@ mod tests {
     use codec::accept::Accepted;
 
     #[test]
-    fn the_text_of_an_answer_is_kept_only_where_it_is_told() {
+    fn response_body_is_kept_only_if_it_is_logged() {
         for (level, kept) in [
             (Level::None, false),
             (Level::Metadata, false),

@@ -1,4 +1,4 @@
-//! The headers that stand in almost every answer.
+//! The headers of almost every response.
 
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};
@@ -6,14 +6,14 @@ use http::{HeaderMap, HeaderValue};
 use crate::flow_state::{AUDIT_ID, NOT_CACHED};
 use crate::request::Record;
 
-/// The first headers of an answer; [`insert_usual`] completes them.
+/// The initial headers of a response; [`insert_usual`] completes them.
 pub(super) fn first(record: &Record, content_type: &'static str) -> HeaderMap {
     let mut headers = record.turn.get().map(|turn| turn.headers.to_map()).unwrap_or_default();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers
 }
 
-/// For answers that may have begun otherwise than with [`first`].
+/// Adds the flow control UID headers to a response that may not have been built with [`first`].
 pub(super) fn insert_classification(headers: &mut HeaderMap, record: &Record) {
     for (name, uid) in record.turn.get().into_iter().flat_map(|turn| turn.headers.uids()) {
         headers.insert(name, uid);

@@ -1,4 +1,4 @@
-//! Answers: the only place that knows about responses.
+//! Turns a handler's result into an HTTP response.
 
 mod audited;
 mod headers;
@@ -26,26 +26,26 @@ use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
 use registry::blocking;
 
-/// Bodies from this size on are compressed for clients that take it.
+/// Larger bodies are compressed for clients that accept gzip.
 const GZIP_BYTES_MIN: usize = 128 * 1024;
 
-/// The Status of a request whose time is up, as it is written where nobody knows its kind.
+/// The Status of a timed-out request, which has no `kind` or `apiVersion`.
 const TIMED_OUT: &str = concat!(
     r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the "#,
     r#"allotted timeout","reason":"Timeout","details":{},"code":504}"#,
     "\n"
 );
 
-/// What a request is answered with.
+/// A handler's response, before encoding.
 #[derive(Debug)]
 pub enum Reply {
-    /// JSON text of an object or a document, still to be brought into the accepted form.
+    /// An object or document as JSON text, still to be converted to the negotiated media type.
     Json {
         /// The HTTP status code.
         code: u16,
         /// The text, without a newline at the end.
         text: Bytes,
-        /// The form.
+        /// The negotiated representation.
         accepted: Accepted,
     },
     /// An object or a list in protobuf.
@@ -54,10 +54,10 @@ pub enum Reply {
         code: u16,
         /// The envelope.
         body: Bytes,
-        /// The same as JSON text, where the audit log tells it.
+        /// The same as JSON text, if the audit log records it.
         audited: Option<Bytes>,
     },
-    /// A Status that is no failure.
+    /// A success Status.
     Status(Box<Status>, Accepted),
     /// Plain text.
     Text {
@@ -67,17 +67,17 @@ pub enum Reply {
         text: String,
         /// The content type.
         content_type: &'static str,
-        /// Whether browsers are told not to guess the type.
+        /// Whether to send `X-Content-Type-Options: nosniff`.
         nosniff: bool,
     },
     /// A response that is made elsewhere, such as a stream.
     Raw(Box<Response<Body>>),
-    /// The answer to a handshake of another protocol, to which nothing is added.
+    /// The response to a protocol upgrade, sent without additional headers.
     Handshake(Box<Response<Body>>),
 }
 
 impl Reply {
-    /// Plain text with the type that plain texts have.
+    /// A `text/plain` response.
     #[must_use]
     pub fn text(code: u16, text: impl Into<String>) -> Self {
         let content_type = "text/plain; charset=utf-8";
@@ -90,51 +90,49 @@ impl Reply {
         Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
     }
 
-    /// The answer to paths that nobody knows.
+    /// The response for an unknown path.
     #[must_use]
     pub fn not_found() -> Self {
         Self::text(404, "404 page not found\n")
     }
 }
 
-/// How a request ends without a handler's answer.
+/// A failed or rejected request.
 #[derive(Debug)]
 pub enum Failure {
-    /// With a Status.
+    /// A Status.
     Status(Box<Status>),
-    /// With a Status that browsers are told not to guess about.
+    /// A Status, sent with `nosniff`.
     Forbidden(Box<Status>),
-    /// With plain text.
+    /// Plain text.
     Text {
         /// The HTTP status code.
         code: u16,
         /// The text.
         text: String,
     },
-    /// Because nobody knows what it is about: with plain text, before anything is said about
-    /// caches.
+    /// `RequestInfo` could not be resolved: a plain text 500 without `Cache-Control`.
     Undetermined {
         /// The text.
         text: String,
     },
-    /// Because its time is up. kube-apiserver says so outside of everything that knows of forms and
-    /// seats.
+    /// The deadline passed. kube-apiserver responds outside content negotiation and flow control.
     TimedOut,
-    /// Because its path is none. kube-apiserver never sees such requests; its library answers them.
+    /// The path is malformed. In kube-apiserver, Go's HTTP server rejects such requests.
     Malformed,
-    /// Because the server is about to end, and another one may answer.
+    /// The server is shutting down, and the client should retry on another: a plain text 429.
     Elsewhere {
         /// When to try again.
         retry_after_seconds: u64,
     },
-    /// With a Status, because the server is about to end.
+    /// The server is shutting down: a Status with `Retry-After`.
     Again {
         /// The Status.
         status: Box<Status>,
         /// When to try again.
         retry_after_seconds: u64,
     },
-    /// Because there are no seats.
+    /// Flow control rejected the request.
     TooManyRequests {
         /// When to try again.
         retry_after_seconds: u64,
@@ -142,9 +140,9 @@ pub enum Failure {
 }
 
 impl From<Forbidden> for Failure {
-    fn from(refused: Forbidden) -> Self {
-        let resource = GroupResource { group: &refused.group, resource: &refused.resource };
-        Self::Forbidden(Box::new(Status::forbidden(resource, &refused.name, &refused.cause)))
+    fn from(forbidden: Forbidden) -> Self {
+        let resource = GroupResource { group: &forbidden.group, resource: &forbidden.resource };
+        Self::Forbidden(Box::new(Status::forbidden(resource, &forbidden.name, &forbidden.cause)))
     }
 }
 
@@ -154,7 +152,7 @@ impl From<Status> for Failure {
     }
 }
 
-/// Writes the answer of a request.
+/// Builds the response to a request.
 #[must_use]
 pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body> {
     let mut response = match outcome {
@@ -183,14 +181,14 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
         }
         Err(Failure::Elsewhere { retry_after_seconds }) => {
             let text = "The apiserver is shutting down, please try again later.\n";
-            again_after(render(record, Reply::text(429, text)), retry_after_seconds)
+            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
         }
         Err(Failure::Again { status, retry_after_seconds }) => {
-            again_after(nosniff(render_failure(record, &status)), retry_after_seconds)
+            with_retry_after(nosniff(render_failure(record, &status)), retry_after_seconds)
         }
         Err(Failure::TooManyRequests { retry_after_seconds }) => {
             let text = "Too many requests, please try again later.\n";
-            again_after(render(record, Reply::text(429, text)), retry_after_seconds)
+            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
         }
     };
     let headers = response.headers_mut();
@@ -203,7 +201,7 @@ pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body>
     response
 }
 
-/// The answer of a request whose handler panicked.
+/// The response to a request whose handler panicked.
 #[must_use]
 pub fn write_panic(record: &Record) -> Response<Body> {
     let text = "This request caused apiserver to panic. Look in the logs for details.\n";
@@ -245,12 +243,12 @@ fn render_failure(record: &Record, status: &Status) -> Response<Body> {
     let (content_type, body) = in_form(record, text, record.accepted_for_errors());
     let response = compressed(record, status.code, content_type, body);
     match status.retry_after_seconds() {
-        Some(seconds) => again_after(response, seconds.into()),
+        Some(seconds) => with_retry_after(response, seconds.into()),
         None => response,
     }
 }
 
-/// JSON text in the accepted form, with its content type.
+/// Converts JSON text to the negotiated media type; returns the content type and the body.
 pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'static str, Bytes) {
     match accepted.media_type {
         MediaType::Yaml => {
@@ -260,18 +258,18 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
         MediaType::Protobuf => {
             match protobuf::known::write_text(&text) {
                 Some(bytes) => (MediaType::Protobuf.name(), bytes.into()),
-                // Documents that have no such form.
+                // Fall back to JSON for kinds without a protobuf encoding.
                 None => in_form(record, text, Accepted { media_type: MediaType::Json, ..accepted }),
             }
         }
         MediaType::Json => {
-            // Only text in one line ends with the end of that line.
+            // Only compact JSON ends with a newline.
             if accepted.pretty || record.pretty() {
                 let value: Value = serde_json::from_slice(&text).unwrap_or_default();
                 return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
             }
-            // Lists are large, and nobody else holds them: the end of line joins them in place.
-            // What is stored is copied, once.
+            // Lists are large and unshared, so the newline is appended in place. Stored objects are
+            // shared, and are copied once.
             let mut out = text.try_into_mut().unwrap_or_else(|shared| {
                 let mut copy = BytesMut::with_capacity(shared.len() + 1);
                 copy.extend_from_slice(&shared);
@@ -283,7 +281,7 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
     }
 }
 
-/// A response that is compressed if it is large and the client takes it.
+/// Builds a response, compressed if it is large and the client accepts gzip.
 #[must_use]
 pub fn compressed(
     record: &Record,
@@ -309,8 +307,7 @@ pub fn compressed(
     response
 }
 
-/// A response that is compressed however small it is, as those are that are asked for again and
-/// again.
+/// Builds a response for a scraped endpoint: compressed at any size if the client accepts gzip.
 #[must_use]
 pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
     let compressed = record.accepts_gzip().then(|| gzip(&body)).flatten();
@@ -330,7 +327,7 @@ fn gzip(body: &[u8]) -> Option<Bytes> {
     encoder.finish().ok().map(Bytes::from)
 }
 
-/// A body that keeps something until it was sent, or nobody wants it any more.
+/// A body that holds `guard` until it has been sent or is dropped.
 pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Body {
     Body::new(Guarded { body, _guard: guard })
 }
@@ -360,8 +357,8 @@ impl<G: Unpin> hyper::body::Body for Guarded<G> {
     }
 }
 
-/// A response that says when to try again.
-fn again_after(mut response: Response<Body>, seconds: u64) -> Response<Body> {
+/// Adds `Retry-After`.
+fn with_retry_after(mut response: Response<Body>, seconds: u64) -> Response<Body> {
     response.headers_mut().insert(RETRY_AFTER, seconds.into());
     response
 }

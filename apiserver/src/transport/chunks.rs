@@ -1,4 +1,4 @@
-//! A body that is handed on little by little, so that it can be told how far its client is.
+//! Splits a response body into chunks, so that the client's progress can be observed.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -7,22 +7,22 @@ use axum::body::Body;
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 
-/// How large a piece is at most. Connections keep all of a piece of which one byte is wanted.
-const PIECE_BYTES: usize = 32 * 1024;
+/// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
+const CHUNK_BYTES: usize = 32 * 1024;
 
-/// The same body in pieces. `taken` is called for each, and dropped with the last.
-pub(crate) fn in_pieces(body: Body, taken: impl FnMut() + Send + Unpin + 'static) -> Body {
-    Body::new(Pieces { body, left: Bytes::new(), taken })
+/// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
+pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
+    Body::new(Chunks { body, left: Bytes::new(), on_chunk })
 }
 
-struct Pieces<F> {
+struct Chunks<F> {
     body: Body,
-    /// What is left of a piece that was too large.
+    /// The remainder of a frame that was larger than a chunk.
     left: Bytes,
-    taken: F,
+    on_chunk: F,
 }
 
-impl<F: FnMut() + Unpin> hyper::body::Body for Pieces<F> {
+impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -39,10 +39,10 @@ impl<F: FnMut() + Unpin> hyper::body::Body for Pieces<F> {
                 end => return Poll::Ready(end),
             }
         }
-        let piece_bytes = self.left.len().min(PIECE_BYTES);
-        let piece = self.left.split_to(piece_bytes);
-        (self.taken)();
-        Poll::Ready(Some(Ok(Frame::data(piece))))
+        let chunk_bytes = self.left.len().min(CHUNK_BYTES);
+        let chunk = self.left.split_to(chunk_bytes);
+        (self.on_chunk)();
+        Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
 
     fn is_end_stream(&self) -> bool {

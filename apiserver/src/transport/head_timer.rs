@@ -1,7 +1,7 @@
-//! The timer by which an HTTP/1 connection waits for the head of its next request.
+//! The header read timer of an HTTP/1 connection.
 //!
-//! hyper asks for a new one each time. To set and clear one takes a lock of the whole runtime; to put
-//! off the one that there is takes none.
+//! hyper requests a new timer for each request. Creating and dropping one takes a runtime-wide
+//! lock; postponing an existing one does not.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use hyper::rt::{Sleep, Timer};
 use parking_lot::Mutex;
 
-/// A timer for one wait at a time: a new one takes the place of the last.
+/// A reusable timer: each new sleep replaces the previous one.
 #[derive(Clone)]
 pub(super) struct HeadTimer(Arc<Mutex<Pin<Box<tokio::time::Sleep>>>>);
 
@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_wait_is_as_long_as_it_should_be_whatever_became_of_those_before() {
+    async fn sleep_is_independent_of_earlier_sleeps() {
         let (timer, second) = (HeadTimer::new(), Duration::from_secs(1));
         let begin = timer.now();
         timer.sleep(second).await;

@@ -1,4 +1,4 @@
-//! How many connections there are: in all, and of each address.
+//! Limits the number of connections, in total and per client address.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
@@ -8,9 +8,9 @@ use parking_lot::Mutex;
 
 use crate::config::Bounds;
 
-/// Places for connections.
+/// Hands out a permit for each connection.
 #[derive(Clone)]
-pub(super) struct Places {
+pub(super) struct ConnectionLimiter {
     all_max: usize,
     each_max: usize,
     taken: Arc<Mutex<Taken>>,
@@ -19,17 +19,17 @@ pub(super) struct Places {
 #[derive(Default)]
 struct Taken {
     all: usize,
-    /// Of addresses that have none there is no entry.
+    /// Addresses without connections have no entry.
     by_address: BTreeMap<IpAddr, usize>,
 }
 
-/// A connection's place, given back when it is dropped.
-pub(super) struct Place {
+/// A connection's permit, released on drop.
+pub(super) struct Permit {
     taken: Arc<Mutex<Taken>>,
     address: IpAddr,
 }
 
-impl Places {
+impl ConnectionLimiter {
     pub(super) fn of(bounds: Bounds) -> Self {
         Self::new(bounds.connections_max, bounds.connections_per_address_max)
     }
@@ -38,8 +38,8 @@ impl Places {
         Self { all_max, each_max, taken: Arc::default() }
     }
 
-    /// A place for a connection from that address, if there is one.
-    pub(super) fn take(&self, address: IpAddr) -> Option<Place> {
+    /// A permit for a connection from `address`; `None` if a limit is reached.
+    pub(super) fn take(&self, address: IpAddr) -> Option<Permit> {
         let address = host(address);
         let mut taken = self.taken.lock();
         let of_address = taken.by_address.get(&address).copied().unwrap_or_default();
@@ -48,17 +48,17 @@ impl Places {
         }
         taken.all += 1;
         taken.by_address.insert(address, of_address + 1);
-        Some(Place { taken: Arc::clone(&self.taken), address })
+        Some(Permit { taken: Arc::clone(&self.taken), address })
     }
 
-    /// How many are taken.
+    /// The number of permits held.
     #[cfg(test)]
     pub(super) fn taken(&self) -> usize {
         self.taken.lock().all
     }
 }
 
-impl Drop for Place {
+impl Drop for Permit {
     fn drop(&mut self) {
         let mut taken = self.taken.lock();
         taken.all -= 1;
@@ -71,8 +71,8 @@ impl Drop for Place {
     }
 }
 
-/// What counts as one address: of IPv6, the network of which a host has all addresses (64 bits), or
-/// it would have a limit for each.
+/// The key of the per-address limit. For IPv6 it is the /64 network, because one host controls all
+/// of its addresses.
 fn host(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(address) => {
@@ -86,37 +86,37 @@ fn host(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    fn take(places: &Places, address: &str) -> Option<Place> {
-        places.take(address.parse().unwrap())
+    fn take(limiter: &ConnectionLimiter, address: &str) -> Option<Permit> {
+        limiter.take(address.parse().unwrap())
     }
 
     #[test]
-    fn one_address_leaves_places_for_others() {
-        let places = Places::new(3, 2);
-        let first = take(&places, "192.0.2.1").unwrap();
-        let _second = take(&places, "192.0.2.1").unwrap();
-        assert!(take(&places, "192.0.2.1").is_none());
-        let _other = take(&places, "192.0.2.2").unwrap();
-        assert!(take(&places, "192.0.2.3").is_none(), "all are taken");
+    fn one_address_cannot_take_all_permits() {
+        let limiter = ConnectionLimiter::new(3, 2);
+        let first = take(&limiter, "192.0.2.1").unwrap();
+        let _second = take(&limiter, "192.0.2.1").unwrap();
+        assert!(take(&limiter, "192.0.2.1").is_none());
+        let _other = take(&limiter, "192.0.2.2").unwrap();
+        assert!(take(&limiter, "192.0.2.3").is_none(), "all are taken");
         drop(first);
-        assert!(take(&places, "192.0.2.1").is_some());
+        assert!(take(&limiter, "192.0.2.1").is_some());
     }
 
     #[test]
     fn a_host_has_one_limit_for_all_its_addresses() {
-        let places = Places::new(9, 1);
-        let _place = take(&places, "2001:db8::1").unwrap();
-        assert!(take(&places, "2001:db8::ffff:1").is_none());
-        assert!(take(&places, "2001:db8:0:1::1").is_some());
-        let _mapped = take(&places, "::ffff:192.0.2.1").unwrap();
-        assert!(take(&places, "192.0.2.1").is_none());
+        let limiter = ConnectionLimiter::new(9, 1);
+        let _permit = take(&limiter, "2001:db8::1").unwrap();
+        assert!(take(&limiter, "2001:db8::ffff:1").is_none());
+        assert!(take(&limiter, "2001:db8:0:1::1").is_some());
+        let _mapped = take(&limiter, "::ffff:192.0.2.1").unwrap();
+        assert!(take(&limiter, "192.0.2.1").is_none());
     }
 
     #[test]
-    fn addresses_that_have_gone_are_forgotten() {
-        let places = Places::new(9, 9);
-        drop(take(&places, "192.0.2.1"));
-        assert_eq!(places.taken(), 0);
-        assert!(places.taken.lock().by_address.is_empty());
+    fn addresses_without_connections_are_removed() {
+        let limiter = ConnectionLimiter::new(9, 9);
+        drop(take(&limiter, "192.0.2.1"));
+        assert_eq!(limiter.taken(), 0);
+        assert!(limiter.taken.lock().by_address.is_empty());
     }
 }

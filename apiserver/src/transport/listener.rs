@@ -8,26 +8,26 @@ use arc_swap::ArcSwap;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio_util::task::TaskTracker;
 
-use super::places::Places;
+use super::limiter::ConnectionLimiter;
 use super::serve::{Connection, serve};
 use super::{Shutdown, Tls, Workers, limits, plain_http};
 use crate::config::Bounds;
 
-/// A bound socket and what it serves with.
+/// A bound socket with its TLS configuration and limits.
 pub struct Listener {
     socket: TcpListener,
     tls: Arc<ArcSwap<Tls>>,
-    pub(super) places: Places,
+    pub(super) limiter: ConnectionLimiter,
     streams_max: u32,
     workers: Workers,
 }
 
-/// Changes what a [`Listener`] serves with.
+/// Replaces the TLS configuration of a running [`Listener`].
 #[derive(Clone)]
 pub struct Reloader(Arc<ArcSwap<Tls>>);
 
 impl Reloader {
-    /// Serves connections that are accepted from now on with other certificates.
+    /// Uses `tls` for connections accepted from now on.
     pub fn replace(&self, tls: Tls) {
         self.0.store(Arc::new(tls));
     }
@@ -38,25 +38,25 @@ impl Listener {
     ///
     /// # Errors
     ///
-    /// That of the operating system, such as a port that is taken.
+    /// The OS error, such as a port in use.
     pub fn bind(address: SocketAddr, tls: Tls) -> io::Result<Self> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-        // A server that starts again need not wait until its old connections are forgotten.
+        // Lets a restarted server bind while its old connections are in TIME_WAIT.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         Ok(Self {
             socket: socket.listen(limits::BACKLOG)?,
             tls: Arc::new(ArcSwap::from_pointee(tls)),
-            places: Places::of(Bounds::default()),
+            limiter: ConnectionLimiter::of(Bounds::default()),
             streams_max: Bounds::default().streams_max,
             workers: Workers::default(),
         })
     }
 
-    /// Within these bounds instead of the usual ones.
+    /// Replaces the default connection limits.
     #[must_use]
     pub fn with_bounds(mut self, bounds: Bounds) -> Self {
-        self.places = Places::of(bounds);
+        self.limiter = ConnectionLimiter::of(bounds);
         self.streams_max = bounds.streams_max;
         self
     }
@@ -71,18 +71,18 @@ impl Listener {
     ///
     /// # Errors
     ///
-    /// That of the operating system.
+    /// The OS error.
     pub fn local_address(&self) -> io::Result<SocketAddr> {
         self.socket.local_addr()
     }
 
-    /// What changes the certificates while the server runs.
+    /// A handle for reloading certificates while the server runs.
     #[must_use]
     pub fn reloader(&self) -> Reloader {
         Reloader(Arc::clone(&self.tls))
     }
 
-    /// Accepts connections until told to stop; then lets them end, for a moment.
+    /// Accepts connections until shutdown, then drains them.
     pub async fn run(self, service: impl Connection, shutdown: Shutdown) {
         let connections = TaskTracker::new();
         while let Some(accepted) = shutdown.graceful.run_until_cancelled(self.accept()).await {
@@ -94,9 +94,9 @@ impl Listener {
                     continue;
                 }
             };
-            // Whoever is one too many hears so at once: to leave him waiting would keep those
-            // waiting who come after him, and for whom there may be a place.
-            let Some(place) = self.places.take(peer.ip()) else {
+            // Close excess connections at once: waiting for a permit would block later clients that
+            // are within their limit.
+            let Some(permit) = self.limiter.take(peer.ip()) else {
                 tracing::debug!(%peer, "too many connections");
                 continue;
             };
@@ -104,17 +104,17 @@ impl Listener {
             let (tls, service, shutdown) =
                 (self.tls.load_full(), service.clone(), shutdown.clone());
             let serving = async move {
-                // From here on its own thread waits for it.
+                // Register the socket with the worker's runtime.
                 let mut stream = match stream.into_std().and_then(TcpStream::from_std) {
                     Ok(stream) => stream,
                     Err(error) => return tracing::warn!(%error, "cannot serve a connection"),
                 };
                 let deadline = tokio::time::Instant::now() + limits::HANDSHAKE_MAX;
-                let answered = plain_http::answered(&mut stream, deadline);
-                if shutdown.graceful.run_until_cancelled(answered).await == Some(false) {
+                let rejected = plain_http::reject(&mut stream, deadline);
+                if shutdown.graceful.run_until_cancelled(rejected).await == Some(false) {
                     serve(stream, peer, deadline, &tls, service, &shutdown, streams_max).await;
                 }
-                drop(place);
+                drop(permit);
             };
             connections.spawn_on(serving, &self.workers.least_busy());
         }
@@ -125,14 +125,14 @@ impl Listener {
 
     async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         let (stream, peer) = self.socket.accept().await?;
-        // Answers are small and written at once; waiting for more only delays them.
+        // Responses are small and written at once; Nagle's algorithm only delays them.
         stream.set_nodelay(true)?;
         Ok((stream, peer))
     }
 }
 
-/// Waits for connections to end, and ends those that do not a moment after what they asked for was
-/// answered.
+/// Waits for connections to close, and aborts those still open [`limits::DRAIN_MAX`] after the last
+/// response.
 async fn drain(connections: &TaskTracker, shutdown: &Shutdown, drained: impl Future<Output = ()>) {
     let late = async {
         drained.await;

@@ -1,23 +1,23 @@
-//! Connections: accepted, encrypted, served, and ended in time.
+//! Connections: accepting, TLS, HTTP and timeouts.
 //!
-//! [`Listener`] owns the socket and the accept loop, `serve` one connection from its handshake to
-//! its end, [`Tls`] what the server shows and whom it trusts. Nothing here knows what a request
-//! means: whoever serves gets it with what is known of the other end ([`ConnectionInfo`]).
+//! [`Listener`] owns the socket and the accept loop, `serve` runs one connection, and [`Tls`] holds
+//! the serving certificate and client CAs. Requests are not interpreted here: the handler gets each
+//! with its [`ConnectionInfo`].
 
-mod arriving;
+mod chunks;
 mod head_timer;
+mod limiter;
 mod listener;
-mod pace;
-mod patient;
-mod pieces;
-mod places;
 mod plain_http;
+mod request_body;
 mod serve;
 pub mod signals;
+mod stall_timeout;
 #[cfg(test)]
 mod tests;
 mod tls;
 mod workers;
+mod write_timeout;
 
 use std::fmt;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -28,16 +28,16 @@ use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use crate::flow_state::LastRequest;
-use pace::Pace;
+use stall_timeout::StallTimeout;
 
-pub use arriving::Arriving;
+pub(crate) use chunks::in_chunks;
 pub use listener::{Listener, Reloader};
-pub(crate) use pieces::in_pieces;
+pub use request_body::Arriving;
 pub use serve::Connection;
 pub use tls::{Authorities, Tls, TlsError};
 pub use workers::Workers;
 
-/// What limits connections. Nobody can hold more than this.
+/// Limits and timeouts of connections.
 pub mod limits {
     use std::time::Duration;
 
@@ -47,20 +47,20 @@ pub mod limits {
 
     /// How long a TLS handshake may take.
     pub const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
-    /// How long the head of the first request may take, the wait for it included.
+    /// The timeout for the first request's headers, including the wait for them.
     pub const HEAD_MAX: Duration = Duration::from_secs(32);
-    /// The same of later ones in HTTP/1: as long as kube-apiserver keeps connections for nothing. Clients
-    /// that keep them for as long find out too late that one has ended.
+    /// The same for later HTTP/1 requests: kube-apiserver's idle timeout. Clients with an equal
+    /// idle timeout notice a closed connection too late.
     pub const IDLE_MAX: Duration = Duration::from_secs(90);
-    /// Bytes of the heads of requests that are buffered. kube-apiserver takes 1 MiB; but this is what
-    /// every client may hold before it is known, and no client of Kubernetes comes near it.
+    /// The buffer limit for request headers. kube-apiserver allows 1 MiB, but any unauthenticated
+    /// client can hold this much, and no Kubernetes client comes near it.
     pub const HEAD_BYTES_MAX: usize = 256 * 1024;
-    /// Bytes of an HTTP/1 request's body that are read although nobody wants them, so that its
-    /// connection can be kept: as many as kube-apiserver reads.
+    /// Bytes of an unread HTTP/1 request body that are drained to keep the connection alive, as in
+    /// kube-apiserver.
     pub const UNREAD_BYTES_MAX: u64 = 256 * 1024;
-    /// How long that may take; then the connection ends.
+    /// The timeout for that draining; then the connection is closed.
     pub const UNREAD_MAX: Duration = Duration::from_secs(5);
-    /// Headers of an HTTP/1 request: whoever acts for a member of many groups sends one for each.
+    /// Headers per HTTP/1 request. Impersonation sends one for each group.
     pub const HEADERS_MAX: usize = 1_000;
     /// Streams that a client reset before the server saw them; more end the connection. Twice
     /// the open streams, so that a client can cancel all it has and then the next ones too.
@@ -68,53 +68,53 @@ pub mod limits {
     /// Bytes of the body of one stream that are buffered. The connection's window has that much
     /// for every stream, or queued requests would starve those that have seats.
     pub const RECEIVE_BYTES_MAX: u32 = 256 * 1024;
-    /// Bytes of the answer of one stream that are buffered.
+    /// Bytes of the response of one stream that are buffered.
     pub const SEND_BYTES_MAX: usize = 128 * 1024;
-    /// How long a client may take nothing of what is written to it.
+    /// The write timeout: how long a client may go without reading.
     pub const WRITE_STALL_MAX: Duration = Duration::from_secs(60);
-    /// How long a client may take nothing of one answer, as HTTP/2 lets it.
+    /// The stalled-stream timeout: how long a client may go without reading one HTTP/2 response.
     pub const ANSWER_STALL_MAX: Duration = Duration::from_secs(60);
-    /// How often a silent HTTP/2 connection is asked whether it is still there.
+    /// How often an idle HTTP/2 connection is pinged.
     pub const PING_INTERVAL: Duration = Duration::from_secs(30);
-    /// How long the answer may take.
+    /// The timeout for a ping's acknowledgement.
     pub const PING_TIMEOUT: Duration = Duration::from_secs(15);
-    /// How long connections may go on when the server stops and all requests were answered.
+    /// How long connections may stay open during shutdown after the last response.
     pub const DRAIN_MAX: Duration = Duration::from_secs(1);
-    /// How many connections may wait to be accepted, if the system allows so many. One more is not
-    /// answered, and tries again only after a second.
+    /// The listen backlog, if the OS allows this many. A further client is ignored, and retries
+    /// only after a second.
     pub const BACKLOG: u32 = 4096;
-    /// How long the server accepts nothing after it could not, for want of file descriptors.
+    /// The pause after a failed accept, such as when file descriptors run out.
     pub const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 }
 
-/// How the server is told to stop. Clones are told together.
+/// The stages of shutdown. Clones share their state.
 #[derive(Debug, Clone, Default)]
 pub struct Shutdown {
-    /// The server was told to end, and serves as ever.
+    /// Shutdown was requested; requests are still served normally.
     pub initiated: CancellationToken,
-    /// No new requests are taken.
+    /// New requests are rejected.
     pub refusing: CancellationToken,
-    /// No new connections; requests that run may end, for [`limits::DRAIN_MAX`].
+    /// No new connections; open ones get [`limits::DRAIN_MAX`] after the last response.
     pub graceful: CancellationToken,
     /// Everything ends at once.
     pub immediate: CancellationToken,
 }
 
-/// What is known of the other end.
+/// Information about a connection and its client.
 #[derive(Debug)]
 pub struct ConnectionInfo {
-    /// The other end's address.
+    /// The client's address.
     pub peer: SocketAddr,
-    /// The certificate it showed, if any.
+    /// The client's certificate, if it presented one.
     pub certificate: Option<ClientCertificate>,
-    /// What flow control remembers of it.
+    /// The cached flow control classification of the last request.
     pub last_request: LastRequest,
     closing: CancellationToken,
-    pace: Pace,
+    stall_timeout: StallTimeout,
     next: Mutex<Option<Next>>,
 }
 
-/// What goes on with a connection on which HTTP has ended.
+/// The task that takes over an upgraded connection.
 struct Next(Pin<Box<dyn Future<Output = ()> + Send>>);
 
 impl fmt::Debug for Next {
@@ -123,21 +123,21 @@ impl fmt::Debug for Next {
     }
 }
 
-/// A certificate that a client showed and whose key it holds.
+/// A certificate that a client presented in the handshake.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClientCertificate {
-    /// What it says.
+    /// The identity in the certificate.
     pub holder: Holder,
-    /// Whether the client CA signed it, for clients, and it was valid at the handshake.
+    /// Whether it was valid for client authentication under the client CA at the handshake.
     pub verified: bool,
-    /// Whether the front proxies' CA did, in the same way.
+    /// The same under the front proxy CA.
     pub front_proxy: bool,
     /// The last second at which its whole chain is valid, the CA included.
     not_after_unix_seconds: i64,
 }
 
 impl ClientCertificate {
-    /// What it is worth at a time: connections outlast certificates.
+    /// The certificate's validity at a given time: a connection can outlive it.
     #[must_use]
     pub fn at(&self, now_unix_seconds: i64) -> PeerCertificate<'_> {
         let holds = now_unix_seconds <= self.not_after_unix_seconds;
@@ -158,12 +158,12 @@ impl ConnectionInfo {
             certificate,
             last_request: LastRequest::default(),
             closing: CancellationToken::new(),
-            pace: Pace::default(),
+            stall_timeout: StallTimeout::default(),
             next: Mutex::default(),
         }
     }
 
-    /// A client inside the process, which is trusted to be the holder of a certificate.
+    /// An in-process client, trusted as if it had a verified certificate for `holder`.
     pub(crate) fn in_process(holder: Holder) -> Self {
         let certificate = ClientCertificate {
             holder,
@@ -174,20 +174,20 @@ impl ConnectionInfo {
         Self::new((Ipv4Addr::LOCALHOST, 0).into(), Some(certificate))
     }
 
-    /// Asks for the connection to end once its running requests are answered: `GOAWAY` in HTTP/2,
-    /// `Connection: close` in HTTP/1.
+    /// Closes the connection once its in-flight requests complete: `GOAWAY` in HTTP/2, `Connection:
+    /// close` in HTTP/1.
     pub fn close(&self) {
         self.closing.cancel();
     }
 
-    /// Says what goes on once the running request was answered with another protocol than HTTP.
-    /// It keeps the connection's place, and ends with everything else when the server stops.
+    /// Sets the task to run after a protocol upgrade. It keeps the connection's permit, and is
+    /// cancelled when the server stops.
     pub fn continue_with(&self, next: impl Future<Output = ()> + Send + 'static) {
         *self.next.lock() = Some(Next(Box::pin(next)));
     }
 
-    /// What [`Self::continue_with`] said; nothing for a connection that only speaks HTTP.
-    async fn go_on(&self) {
+    /// Runs the task set by [`Self::continue_with`], if any.
+    async fn run_upgraded(&self) {
         let next = self.next.lock().take();
         if let Some(Next(next)) = next {
             next.await;

@@ -1,4 +1,4 @@
-//! An answer for clients that forgot the `s` of `https`.
+//! Rejects plain HTTP requests on the TLS port.
 
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpStream;
@@ -7,21 +7,21 @@ use tokio::time::{Instant, timeout_at};
 /// How requests begin. A TLS record begins with a byte below 0x20.
 const METHODS: [&[u8; 5]; 5] = [b"GET /", b"HEAD ", b"POST ", b"PUT /", b"OPTIO"];
 
-/// What kube-apiserver says.
-const ANSWER: &[u8] =
+/// kube-apiserver's response.
+const RESPONSE: &[u8] =
     b"HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-/// Whether the client spoke HTTP without TLS; it was told so then. Whoever says nothing at all is
-/// left to the handshake, which has the same deadline.
-pub(super) async fn answered(stream: &mut TcpStream, deadline: Instant) -> bool {
+/// Responds with 400 and returns true if the client sent plain HTTP. A silent client is left to the
+/// handshake, which has the same deadline.
+pub(super) async fn reject(stream: &mut TcpStream, deadline: Instant) -> bool {
     let mut head = [0; 5];
     let peeked = timeout_at(deadline, stream.peek(&mut head)).await;
     if !matches!(peeked, Ok(Ok(5))) || !METHODS.contains(&&head) {
         return false;
     }
-    // What was sent has to be read, or closing the socket takes the answer back.
+    // Read the request first: closing with unread data resets the socket and loses the response.
     drop(stream.try_read(&mut [0; 4096]));
-    drop(stream.write_all(ANSWER).await);
+    drop(stream.write_all(RESPONSE).await);
     drop(stream.shutdown().await);
     true
 }

@@ -1,9 +1,9 @@
-//! Bodies of requests, and what is left of them when the answer is there.
+//! Request bodies, and draining the part that is unread when the response is ready.
 //!
-//! Whoever is refused is refused before the body was read. HTTP/1 keeps a connection only if it was
-//! read all the same: a little of it is, as kube-apiserver does, and if that was not all, the answer
-//! says that the connection ends. Otherwise clients would send their next request into a connection
-//! that ends for no reason that they know of.
+//! A request can be rejected before its body is read, but an HTTP/1 connection is reusable only
+//! after the whole body. So a limited amount is drained, as kube-apiserver does, and if more
+//! remains, the response has `Connection: close`. Otherwise clients would send their next request
+//! on a connection that closes unexpectedly.
 
 use std::pin::Pin;
 use std::sync::Arc;
@@ -22,29 +22,29 @@ use super::limits;
 /// The body of a request.
 #[derive(Debug)]
 pub struct Arriving {
-    /// Until it is dropped.
+    /// The body from the connection; taken on drop.
     incoming: Option<Incoming>,
-    /// The body of a request from inside the process, until it is read.
+    /// The body of an in-process request, until it is read.
     whole: Option<Bytes>,
     begun: bool,
-    rest: Rest,
+    rest: UnreadBody,
 }
 
 impl Arriving {
-    /// The body of a request that comes over no connection.
+    /// The body of an in-process request.
     pub(crate) fn whole(bytes: Bytes) -> Self {
-        let rest = Rest { left: None, waits: false };
+        let rest = UnreadBody { left: None, expects_continue: false };
         Self { incoming: None, whole: Some(bytes), begun: false, rest }
     }
 }
 
-/// What is left of a body that nobody reads any more.
+/// The part of a body that the handler did not read.
 #[derive(Debug, Clone)]
-pub(super) struct Rest {
+pub(super) struct UnreadBody {
     /// `None` if there is no body.
     left: Option<Arc<Mutex<Left>>>,
-    /// Whether the client waits to be asked for the body.
-    waits: bool,
+    /// Whether the request has an `Expect` header (`100-continue`).
+    expects_continue: bool,
 }
 
 #[derive(Debug, Default)]
@@ -52,25 +52,25 @@ enum Left {
     /// Nothing, or it is still being read.
     #[default]
     Nothing,
-    /// All of it: nobody asked for it.
+    /// The body was never polled.
     All(Incoming),
-    /// What somebody had enough of.
+    /// The body was read in part.
     Some,
 }
 
-/// The request with a body of which the rest is known.
-pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, Rest) {
-    let waits = request.headers().contains_key(EXPECT);
+/// Wraps a request's body, and returns a handle to its unread part.
+pub(super) fn arriving(request: Request<Incoming>) -> (Request<Arriving>, UnreadBody) {
+    let expects_continue = request.headers().contains_key(EXPECT);
     let left = (!request.body().is_end_stream()).then(Arc::default);
-    let rest = Rest { left, waits };
+    let rest = UnreadBody { left, expects_continue };
     let held = rest.clone();
     let arriving =
         |incoming| Arriving { incoming: Some(incoming), whole: None, begun: false, rest: held };
     (request.map(arriving), rest)
 }
 
-impl Rest {
-    /// Reads it, within limits. Whether the connection is of use afterwards.
+impl UnreadBody {
+    /// Drains the body, within limits. Returns whether the connection can be reused.
     pub(super) async fn read(&self) -> bool {
         let Some(left) = &self.left else { return true };
         let mut unread = match std::mem::take(&mut *left.lock()) {
@@ -79,7 +79,7 @@ impl Rest {
             Left::All(unread) => unread,
         };
         let mut left = limits::UNREAD_BYTES_MAX;
-        if self.waits || unread.size_hint().lower() > left {
+        if self.expects_continue || unread.size_hint().lower() > left {
             return false;
         }
         let reading = async {

@@ -24,33 +24,32 @@ use tokio_util::sync::CancellationToken;
 use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
-use super::arriving::{Arriving, arriving};
 use super::head_timer::HeadTimer;
-use super::patient::Patient;
-use super::{ConnectionInfo, Shutdown, Tls, limits, pace};
+use super::request_body::{Arriving, arriving};
+use super::write_timeout::WriteTimeout;
+use super::{ConnectionInfo, Shutdown, Tls, limits, stall_timeout};
 
-/// The headers that prove who somebody is. They are marked, so that nothing that writes headers
-/// down, for the log or for an error, shows what they hold.
-/// A WebSocket's protocols may hold a token.
-const SECRETS: [HeaderName; 4] =
+/// Headers that carry credentials, marked sensitive so that logs and errors do not show their
+/// values. WebSocket subprotocols can carry a token.
+const SENSITIVE_HEADERS: [HeaderName; 4] =
     [AUTHORIZATION, PROXY_AUTHORIZATION, COOKIE, SEC_WEBSOCKET_PROTOCOL];
 
 /// The largest flow control window of HTTP/2.
 const WINDOW_MAX: u32 = (1 << 31) - 1;
 
-/// What serves the requests of a connection.
+/// The request handler of a connection.
 pub trait Connection: Clone + Send + Sync + 'static {
-    /// Answers one request.
+    /// Serves one request.
     fn serve(
         &self,
         request: Request<Arriving>,
         connection: Arc<ConnectionInfo>,
     ) -> impl Future<Output = Response<Body>> + Send;
 
-    /// Hears of a TLS handshake that failed.
+    /// Called when a TLS handshake fails.
     fn handshake_failed(&self) {}
 
-    /// Waits until all requests are answered that are being served.
+    /// Waits until all in-flight requests have completed.
     fn drained(&self) -> impl Future<Output = ()> + Send {
         std::future::ready(())
     }
@@ -68,7 +67,8 @@ pub(super) async fn serve<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let handshake = tokio::time::timeout_at(handshake_deadline, tls.accept(Patient::new(stream)));
+    let handshake =
+        tokio::time::timeout_at(handshake_deadline, tls.accept(WriteTimeout::new(stream)));
     let stream = match shutdown.graceful.run_until_cancelled(handshake).await {
         Some(Ok(Ok(stream))) => stream,
         Some(Ok(Err(error))) => {
@@ -85,7 +85,7 @@ pub(super) async fn serve<IO>(
     let serving = async {
         let builder = builder(stream.get_ref().1.alpn_protocol(), streams_max);
         requests(stream, &builder, Arc::clone(&connection), service, &shutdown.graceful).await;
-        connection.go_on().await;
+        connection.run_upgraded().await;
     };
     let stop = when_woken(shutdown.immediate.cancelled());
     tokio::select! {
@@ -95,9 +95,8 @@ pub(super) async fn serve<IO>(
     }
 }
 
-/// Looks at a future only when something happened to it. A connection's task runs for each of its
-/// requests, and what it otherwise waits for would be asked each time, under locks that all
-/// connections share.
+/// Polls a future only when it was woken. A connection's task runs for every request, and would
+/// otherwise poll it each time, under locks that all connections share.
 async fn when_woken<F: Future>(future: F) -> F::Output {
     let mut only = FuturesUnordered::from_iter([future]);
     match only.next().await {
@@ -106,13 +105,13 @@ async fn when_woken<F: Future>(future: F) -> F::Output {
     }
 }
 
-/// What the requests of a connection share. Each holds this one reference: those that all
-/// connections share are counted in memory that the processors would take from each other.
-struct Own<C> {
+/// State shared by the requests of one connection. Each clones only this `Arc`, because server-wide
+/// reference counts would be contended between CPUs.
+struct ConnectionState<C> {
     service: C,
     connection: Arc<ConnectionInfo>,
-    /// There was a request.
-    spoken: AtomicBool,
+    /// Whether a request has arrived.
+    has_request: AtomicBool,
 }
 
 async fn requests<IO>(
@@ -124,25 +123,26 @@ async fn requests<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
-    let spoken = AtomicBool::new(false);
-    let own = Arc::new(Own { service, connection: Arc::clone(&connection), spoken });
-    let shared = Arc::clone(&own);
+    let has_request = AtomicBool::new(false);
+    let state =
+        Arc::new(ConnectionState { service, connection: Arc::clone(&connection), has_request });
+    let shared = Arc::clone(&state);
     let service = service_fn(move |request| {
-        shared.spoken.store(true, Ordering::Relaxed);
+        shared.has_request.store(true, Ordering::Relaxed);
         // Boxed, or each layer around it would copy it.
-        Box::pin(answer(Arc::clone(&shared), request))
+        Box::pin(respond(Arc::clone(&shared), request))
     });
-    let layers = SetSensitiveRequestHeadersLayer::new(SECRETS);
+    let layers = SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS);
     let service = TowerToHyperService::new(layers.layer(service));
     let serving = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
     tokio::pin!(serving);
-    let given_up = when_woken(async {
+    let timed_out = when_woken(async {
         tokio::select! {
-            () = silence(&own.spoken) => {}
-            () = connection.pace.stuck() => {}
+            () = first_request_timeout(&state.has_request) => {}
+            () = connection.stall_timeout.expired() => {}
         }
     });
-    tokio::pin!(given_up);
+    tokio::pin!(timed_out);
     let end = when_woken(async {
         tokio::select! {
             () = stop.cancelled() => {}
@@ -154,43 +154,43 @@ async fn requests<IO>(
     loop {
         tokio::select! {
             biased;
-            // First, so that an answer that is ready says that it is the last.
+            // First, so that a response that is ready announces the close.
             () = &mut end, if !ending => {
                 serving.as_mut().graceful_shutdown();
                 ending = true;
             }
-            // How a connection ends is the client's business.
+            // Connection errors are the client's concern.
             _ended = &mut serving => return,
-            () = &mut given_up => return,
+            () = &mut timed_out => return,
         }
     }
 }
 
-async fn answer(
-    own: Arc<Own<impl Connection>>,
+async fn respond(
+    state: Arc<ConnectionState<impl Connection>>,
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Infallible> {
-    let Own { service, connection, .. } = &*own;
+    let ConnectionState { service, connection, .. } = &*state;
     let is_http_2 = request.version() == Version::HTTP_2;
-    if !is_http_2 && !names_one_host(&request) {
+    if !is_http_2 && !has_one_host(&request) {
         return Ok(misdirected());
     }
     let (request, rest) = arriving(request);
     let mut response = service.serve(request, Arc::clone(connection)).await;
-    // Streams of HTTP/2 end each for itself, and are taken each at its own pace.
-    let can_go_on = is_http_2 || rest.read().await;
+    // HTTP/2 streams end individually, so they need no draining but a stall timeout each.
+    let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {
-        response = response.map(|body| pace::paced(body, connection));
-    } else if connection.closing.is_cancelled() || !can_go_on {
-        // hyper writes the answer before it hears that the connection is to end.
+        response = response.map(|body| stall_timeout::track(body, connection));
+    } else if connection.closing.is_cancelled() || !is_reusable {
+        // hyper writes the response before it learns that the connection is closing.
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
 }
 
-/// Whether it is clear which host an HTTP/1 request is for: what is between a client and the server
-/// may otherwise take it for another one than the server does.
-fn names_one_host(request: &Request<Incoming>) -> bool {
+/// Whether an HTTP/1 request has an unambiguous `Host`. Otherwise a proxy and the server could
+/// disagree on it.
+fn has_one_host(request: &Request<Incoming>) -> bool {
     match request.headers().get_all(HOST).iter().count() {
         1 => true,
         0 => request.version() == Version::HTTP_10,
@@ -198,7 +198,7 @@ fn names_one_host(request: &Request<Incoming>) -> bool {
     }
 }
 
-/// The answer to those who name no host or several, as kube-apiserver's.
+/// kube-apiserver's response to a missing or repeated `Host` header.
 fn misdirected() -> Response<Body> {
     let mut response = Response::new(Body::from("400 Bad Request"));
     *response.status_mut() = StatusCode::BAD_REQUEST;
@@ -208,17 +208,17 @@ fn misdirected() -> Response<Body> {
     response
 }
 
-/// Ends when there was no request in time. hyper limits the wait for each HTTP/1 request alike, and
-/// neither that for HTTP/2's preface nor that for its first request.
-async fn silence(spoken: &AtomicBool) {
+/// Completes if no request arrives within [`limits::HEAD_MAX`]. hyper has one timeout for all
+/// HTTP/1 requests, and none for the HTTP/2 preface or first request.
+async fn first_request_timeout(has_request: &AtomicBool) {
     tokio::time::sleep(limits::HEAD_MAX).await;
-    if spoken.load(Ordering::Relaxed) {
+    if has_request.load(Ordering::Relaxed) {
         std::future::pending::<()>().await;
     }
 }
 
-/// Speaks what the handshake agreed upon, HTTP/1 if nothing; the first bytes are not asked, since
-/// nothing limits how long they take.
+/// Uses the protocol chosen by ALPN, or else HTTP/1. The first bytes are not sniffed, because that
+/// has no timeout.
 fn builder(protocol: Option<&[u8]>, streams_max: u32) -> auto::Builder<TokioExecutor> {
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder

@@ -10,19 +10,19 @@ use super::Shutdown;
 ///
 /// # Errors
 ///
-/// That of the operating system.
+/// The OS error.
 pub fn shutdown_on_signal() -> io::Result<Shutdown> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
-    // Left alone, a limit on the size of files ends the process; caught, it is a failed write.
+    // Catch SIGXFSZ, so that a file size limit fails the write instead of killing the process.
     drop(signal(SignalKind::from_raw(crate::os::SIGXFSZ))?);
     let shutdown = Shutdown::default();
-    let told = shutdown.clone();
+    let stages = shutdown.clone();
     tokio::spawn(async move {
         received(&mut terminate, &mut interrupt).await;
-        told.initiated.cancel();
+        stages.initiated.cancel();
         received(&mut terminate, &mut interrupt).await;
-        told.immediate.cancel();
+        stages.immediate.cancel();
     });
     Ok(shutdown)
 }

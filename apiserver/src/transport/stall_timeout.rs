@@ -1,5 +1,5 @@
-//! Answers that nobody takes. HTTP/2 lets clients say how much of an answer they want, and one that
-//! wants nothing of it holds all of it, while its connection is as lively as any.
+//! The stalled-stream timeout. HTTP/2 flow control lets a client stop reading one response, and so
+//! keep it in memory, while its connection stays healthy.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,27 +10,27 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
-use super::{ConnectionInfo, in_pieces, limits};
+use super::{ConnectionInfo, in_chunks, limits};
 
-/// What is smaller is not looked after: with all the streams of a connection it is a megabyte.
+/// Responses up to this size are not tracked: on all streams of a connection they total a megabyte.
 const SMALL_BYTES: usize = 4 * 1024;
 
-/// When something of each of a connection's large answers was last taken.
+/// Tracks when each large response of a connection last made progress.
 #[derive(Debug, Default)]
-pub(super) struct Pace {
-    answers: Mutex<Answers>,
+pub(super) struct StallTimeout {
+    responses: Mutex<Responses>,
     begun: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Answers {
+struct Responses {
     next: u64,
-    taken_at: BTreeMap<u64, Instant>,
+    progress_at: BTreeMap<u64, Instant>,
 }
 
-impl Pace {
-    /// Ends when nothing of some answer was taken for [`limits::ANSWER_STALL_MAX`].
-    pub(super) async fn stuck(&self) {
+impl StallTimeout {
+    /// Completes when a response has made no progress for [`limits::ANSWER_STALL_MAX`].
+    pub(super) async fn expired(&self) {
         loop {
             self.begun.notified().await;
             while let Some(since) = self.slowest() {
@@ -44,22 +44,21 @@ impl Pace {
     }
 
     fn slowest(&self) -> Option<Instant> {
-        self.answers.lock().taken_at.values().min().copied()
+        self.responses.lock().progress_at.values().min().copied()
     }
 
     fn begin(&self) -> u64 {
-        let mut answers = self.answers.lock();
-        let number = answers.next;
-        answers.next += 1;
-        answers.taken_at.insert(number, Instant::now());
+        let mut responses = self.responses.lock();
+        let number = responses.next;
+        responses.next += 1;
+        responses.progress_at.insert(number, Instant::now());
         self.begun.notify_one();
         number
     }
 }
 
-/// A body that is looked after, if it is large and all of it is there. Streams, such as watches,
-/// have bounds of their own.
-pub(super) fn paced(body: Body, connection: &Arc<ConnectionInfo>) -> Body {
+/// Tracks a body if it is large and of known size. Streams, such as watches, have their own limits.
+pub(super) fn track(body: Body, connection: &Arc<ConnectionInfo>) -> Body {
     let is_large = body
         .size_hint()
         .exact()
@@ -67,24 +66,30 @@ pub(super) fn paced(body: Body, connection: &Arc<ConnectionInfo>) -> Body {
     if !is_large {
         return body;
     }
-    let paced = Paced { number: connection.pace.begin(), connection: Arc::clone(connection) };
-    in_pieces(body, move || paced.taken())
+    let tracked =
+        Tracked { number: connection.stall_timeout.begin(), connection: Arc::clone(connection) };
+    in_chunks(body, move || tracked.record_progress())
 }
 
-/// An answer that is looked after until this is dropped.
-struct Paced {
+/// A response that is tracked until this is dropped.
+struct Tracked {
     number: u64,
     connection: Arc<ConnectionInfo>,
 }
 
-impl Paced {
-    fn taken(&self) {
-        self.connection.pace.answers.lock().taken_at.insert(self.number, Instant::now());
+impl Tracked {
+    fn record_progress(&self) {
+        self.connection
+            .stall_timeout
+            .responses
+            .lock()
+            .progress_at
+            .insert(self.number, Instant::now());
     }
 }
 
-impl Drop for Paced {
+impl Drop for Tracked {
     fn drop(&mut self) {
-        self.connection.pace.answers.lock().taken_at.remove(&self.number);
+        self.connection.stall_timeout.responses.lock().progress_at.remove(&self.number);
     }
 }

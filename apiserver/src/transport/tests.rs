@@ -5,7 +5,7 @@ mod http;
 mod limits;
 mod stopping;
 mod streams;
-mod taking_over;
+mod upgrades;
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -30,12 +30,12 @@ use crate::pki::{Authority, Pair, PemFile, Subject};
 
 const NOW: i64 = 1_780_000_000;
 
-/// More than sockets and HTTP/2 take in advance.
+/// More than socket buffers and HTTP/2 windows hold.
 const LARGE_BYTES: usize = 8 << 20;
 
-/// Says how the request came, or its headers if some are secrets; `/wait` never answers, `/large`
-/// does with [`LARGE_BYTES`], `/read` with the size of the body, `/close` asks for the connection to end, and `/upgrade` makes it one on
-/// which the other end says one byte and all go on.
+/// Responds with the protocol and client identity, or the headers if any are sensitive. `/wait`
+/// never responds, `/large` returns [`LARGE_BYTES`], `/read` returns the body size, `/close` closes
+/// the connection, and `/upgrade` upgrades it and waits for one byte from the client.
 #[derive(Clone)]
 struct Echo {
     waiting: Arc<Semaphore>,
@@ -105,14 +105,14 @@ impl Connection for Echo {
     }
 }
 
-/// An authority with a serving certificate and a client certificate.
-struct Made {
+/// A CA with a serving certificate and a client certificate.
+struct TestPki {
     authority: String,
     server: Pair,
     client: Pair,
 }
 
-fn make() -> Made {
+fn make() -> TestPki {
     let directory = tempfile::tempdir().unwrap();
     let now = jiff::Timestamp::now().as_second().max(NOW);
     let authority = Authority::load_or_make(directory.path()).unwrap();
@@ -122,14 +122,14 @@ fn make() -> Made {
     let server = Subject::Server { names: vec!["localhost".to_owned()], addresses: Vec::new() };
     let server = issue("server", &server);
     let client = issue("client", &Subject::Client { user: "alice", groups: &["dev"] });
-    Made { authority: authority.certificate, server, client }
+    TestPki { authority: authority.certificate, server, client }
 }
 
 fn file(name: &str, text: &str) -> PemFile {
     PemFile { path: name.into(), text: text.to_owned() }
 }
 
-impl Made {
+impl TestPki {
     fn tls(&self) -> Tls {
         Tls::try_new(
             &file("server.crt", &self.server.certificate),
@@ -139,12 +139,12 @@ impl Made {
         .unwrap()
     }
 
-    /// A client that trusts this authority, speaks a protocol and may show a certificate.
+    /// A client that trusts this CA, offers `protocol` and may present a certificate.
     fn connector(&self, protocol: &str, certificate: Option<&Pair>) -> TlsConnector {
         self.connector_of(rustls::DEFAULT_VERSIONS, protocol, certificate)
     }
 
-    /// One that speaks these versions of TLS.
+    /// The same, limited to these TLS versions.
     fn connector_of(
         &self,
         versions: &[&'static rustls::SupportedProtocolVersion],
@@ -228,7 +228,7 @@ async fn send_get(stream: &mut (impl AsyncWrite + Unpin), path: &str) {
     stream.write_all(request.as_bytes()).await.unwrap();
 }
 
-/// Reads up to a text, which the answer ends with.
+/// Reads until the response ends with `end`.
 async fn read_until(stream: &mut (impl AsyncRead + Unpin), end: &str) -> String {
     let mut text = Vec::new();
     while !text.ends_with(end.as_bytes()) {
@@ -244,7 +244,7 @@ async fn read_to_end(stream: &mut (impl AsyncRead + Unpin)) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// An answer to HTTP/2 requests.
+/// Reads the body of an HTTP/2 response.
 async fn read_body(response: h2::client::ResponseFuture) -> String {
     let mut body = response.await.unwrap().into_body();
     let mut bytes = Vec::new();

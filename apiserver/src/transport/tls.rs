@@ -1,4 +1,4 @@
-//! TLS: what the server shows, and what it makes of clients' certificates.
+//! TLS: the serving certificate and client certificate verification.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ use crate::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signat
 /// TLS cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    /// A file does not hold what it should.
+    /// A file has invalid content.
     #[error("{}: {why}", path.display())]
     Content {
         /// The file.
@@ -31,7 +31,7 @@ pub enum TlsError {
         /// What is wrong.
         why: String,
     },
-    /// Certificate and key do not fit together, or cannot be used at all.
+    /// The certificate and key do not match, or are unusable.
     #[error("{}: cannot serve with this certificate: {source}", path.display())]
     Unusable {
         /// The certificate's file.
@@ -41,16 +41,16 @@ pub enum TlsError {
     },
 }
 
-/// Who signs the certificates of clients; nobody, where there is no file.
+/// The CAs for client certificates. Without a file, none is trusted.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Authorities<'a> {
-    /// Of those who show who they are.
+    /// The client CA.
     pub clients: Option<&'a PemFile>,
-    /// Of proxies that say who others are.
+    /// The front proxy (request header) CA.
     pub front_proxies: Option<&'a PemFile>,
 }
 
-/// What the server shows, and which clients it trusts.
+/// The serving certificate and the trusted client CAs.
 #[derive(Clone)]
 pub struct Tls {
     acceptor: TlsAcceptor,
@@ -58,7 +58,7 @@ pub struct Tls {
 }
 
 impl Tls {
-    /// Speaks TLS as usual; see [`Self::speaking`].
+    /// [`Self::speaking`] with the default versions and cipher suites.
     ///
     /// # Errors
     ///
@@ -72,8 +72,8 @@ impl Tls {
         Self::speaking(&Protocol::default(), certificate, key, authorities)
     }
 
-    /// Serves with a certificate (its chain after it) and its key; clients' certificates are judged
-    /// by authorities.
+    /// Serves with a certificate (followed by its chain) and its key, and verifies client
+    /// certificates against `authorities`.
     ///
     /// # Errors
     ///
@@ -106,12 +106,12 @@ impl Tls {
         Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), clients })
     }
 
-    /// Shakes hands.
+    /// Performs the handshake.
     pub(super) fn accept<IO: AsyncRead + AsyncWrite + Unpin>(&self, stream: IO) -> Accept<IO> {
         self.acceptor.accept(stream)
     }
 
-    /// What the client showed, and what is to be thought of it.
+    /// The client's certificate, with the result of verifying it.
     pub(super) fn client_certificate<IO>(
         &self,
         stream: &TlsStream<IO>,
@@ -170,12 +170,12 @@ fn certified_key(
     Ok(CertifiedKey::new(chain, key))
 }
 
-/// Judges clients' certificates. A wrong one does not end the handshake: it is for authentication
-/// to refuse the request, with an answer that says so.
+/// The client certificate verifier. An invalid certificate does not fail the handshake, so that
+/// authentication can reject the request with a response.
 struct Clients {
     trusted: CaBundle,
     proxies: CaBundle,
-    /// The names of all authorities, from which clients choose what to show.
+    /// The subjects of all CAs, by which clients choose a certificate.
     hints: Vec<DistinguishedName>,
 }
 
@@ -227,7 +227,7 @@ impl ClientCertVerifier for Clients {
         &self.hints
     }
 
-    /// Taken as it is; [`Tls::client_certificate`] verifies it once the connection stands.
+    /// Accepts any certificate; [`Tls::client_certificate`] verifies it after the handshake.
     fn verify_client_cert(
         &self,
         _end_entity: &CertificateDer<'_>,

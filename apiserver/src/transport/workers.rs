@@ -1,8 +1,8 @@
-//! The threads that serve connections: one for each processor, and a connection stays with its own.
+//! The threads that serve connections: one per CPU, with each connection pinned to one thread.
 //!
-//! In one runtime of many threads a single one waits for all sockets and wakes the others, and a
-//! connection's memory follows it from processor to processor: a sixth of the time of a small request.
-//! The price is that nobody takes over the tasks of a busy thread, unless it says so by `long_work`.
+//! In a single multi-threaded runtime, one thread polls all sockets and wakes the others, and a
+//! connection's memory moves between CPUs: a sixth of the time of a small request. The cost is that
+//! a busy thread's tasks wait, unless it declares blocking work through [`registry::blocking`].
 
 use std::io;
 use std::sync::Arc;
@@ -19,24 +19,24 @@ pub struct Workers(Arc<[Worker]>);
 struct Worker(Option<Runtime>);
 
 impl Workers {
-    /// Starts one for each processor.
+    /// Starts one worker per CPU, up to a fixed maximum.
     ///
     /// # Errors
     ///
-    /// That of the operating system.
+    /// The OS error.
     pub fn start() -> io::Result<Self> {
         Self::of(std::thread::available_parallelism().map_or(1, usize::from).min(WORKERS_MAX))
     }
 
     fn of(count: usize) -> io::Result<Self> {
-        // Only this flavour can hand its tasks to another thread during long work.
+        // Only the multi-threaded flavor can hand its tasks to another thread during blocking work.
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("connections").enable_all();
         let workers = (0..count).map(|_| Ok(Worker(Some(builder.build()?))));
         workers.collect::<io::Result<_>>().map(Self)
     }
 
-    /// The one with the fewest connections and streams.
+    /// The worker with the fewest connections and streams.
     pub(super) fn least_busy(&self) -> Handle {
         let least = self.handles().min_by_key(|runtime| runtime.metrics().num_alive_tasks());
         least.map_or_else(Handle::current, Handle::clone)
@@ -49,7 +49,7 @@ impl Workers {
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        // Left to itself a runtime waits for its threads, which no task may do.
+        // Dropping a runtime blocks on its threads, which is not allowed inside a task.
         if let Some(runtime) = self.0.take() {
             runtime.shutdown_background();
         }

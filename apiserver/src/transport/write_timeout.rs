@@ -1,4 +1,4 @@
-//! A stream that waits for the other end to take what is written, but not for ever.
+//! A write timeout for a connection's socket.
 
 use std::io;
 use std::pin::Pin;
@@ -9,21 +9,21 @@ use tokio::time::{Sleep, sleep};
 
 use super::limits;
 
-/// Fails a write of which the other end took nothing for [`limits::WRITE_STALL_MAX`]. Whoever never
-/// reads would otherwise keep what is written to it, and its place, for as long as it likes.
-pub(super) struct Patient<IO> {
+/// Fails a write that makes no progress for [`limits::WRITE_STALL_MAX`]. Otherwise a client that
+/// never reads could hold its response and its connection permit forever.
+pub(super) struct WriteTimeout<IO> {
     stream: IO,
-    /// Runs while a write waits.
+    /// The timer of a blocked write.
     stalled: Option<Pin<Box<Sleep>>>,
 }
 
-impl<IO> Patient<IO> {
+impl<IO> WriteTimeout<IO> {
     pub(super) fn new(stream: IO) -> Self {
         Self { stream, stalled: None }
     }
 
-    /// The outcome of an attempt to write, or that it was the last one.
-    fn judge<T>(
+    /// Passes on the result of a write, or fails it if it has been blocked for too long.
+    fn check_timeout<T>(
         &mut self,
         attempt: Poll<io::Result<T>>,
         context: &mut Context<'_>,
@@ -37,7 +37,7 @@ impl<IO> Patient<IO> {
     }
 }
 
-impl<IO: AsyncRead + Unpin> AsyncRead for Patient<IO> {
+impl<IO: AsyncRead + Unpin> AsyncRead for WriteTimeout<IO> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -47,23 +47,23 @@ impl<IO: AsyncRead + Unpin> AsyncRead for Patient<IO> {
     }
 }
 
-impl<IO: AsyncWrite + Unpin> AsyncWrite for Patient<IO> {
+impl<IO: AsyncWrite + Unpin> AsyncWrite for WriteTimeout<IO> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let attempt = Pin::new(&mut self.stream).poll_write(context, bytes);
-        self.judge(attempt, context)
+        self.check_timeout(attempt, context)
     }
 
     fn poll_write_vectored(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
-        pieces: &[io::IoSlice<'_>],
+        slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        let attempt = Pin::new(&mut self.stream).poll_write_vectored(context, pieces);
-        self.judge(attempt, context)
+        let attempt = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
+        self.check_timeout(attempt, context)
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -71,12 +71,12 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for Patient<IO> {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // A flush that waits says nothing new, one that is done nothing of a write that waits.
+        // A flush leaves the timer alone: it says nothing about a blocked write's progress.
         Pin::new(&mut self.stream).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         let attempt = Pin::new(&mut self.stream).poll_shutdown(context);
-        self.judge(attempt, context)
+        self.check_timeout(attempt, context)
     }
 }

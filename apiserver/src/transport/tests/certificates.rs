@@ -8,7 +8,7 @@ async fn seen(server: &Running, connector: &TlsConnector) -> String {
 }
 
 #[tokio::test]
-async fn a_certificate_of_our_authority_is_verified() {
+async fn certificate_from_the_client_ca_is_verified() {
     let made = make();
     let server = Running::start(made.tls());
     assert_eq!(seen(&server, &made.connector("http/1.1", Some(&made.client))).await, "verified");
@@ -25,7 +25,7 @@ async fn other_certificates_are_seen_and_not_verified() {
 }
 
 #[tokio::test]
-async fn without_client_authorities_no_certificate_is_verified() {
+async fn no_certificate_is_verified_without_a_client_ca() {
     let made = make();
     let tls = Tls::try_new(
         &file("server.crt", &made.server.certificate),
@@ -37,7 +37,7 @@ async fn without_client_authorities_no_certificate_is_verified() {
 }
 
 #[tokio::test]
-async fn certificates_of_front_proxies_have_an_authority_of_their_own() {
+async fn front_proxies_have_their_own_ca() {
     let (made, proxies) = (make(), make());
     let tls = Tls::try_new(
         &file("server.crt", &made.server.certificate),
@@ -67,7 +67,7 @@ async fn reloaded_certificates_serve_the_next_connection() {
 }
 
 #[test]
-fn what_is_wrong_with_a_file_is_said_with_its_name() {
+fn errors_name_the_file() {
     let (made, other) = (make(), make());
     let certificate = file("server.crt", &made.server.certificate);
     let key = file("server.key", &made.server.key);
@@ -95,7 +95,7 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
 }
 
 #[tokio::test]
-async fn a_certificate_is_worth_nothing_after_its_end_though_its_connection_goes_on() {
+async fn certificate_expires_on_an_open_connection() {
     const CENTURY_SECONDS: i64 = 100 * 365 * 24 * 3600;
     let made = make();
     let (tls, connector) = (made.tls(), made.connector("http/1.1", Some(&made.client)));
@@ -130,7 +130,7 @@ const OPENSSL_CA: &str = include_str!("../../../tests/data/ca.crt");
 const VERSION_1: &str = include_str!("../../../tests/data/version-1.pem");
 const RSA_1024: &str = include_str!("../../../tests/data/rsa-1024.pem");
 
-fn trusting_openssl(made: &Made) -> Running {
+fn trusting_openssl(made: &TestPki) -> Running {
     let authorities =
         Authorities { clients: Some(&file("ca.crt", OPENSSL_CA)), front_proxies: None };
     let (certificate, key) = (file("crt", &made.server.certificate), file("key", &made.server.key));
@@ -151,7 +151,7 @@ async fn a_version_1_certificate_authenticates_its_holder_and_nobody_else() {
         let connector = made.connector_of(&[version], "", Some(&thief));
         let connected =
             connector.connect("localhost".try_into().unwrap(), server.socket().await).await;
-        // In TLS 1.3 a client is done before the server has looked.
+        // In TLS 1.3 the client's handshake completes before the server checks its certificate.
         if let Ok(mut stream) = connected {
             drop(stream.write_all(b"GET / HTTP/1.1\r\nHost: a\r\n\r\n").await);
             assert_eq!(read_to_end(&mut stream).await, "");

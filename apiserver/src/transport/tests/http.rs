@@ -2,7 +2,7 @@ use super::*;
 use crate::config::{MinVersion, Protocol};
 
 #[tokio::test]
-async fn http_1_requests_are_answered_one_after_the_other() {
+async fn http_1_requests_are_served_in_sequence() {
     let made = make();
     let server = Running::start(made.tls());
     for protocol in ["http/1.1", ""] {
@@ -53,7 +53,7 @@ async fn a_request_may_end_its_connection() {
 }
 
 #[tokio::test]
-async fn plain_http_is_told_to_use_https() {
+async fn plain_http_is_rejected() {
     let made = make();
     let server = Running::start(made.tls());
     let mut stream = server.socket().await;
@@ -83,7 +83,7 @@ async fn garbage_closes_the_connection_and_nothing_else() {
 }
 
 #[tokio::test]
-async fn a_head_that_is_too_long_is_refused() {
+async fn oversized_headers_are_rejected() {
     let made = make();
     let server = Running::start(made.tls());
     let (mut reader, mut writer) = tokio::io::split(made.connect(&server, "http/1.1").await);
@@ -96,7 +96,7 @@ async fn a_head_that_is_too_long_is_refused() {
 }
 
 #[tokio::test]
-async fn as_many_headers_as_somebody_in_many_groups_needs_are_taken() {
+async fn headers_for_many_groups_are_accepted() {
     let made = make();
     let server = Running::start(made.tls());
     for (headers, expected) in [(900, "HTTP/1.1 200 "), (2_000, "HTTP/1.1 431 ")] {
@@ -127,7 +127,7 @@ async fn a_request_names_one_host() {
 }
 
 #[tokio::test]
-async fn the_streams_of_a_connection_and_the_version_of_tls_are_as_the_flags_say() {
+async fn stream_limit_and_tls_version_follow_the_flags() {
     let made = make();
     let protocol = Protocol { min_version: MinVersion::Tls13, ..Protocol::default() };
     let tls = Tls::speaking(
@@ -155,7 +155,7 @@ async fn the_streams_of_a_connection_and_the_version_of_tls_are_as_the_flags_say
 }
 
 #[tokio::test]
-async fn what_proves_who_somebody_is_is_not_shown_when_headers_are() {
+async fn credential_headers_are_redacted() {
     let made = make();
     let server = Running::start(made.tls());
     let mut stream = made.connect(&server, "http/1.1").await;

@@ -13,7 +13,7 @@ use crate::transport::limits::{
 use crate::transport::serve::serve;
 
 /// Serves one end of a pipe.
-pub(super) fn serve_pipe(made: &Made) -> (DuplexStream, Shutdown, JoinHandle<()>) {
+pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {
     let (ours, theirs) = tokio::io::duplex(64 * 1024);
     let (tls, shutdown) = (made.tls(), Shutdown::default());
     let told = shutdown.clone();
@@ -32,7 +32,7 @@ async fn seconds(since: Instant, served: JoinHandle<()>) -> Duration {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_handshake_that_never_comes_is_given_up() {
+async fn missing_handshake_times_out() {
     let made = make();
     let start = Instant::now();
     let (_stream, _shutdown, served) = serve_pipe(&made);
@@ -40,7 +40,7 @@ async fn a_handshake_that_never_comes_is_given_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_asks_for_nothing_is_closed() {
+async fn connection_without_a_request_is_closed() {
     let made = make();
     for protocol in ["http/1.1", "h2"] {
         let start = Instant::now();
@@ -51,7 +51,7 @@ async fn a_client_that_asks_for_nothing_is_closed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn half_a_head_is_closed() {
+async fn incomplete_headers_time_out() {
     let made = make();
     for (is_first, expected) in [(true, HEAD_MAX), (false, IDLE_MAX)] {
         let (stream, _shutdown, served) = serve_pipe(&made);
@@ -67,7 +67,7 @@ async fn half_a_head_is_closed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_body_that_nobody_wants_is_waited_for_for_a_while() {
+async fn draining_an_unread_body_times_out() {
     let made = make();
     let (stream, _shutdown, served) = serve_pipe(&made);
     let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
@@ -85,7 +85,7 @@ async fn a_body_that_nobody_wants_is_waited_for_for_a_while() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_dead_http_2_connection_is_found_out() {
+async fn dead_http_2_connection_is_detected() {
     let made = make();
     let (stream, _shutdown, served) = serve_pipe(&made);
     let stream = shake_hands(&made.connector("h2", None), stream).await;
@@ -161,7 +161,7 @@ async fn a_client_that_reads_slowly_gets_all_of_it() {
     }
 }
 
-/// An HTTP/2 client that takes so much of an answer, beside one that it takes whole.
+/// An HTTP/2 client that reads only `bytes` of one response and all of another.
 async fn take_some(bytes: u32) -> (Duration, String) {
     let made = make();
     let (stream, _shutdown, served) = serve_pipe(&made);
@@ -183,7 +183,7 @@ async fn take_some(bytes: u32) -> (Duration, String) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_of_which_nobody_takes_anything_ends_the_connection() {
+async fn stalled_stream_closes_the_connection() {
     for bytes in [100, 100_000] {
         assert_eq!(take_some(bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
     }
@@ -195,7 +195,7 @@ async fn a_burst_of_connections_waits_to_be_accepted() {
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), make().tls()).unwrap();
     let address = listener.local_address().unwrap();
     let allowed = std::fs::read_to_string("/proc/sys/net/core/somaxconn").unwrap();
-    // Those that were closed keep their places.
+    // Closed connections stay in the backlog.
     for _ in 0..allowed.trim().parse::<u32>().unwrap().min(500) {
         std::net::TcpStream::connect_timeout(&address, HANDSHAKE_MAX).unwrap();
     }

@@ -18,7 +18,7 @@ async fn a_stopped_server_ends_idle_connections_and_closes_its_port() {
 }
 
 #[tokio::test]
-async fn a_busy_connection_gets_a_moment_and_no_more() {
+async fn busy_connection_is_closed_after_the_drain_timeout() {
     let made = make();
     let server = Running::start(made.tls());
     let mut busy = made.connect(&server, "http/1.1").await;
@@ -35,7 +35,7 @@ async fn a_busy_connection_gets_a_moment_and_no_more() {
 }
 
 #[tokio::test]
-async fn a_server_that_is_told_twice_waits_for_nobody() {
+async fn immediate_shutdown_does_not_wait() {
     let made = make();
     let server = Running::start(made.tls());
     let mut busy = made.connect(&server, "http/1.1").await;
@@ -50,16 +50,16 @@ async fn a_server_that_is_told_twice_waits_for_nobody() {
 }
 
 #[tokio::test]
-async fn a_full_server_closes_what_is_too_much_until_one_leaves() {
+async fn excess_connections_are_closed_until_a_permit_is_free() {
     let made = make();
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
     let listener = listener.with_bounds(Bounds { connections_max: 1, ..Bounds::default() });
-    let places = listener.places.clone();
+    let limiter = listener.limiter.clone();
     let server = Running::run(listener);
     let first = made.connect(&server, "http/1.1").await;
     assert_eq!(read_to_end(&mut server.socket().await).await, "");
     drop(first);
-    while places.taken() > 0 {
+    while limiter.taken() > 0 {
         tokio::task::yield_now().await;
     }
     let _second = made.connect(&server, "http/1.1").await;

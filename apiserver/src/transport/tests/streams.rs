@@ -9,7 +9,7 @@ use super::limits::serve_pipe;
 use super::*;
 use crate::transport::limits::STREAMS_MAX;
 
-async fn connect(made: &Made) -> SendRequest<Bytes> {
+async fn connect(made: &TestPki) -> SendRequest<Bytes> {
     let stream = shake_hands(&made.connector("h2", None), serve_pipe(made).0).await;
     let mut builder = h2::client::Builder::new();
     builder.max_concurrent_reset_streams(1_000);

@@ -1,10 +1,10 @@
-//! Connections that go on with another protocol than HTTP.
+//! Connections that are upgraded to another protocol.
 
 use super::*;
 use crate::transport::limits::DRAIN_MAX;
 
-/// Asks for the upgrade, takes the answer, and is heard.
-async fn take_over(server: &Running, stream: &mut TlsStream<TcpStream>) {
+/// Requests the upgrade, reads the response and checks that the server receives data.
+async fn upgrade(server: &Running, stream: &mut TlsStream<TcpStream>) {
     let request = "GET /upgrade HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\n\
                    Upgrade: x\r\n\r\n";
     stream.write_all(request.as_bytes()).await.unwrap();
@@ -15,22 +15,22 @@ async fn take_over(server: &Running, stream: &mut TlsStream<TcpStream>) {
 }
 
 #[tokio::test]
-async fn a_connection_that_was_taken_over_keeps_its_place() {
+async fn upgraded_connection_keeps_its_permit() {
     let made = make();
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), made.tls()).unwrap();
-    let places = listener.places.clone();
+    let limiter = listener.limiter.clone();
     let server = Running::run(listener);
     let mut first = made.connect(&server, "http/1.1").await;
-    take_over(&server, &mut first).await;
-    assert_eq!(places.taken(), 1);
+    upgrade(&server, &mut first).await;
+    assert_eq!(limiter.taken(), 1);
 }
 
 #[tokio::test]
-async fn a_connection_that_was_taken_over_ends_with_the_server() {
+async fn upgraded_connection_is_closed_at_shutdown() {
     let made = make();
     let server = Running::start(made.tls());
     let mut stream = made.connect(&server, "http/1.1").await;
-    take_over(&server, &mut stream).await;
+    upgrade(&server, &mut stream).await;
     tokio::time::pause();
     let start = tokio::time::Instant::now();
     server.shutdown.graceful.cancel();
