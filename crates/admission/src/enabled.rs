@@ -1,13 +1,12 @@
-//! `--enable-admission-plugins` and `--disable-admission-plugins`: which plugins look at writes.
+//! `--enable-admission-plugins` and `--disable-admission-plugins`.
 //!
-//! All names of kube-apiserver are known, also those of plugins that are not here: they are taken
-//! and do nothing.
+//! All of kube-apiserver's plugin names are accepted; unimplemented plugins do nothing.
 
 use std::collections::BTreeSet;
 
 use validation::text::go_quote;
 
-/// kube-apiserver's plugins, and whether they are on where no flag says otherwise.
+/// kube-apiserver's plugins, and whether each is enabled by default.
 const KNOWN: [(&str, bool); 37] = [
     ("AlwaysAdmit", false),
     ("AlwaysDeny", false),
@@ -48,7 +47,7 @@ const KNOWN: [(&str, bool); 37] = [
     ("ValidatingAdmissionWebhook", true),
 ];
 
-/// The plugins that are on.
+/// The enabled plugins.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AdmissionPlugins(BTreeSet<&'static str>);
 
@@ -59,11 +58,11 @@ impl Default for AdmissionPlugins {
 }
 
 impl AdmissionPlugins {
-    /// The usual ones with those `enabled` and without those `disabled`.
+    /// The default plugins, plus `enabled`, minus `disabled`.
     ///
     /// # Errors
     ///
-    /// Everything that is wrong, a line each, in kube-apiserver's words.
+    /// One line per error, with kube-apiserver's messages.
     pub fn parse(enabled: &[&str], disabled: &[&str]) -> Result<Self, Vec<String>> {
         let mut errors = Vec::new();
         let mut plugins = Self::default();
@@ -99,7 +98,7 @@ impl AdmissionPlugins {
         };
     }
 
-    /// Whether a plugin is on.
+    /// Whether a plugin is enabled.
     #[must_use]
     pub fn has(&self, name: &str) -> bool {
         self.0.contains(name)
@@ -118,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_and_contradicting_names_are_all_told() {
+    fn unknown_and_overlapping_names_are_all_reported() {
         let errors = AdmissionPlugins::parse(&["Foo", "Priority"], &["Priority", "Bar"]);
         assert_eq!(
             errors.unwrap_err(),

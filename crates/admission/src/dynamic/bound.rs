@@ -1,4 +1,4 @@
-//! Policies with their bindings: what those that refuse and those that change have in common.
+//! Policies with their bindings: shared by validating and mutating policies.
 
 mod params;
 
@@ -23,18 +23,18 @@ pub(super) struct Bound<P> {
     bindings: Vec<Binding>,
 }
 
-/// What a binding says.
+/// A policy binding.
 #[derive(Debug)]
 pub(super) struct Binding {
     pub(super) name: String,
-    /// What it leaves of what its policy is about; all of it if there is none.
+    /// `matchResources`, which narrows what the policy matches. `None` does not narrow it.
     criteria: Option<Criteria>,
     pub(super) params: Option<ParamRef>,
     /// `validationActions`
     pub(super) actions: Vec<String>,
 }
 
-/// All policies that are bound, in the order of their names.
+/// Compiles the policies that have a binding, sorted by name.
 pub(super) fn compile<P>(
     policies: &[Value],
     bindings: &[Value],
@@ -66,12 +66,11 @@ impl<P> Bound<P> {
         })
     }
 
-    /// The bindings that are about a request, and in which version of its resource; `None` if none
-    /// is.
+    /// The bindings that match a request, and the matched resource version; `None` if none does.
     ///
     /// # Errors
     ///
-    /// 404 if the namespace is gone whose labels are asked for.
+    /// 404 if a namespace selector needs a namespace that does not exist.
     pub(super) fn find(
         &self,
         request: &Request<'_>,
@@ -90,7 +89,7 @@ impl<P> Bound<P> {
     }
 }
 
-/// In which version of its resource a request is looked at, and for which bindings.
+/// The API version of the resource that matched, and the matching bindings.
 pub(super) type Found<'a> = (Arc<Resource>, Vec<&'a Binding>);
 
 impl Binding {

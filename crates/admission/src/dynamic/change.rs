@@ -1,4 +1,4 @@
-//! What becomes of an object that somebody changed in the version that they look at.
+//! Decodes a mutated object and converts it back to the request's version.
 
 use api::decode::Tree;
 use serde_json::Value;
@@ -7,20 +7,20 @@ use super::request::Request;
 use registry::objects::metadata;
 use registry::resources::Resource;
 
-/// The document as expressions and patches left it, read as an object of the kind if it is one, and
-/// what a strict reader has against it.
+/// Decodes a mutated document and returns it with its strict decoding errors. A subresource's own
+/// kind is returned as it is.
 pub(super) fn read(
     request: &Request<'_>,
     resource: &Resource,
     document: Value,
 ) -> Result<(Value, Vec<String>), String> {
-    match request.is_of_own_kind() {
+    match request.has_resource_kind() {
         true => decoded(resource, document),
         false => Ok((document, Vec::new())),
     }
 }
 
-/// The document as an object of the kind, with defaults, and what a strict reader has against it.
+/// Decodes and defaults a document; also returns its strict decoding errors.
 fn decoded(resource: &Resource, document: Value) -> Result<(Value, Vec<String>), String> {
     let decoded = resource.decode(Tree::from(document))?;
     let mut object = decoded.value;
@@ -31,21 +31,21 @@ fn decoded(resource: &Resource, document: Value) -> Result<(Value, Vec<String>),
     Ok((object, decoded.problems))
 }
 
-/// The object in the version of the request; `None` if nothing changed. `before` and `after` are of
-/// the version of `resource`.
-pub(super) async fn taken(
+/// The mutated object in the request's version; `None` if nothing changed. `before` and `after` are
+/// in the version of `resource`.
+pub(super) async fn to_request_version(
     request: &Request<'_>,
     resource: &Resource,
     object: &Value,
     before: &Value,
     mut after: Value,
 ) -> Result<Option<Value>, String> {
-    if !request.is_of_own_kind() {
+    if !request.has_resource_kind() {
         return Ok((after != *before).then_some(after));
     }
-    // managedFields are the server's.
-    let books = object["metadata"]["managedFields"].clone();
-    metadata::set(&mut after, "managedFields", books);
+    // Mutations cannot change managedFields.
+    let managed_fields = object["metadata"]["managedFields"].clone();
+    metadata::set(&mut after, "managedFields", managed_fields);
     let mut compared = after.clone();
     resource.drop_empty(&mut compared);
     if compared == *before {

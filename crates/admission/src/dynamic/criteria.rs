@@ -1,4 +1,4 @@
-//! Whom a webhook or policy is about: rules and selectors together.
+//! The match criteria of a webhook, policy or binding: rules and selectors.
 
 use std::sync::Arc;
 
@@ -10,31 +10,31 @@ use super::request::{Objects, Request};
 use super::rules::Rule;
 use registry::resources::Resource;
 
-/// What must match.
+/// The rules and selectors that a request must match.
 #[derive(Debug)]
 pub(crate) struct Criteria {
     rules: Vec<Rule>,
     excluded: Vec<Rule>,
-    /// Whether all is meant where there are no rules.
+    /// Whether an empty rule list matches everything.
     rules_optional: bool,
-    /// Whether rules match also what they would match in another version.
+    /// `matchPolicy: Equivalent`: rules also match through other versions of the resource.
     equivalent: bool,
     namespaces: Selector,
     objects: Selector,
 }
 
 impl Criteria {
-    /// Those of a webhook.
+    /// A webhook's criteria.
     pub(crate) fn of_webhook(webhook: &Value) -> Self {
         Self::of(webhook, "rules")
     }
 
-    /// Those of a policy.
+    /// A policy's `matchConstraints`.
     pub(crate) fn of_policy(matched: &Value) -> Self {
         Self::of(matched, "resourceRules")
     }
 
-    /// Those of a binding, which need not have rules of its own.
+    /// A binding's `matchResources`, in which rules are optional.
     pub(crate) fn of_binding(matched: &Value) -> Self {
         Self { rules_optional: true, ..Self::of(matched, "resourceRules") }
     }
@@ -50,11 +50,11 @@ impl Criteria {
         }
     }
 
-    /// Whether a request matches, and in which version of its resource.
+    /// The version of the resource in which a request matches, if any.
     ///
     /// # Errors
     ///
-    /// 404 if the namespace is gone whose labels are asked for.
+    /// 404 if the namespace selector needs a namespace that does not exist.
     pub(super) fn find(
         &self,
         request: &Request<'_>,
@@ -67,18 +67,18 @@ impl Criteria {
         Ok(None)
     }
 
-    /// The version in which a rule matches: that of the request, if there is a choice.
+    /// The version in which a rule matches, preferring the request's.
     fn rule(&self, request: &Request<'_>) -> Option<Arc<Resource>> {
-        if self.is_ruled(&self.excluded, request).is_some() {
+        if self.match_rules(&self.excluded, request).is_some() {
             return None;
         }
         if self.rules_optional && self.rules.is_empty() {
             return Some(Arc::clone(request.resource));
         }
-        self.is_ruled(&self.rules, request)
+        self.match_rules(&self.rules, request)
     }
 
-    fn is_ruled(&self, rules: &[Rule], request: &Request<'_>) -> Option<Arc<Resource>> {
+    fn match_rules(&self, rules: &[Rule], request: &Request<'_>) -> Option<Arc<Resource>> {
         let matches = |resource: &Resource| {
             let target = request.target(resource);
             rules.iter().any(|rule| rule.matches(&target))

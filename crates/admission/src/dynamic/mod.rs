@@ -1,24 +1,23 @@
-//! Dynamic admission: what objects of the API say about other writes. Webhooks that change or refuse
-//! them, and policies in CEL.
+//! Dynamic admission: mutating and validating webhooks, and CEL policies.
 //!
-//! Configurations are read when they change (`Compiled`), never while a request runs: a request
-//! takes the view that is in use and asks those whose rules match.
+//! Configurations are compiled when they change (`Compiled`), never during a request. A request
+//! takes the current snapshot and runs the webhooks and policies that match.
 
 mod bound;
+mod cel_inputs;
 mod change;
 mod criteria;
-mod hook;
 mod mutating_policies;
 mod mutating_webhooks;
 mod plugins;
+mod reinvocation;
 mod request;
 pub mod review;
-mod round;
 mod rules;
-mod seen;
 mod sender;
 mod validating_policies;
 mod validating_webhooks;
+mod webhook;
 
 use std::sync::Arc;
 
@@ -26,12 +25,12 @@ use arc_swap::ArcSwap;
 use registry::catalog::Served;
 use serde_json::Value;
 
-use self::hook::Hook;
 use self::mutating_policies::MutatingPolicies;
 pub(crate) use self::plugins::{
     MutatingPolicy, MutatingWebhook, ValidatingPolicy, ValidatingWebhook,
 };
 use self::validating_policies::Policies;
+use self::webhook::AdmissionWebhook;
 
 /// The API group of webhook configurations and policies.
 pub const GROUP: &str = "admissionregistration.k8s.io";
@@ -45,22 +44,18 @@ pub const PLURALS: [&str; 6] = [
     "mutatingadmissionpolicybindings",
 ];
 
-/// Everything that is asked, in its order.
+/// All webhooks and policies, in invocation order.
 #[derive(Debug, Default)]
 struct Compiled {
-    /// What may change objects.
-    mutating: Vec<Hook>,
-    /// What may refuse them.
-    validating: Vec<Hook>,
-    /// What refuses them without asking anybody.
+    mutating: Vec<AdmissionWebhook>,
+    validating: Vec<AdmissionWebhook>,
     policies: Policies,
-    /// What changes them without asking anybody.
     mutations: MutatingPolicies,
 }
 
-fn hooks(mut configurations: Vec<Value>) -> Vec<Hook> {
+fn webhooks(mut configurations: Vec<Value>) -> Vec<AdmissionWebhook> {
     configurations.sort_by_cached_key(|each| name(each).to_owned());
-    configurations.iter().flat_map(Hook::list).collect()
+    configurations.iter().flat_map(AdmissionWebhook::list).collect()
 }
 
 fn name(object: &Value) -> &str {
@@ -77,8 +72,8 @@ impl DynamicAdmission {
         let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
             PLURALS.map(|plural| served.objects(GROUP, plural, ""));
         self.0.store(Arc::new(Compiled {
-            mutating: hooks(mutating),
-            validating: hooks(validating),
+            mutating: webhooks(mutating),
+            validating: webhooks(validating),
             policies: Policies::compile(&policies, &bindings),
             mutations: MutatingPolicies::compile(&mutations, &mutation_bindings),
         }));

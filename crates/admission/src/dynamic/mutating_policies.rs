@@ -10,21 +10,21 @@ use serde_json::Value;
 
 use self::apply::ApplyError;
 use super::bound::{self, Bound, Params};
+use super::cel_inputs::CelInputs;
+use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
-use super::round::Round;
-use super::seen::Seen;
 use registry::admission::{Mutated, Operation};
 use registry::blocking;
 use registry::resources::Resource;
 
-/// All policies that are bound, in the order of their names.
+/// The policies that have a binding, sorted by name.
 #[derive(Debug, Default)]
 pub(crate) struct MutatingPolicies(Vec<Bound<Policy>>);
 
 #[derive(Debug)]
 struct Policy {
     mutations: Mutations,
-    /// Whether it wants to see what those after it changed.
+    /// Whether `reinvocationPolicy` is `IfNeeded`.
     reinvoked: bool,
 }
 
@@ -42,13 +42,13 @@ impl MutatingPolicies {
     }
 }
 
-/// A policy with a binding and parameters, by name: what is applied once.
+/// Identifies an invocation: the names of policy and binding, and the params' namespace and name.
 type Key = (String, String, Option<(String, String)>);
 
-/// The rounds of policies.
-pub(crate) type MutationRound = Round<Key>;
+/// The reinvocation state of policies.
+pub(crate) type PolicyReinvocation = Reinvocation<Key>;
 
-/// A policy that is to be applied.
+/// One application of a policy, for one binding and params object.
 struct Invocation<'p> {
     bound: &'p Bound<Policy>,
     binding: &'p str,
@@ -60,21 +60,21 @@ struct Invocation<'p> {
 /// Why a policy could not be applied.
 struct Failure {
     message: String,
-    /// None if what is wrong is how policy or binding are configured.
+    /// `None` if the policy or binding is misconfigured.
     reason: Option<Reason>,
 }
 
-/// Has policies change an object. Gives whether any of them was applied, whatever came of it.
+/// Applies the matching policies. Returns `Changed` if any mutation ran, even without effect.
 ///
 /// # Errors
 ///
-/// What went wrong with all of those that want requests to fail then.
+/// The failures of all policies whose `failurePolicy` is `Fail`.
 pub(crate) async fn apply_policies(
     policies: &MutatingPolicies,
     request: &Request<'_>,
     object: &mut Option<Value>,
     old: Option<&Value>,
-    round: &mut MutationRound,
+    round: &mut PolicyReinvocation,
 ) -> Result<Mutated, Status> {
     if request.is_exempt() || request.operation == Operation::Delete {
         return Ok(Mutated::Unchanged);
@@ -93,8 +93,8 @@ pub(crate) async fn apply_policies(
         }
     }
     if mutated == Mutated::Changed {
-        // Even if nothing came of it: kube-apiserver asks again whoever was asked.
-        round.require_others();
+        // kube-apiserver reinvokes even if the mutations had no effect.
+        round.reinvoke_previous();
     }
     round.leave(object.as_ref());
     match failures.is_empty() {
@@ -103,7 +103,7 @@ pub(crate) async fn apply_policies(
     }
 }
 
-/// What is to be applied, by the object as it is before anything is.
+/// The invocations that match the object before any policy mutates it.
 fn invocations<'p>(
     policies: &'p MutatingPolicies,
     request: &Request<'_>,
@@ -139,7 +139,7 @@ fn invocations<'p>(
                 binding: &binding.name,
                 resource: Arc::clone(&resource),
                 key: (bound.name.clone(), binding.name.clone(), params.as_ref().map(identity)),
-                params: params.map(|params| untold(params, is_built_in)),
+                params: params.map(|params| without_type_meta(params, is_built_in)),
             }));
         }
     }
@@ -147,14 +147,14 @@ fn invocations<'p>(
 }
 
 fn identity(params: &Value) -> (String, String) {
-    let text = |member: &str| params["metadata"][member].as_str().unwrap_or_default().to_owned();
+    let text = |field: &str| params["metadata"][field].as_str().unwrap_or_default().to_owned();
     (text("namespace"), text("name"))
 }
 
-/// Parameters of built-in kinds do not say here of which kind they are.
-fn untold(mut params: Value, is_built_in: bool) -> Value {
-    if let (true, Value::Object(members)) = (is_built_in, &mut params) {
-        members.retain(|name, _| name != "apiVersion" && name != "kind");
+/// Removes `apiVersion` and `kind` from params of built-in kinds.
+fn without_type_meta(mut params: Value, is_built_in: bool) -> Value {
+    if let (true, Value::Object(fields)) = (is_built_in, &mut params) {
+        fields.retain(|name, _| name != "apiVersion" && name != "kind");
     }
     params
 }
@@ -162,13 +162,13 @@ fn untold(mut params: Value, is_built_in: bool) -> Value {
 impl Bound<Policy> {
     fn misconfigured(&self, binding: Option<&str>, message: &str) -> Option<Failure> {
         let message = match binding {
-            Some(binding) => self.refusal(binding, message),
+            Some(binding) => self.denial_message(binding, message),
             None => format!("policy {:?} denied request: {message}", self.name),
         };
         self.policy.mutations.fails().then_some(Failure { message, reason: None })
     }
 
-    fn refusal(&self, binding: &str, message: &str) -> String {
+    fn denial_message(&self, binding: &str, message: &str) -> String {
         format!("policy '{}' with binding '{binding}' denied request: {message}", self.name)
     }
 }
@@ -179,18 +179,18 @@ impl Invocation<'_> {
         request: &Request<'_>,
         object: &mut Option<Value>,
         old: Option<&Value>,
-        round: &mut MutationRound,
+        round: &mut PolicyReinvocation,
         failures: &mut Vec<Failure>,
     ) -> Result<Mutated, Status> {
         let mutations = &self.bound.policy.mutations;
         let mut fail = |why: &str| {
-            let message = self.bound.refusal(self.binding, why);
+            let message = self.bound.denial_message(self.binding, why);
             let failure = Failure { message, reason: Some(Reason::Invalid) };
             failures.extend(mutations.fails().then_some(failure));
         };
         let objects = Objects { object: object.as_ref(), old };
-        let mut seen = Seen::of(request, &self.resource, objects).await?;
-        match blocking::evaluate(|| mutations.concerns(&self.subject(&seen)?)).await {
+        let mut inputs = CelInputs::of(request, &self.resource, objects).await?;
+        match blocking::evaluate(|| mutations.concerns(&self.subject(&inputs)?)).await {
             Ok(true) => {}
             Ok(false) => return Ok(Mutated::Unchanged),
             Err(why) => {
@@ -207,10 +207,10 @@ impl Invocation<'_> {
             let Some(current) = object.as_ref() else { break };
             if std::mem::take(&mut is_stale) {
                 let objects = Objects { object: Some(current), old };
-                seen = Seen::of(request, &self.resource, objects).await?;
+                inputs = CelInputs::of(request, &self.resource, objects).await?;
             }
             let change =
-                blocking::evaluate(|| mutations.change(index, &self.subject(&seen)?)).await;
+                blocking::evaluate(|| mutations.change(index, &self.subject(&inputs)?)).await;
             let changed = match change {
                 Ok(change) => apply::changed(request, &self.resource, current, change).await,
                 Err(why) => Err(ApplyError::Policy(why)),
@@ -228,7 +228,7 @@ impl Invocation<'_> {
             }
         }
         if *object != before {
-            round.require_others();
+            round.reinvoke_previous();
         }
         if self.bound.policy.reinvoked {
             round.note(self.key);
@@ -236,16 +236,16 @@ impl Invocation<'_> {
         Ok(applied)
     }
 
-    fn subject<'s>(&'s self, seen: &'s Seen<'_>) -> Result<Subject<'s>, String> {
-        let subject = seen.subject()?;
+    fn subject<'s>(&'s self, inputs: &'s CelInputs<'_>) -> Result<Subject<'s>, String> {
+        let subject = inputs.subject()?;
         subject.with_params(self.params.as_ref()).map_err(|error| error.to_string())
     }
 }
 
-/// The answer to a request that cannot be changed as it should be.
+/// The Status for a request whose mutations failed.
 fn denied(failures: Vec<Failure>, request: &Request<'_>, object: Option<&Value>) -> Status {
     let resource = request.resource.group_resource();
-    let mut status = Status::forbidden(resource, request.shown_name(object), "");
+    let mut status = Status::forbidden(resource, request.display_name(object), "");
     if let Some(first) = failures.first() {
         status.message = first.message.clone();
         status.reason = first.reason.or(status.reason);
@@ -263,10 +263,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parameters_of_built_in_kinds_do_not_say_their_kind() {
+    fn built_in_params_have_no_type_meta() {
         let params = |version: &str| json!({ "apiVersion": version, "kind": "K", "data": {} });
-        assert_eq!(untold(params("v1"), true), json!({ "data": {} }));
-        assert_eq!(untold(params("apps/v1"), true), json!({ "data": {} }));
-        assert_eq!(untold(params("example.com/v1"), false)["kind"], "K");
+        assert_eq!(without_type_meta(params("v1"), true), json!({ "data": {} }));
+        assert_eq!(without_type_meta(params("apps/v1"), true), json!({ "data": {} }));
+        assert_eq!(without_type_meta(params("example.com/v1"), false)["kind"], "K");
     }
 }

@@ -1,58 +1,58 @@
-//! Webhooks that change objects, one after the other.
+//! Mutating webhooks, called in sequence.
 
 use api::status::Status;
 use registry::admission::Mutated;
 use serde_json::{Value, json};
 
 use super::change;
-use super::hook::Hook;
+use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
-use super::round::Round;
+use super::webhook::AdmissionWebhook;
 use codec::json as text;
 use registry::resources::Resource;
 
-/// The rounds of webhooks, which are told apart by their places.
-pub(crate) type HookRound = Round<usize>;
+/// The reinvocation state of webhooks, keyed by index.
+pub(crate) type WebhookReinvocation = Reinvocation<usize>;
 
-/// Has webhooks change an object.
+/// Calls the matching webhooks and applies their patches.
 ///
 /// # Errors
 ///
-/// The first refusal or failure.
+/// The first rejection or failure.
 pub(crate) async fn mutate(
-    hooks: &[Hook],
+    webhooks: &[AdmissionWebhook],
     request: &Request<'_>,
     object: &mut Option<Value>,
     old: Option<&Value>,
-    round: &mut HookRound,
+    round: &mut WebhookReinvocation,
 ) -> Result<Mutated, Status> {
     let mut mutated = Mutated::Unchanged;
     if request.is_exempt() {
         return Ok(mutated);
     }
-    for (index, hook) in hooks.iter().enumerate() {
+    for (index, webhook) in webhooks.iter().enumerate() {
         if !round.is_due(&index) {
             continue;
         }
         let objects = Objects { object: object.as_ref(), old };
-        let Some(resource) = hook.concerns(request, objects).await? else { continue };
-        let answer = hook.ask(request, &resource, objects, true).await?;
-        let place = format!("round_{}_index_{index}", u8::from(round.is_second()));
-        if answer.is_none() {
-            let key = format!("failed-open.mutation.webhook.admission.k8s.io/{place}");
-            request.annotate(key, hook.name.clone());
+        let Some(resource) = webhook.matches(request, objects).await? else { continue };
+        let response = webhook.invoke(request, &resource, objects, true).await?;
+        let suffix = format!("round_{}_index_{index}", u8::from(round.is_second()));
+        if response.is_none() {
+            let key = format!("failed-open.mutation.webhook.admission.k8s.io/{suffix}");
+            request.annotate(key, webhook.name.clone());
         }
         let mut changed = None;
-        if let Some(patch) = answer.and_then(|answer| answer.patch) {
-            changed = patched(hook, request, &resource, object.as_ref(), &patch).await?;
+        if let Some(patch) = response.and_then(|response| response.patch) {
+            changed = patched(webhook, request, &resource, object.as_ref(), &patch).await?;
         }
-        note(hook, request, &place, changed.is_some());
+        note(webhook, request, &suffix, changed.is_some());
         if changed.is_some() {
             *object = changed;
             mutated = Mutated::Changed;
-            round.require_others();
+            round.reinvoke_previous();
         }
-        if hook.reinvoked {
+        if webhook.reinvoked {
             round.note(index);
         }
     }
@@ -60,17 +60,17 @@ pub(crate) async fn mutate(
     Ok(mutated)
 }
 
-/// Notes in the audit log who was asked, and whether they changed something.
-fn note(hook: &Hook, request: &Request<'_>, place: &str, mutated: bool) {
-    let asked = json!({ "configuration": hook.configuration, "webhook": hook.name,
+/// Adds an audit annotation: which webhook was called, and whether it mutated the object.
+fn note(webhook: &AdmissionWebhook, request: &Request<'_>, suffix: &str, mutated: bool) {
+    let annotation = json!({ "configuration": webhook.configuration, "webhook": webhook.name,
         "mutated": mutated });
-    let text = String::from_utf8_lossy(&text::to_vec(&asked)).into_owned();
-    request.annotate(format!("mutation.webhook.admission.k8s.io/{place}"), text);
+    let text = String::from_utf8_lossy(&text::to_vec(&annotation)).into_owned();
+    request.annotate(format!("mutation.webhook.admission.k8s.io/{suffix}"), text);
 }
 
-/// What a patch makes of an object; `None` if it changes nothing.
+/// The patched object; `None` if it is unchanged.
 async fn patched(
-    hook: &Hook,
+    webhook: &AdmissionWebhook,
     request: &Request<'_>,
     resource: &Resource,
     object: Option<&Value>,
@@ -81,10 +81,10 @@ async fn patched(
     if operations.is_empty() {
         return Ok(None);
     }
-    let Some(object) = object else { return Err(hook.nothing_to_change()) };
+    let Some(object) = object else { return Err(webhook.no_object_error()) };
     let before = request.converted(object, request.resource, resource).await.map_err(failed)?;
     let after = patch::json_patch(before.clone(), api::decode::Tree::List(operations));
     let after = after.map_err(|error| failed(error.to_string()))?.value;
     let (after, _) = change::read(request, resource, after).map_err(failed)?;
-    change::taken(request, resource, object, &before, after).await.map_err(failed)
+    change::to_request_version(request, resource, object, &before, after).await.map_err(failed)
 }

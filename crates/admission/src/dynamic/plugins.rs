@@ -5,8 +5,8 @@ use std::sync::Arc;
 use registry::admission::{Admitting, Attributes, Mutated, Pass, Phase, Plugin};
 use serde_json::Value;
 
+use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request, sender};
-use super::round::Round;
 use super::{
     Compiled, DynamicAdmission, mutating_policies, mutating_webhooks, validating_policies,
     validating_webhooks,
@@ -21,7 +21,7 @@ pub(crate) struct ValidatingWebhook(pub(crate) DynamicAdmission);
 /// position, so both passes must use the same configuration.
 struct Progress<K> {
     compiled: Arc<Compiled>,
-    round: Round<K>,
+    round: Reinvocation<K>,
 }
 
 impl DynamicAdmission {
@@ -35,7 +35,9 @@ impl DynamicAdmission {
                 progress.round.next(object);
                 progress
             }
-            None => Box::new(Progress { compiled: self.0.load_full(), round: Round::default() }),
+            None => {
+                Box::new(Progress { compiled: self.0.load_full(), round: Reinvocation::default() })
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! A request, as webhooks and policies are asked about it.
+//! The admission request that webhooks and policies see.
 
 use std::sync::Arc;
 
@@ -21,27 +21,27 @@ const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: 
 /// A request without its objects.
 pub(crate) struct Request<'a> {
     pub(crate) catalog: &'a Catalog,
-    /// What is addressed, in the version of the request.
+    /// The resource, in the request's version.
     pub(crate) resource: &'a Arc<Resource>,
-    /// Empty for objects themselves.
+    /// Empty for the main resource.
     pub(crate) subresource: &'a str,
-    /// What the object is; of subresources it can be another kind than the resource's.
+    /// The object's kind; for a subresource it can differ from the resource's.
     pub(crate) kind: GroupVersionKind,
     pub(crate) operation: Operation,
-    /// Empty for what belongs to the whole cluster.
+    /// Empty for cluster-scoped resources.
     pub(crate) namespace: &'a str,
-    /// Empty as long as it is to be generated.
+    /// Empty until the name is generated.
     pub(crate) name: &'a str,
-    /// Who asks.
+    /// The requesting user.
     pub(crate) sender: Sender<'a>,
     pub(crate) dry_run: bool,
-    /// Who is warned.
+    /// Receives warnings and audit annotations.
     pub(crate) record: Option<&'a dyn Recorder>,
     /// The options, such as a `CreateOptions`.
     pub(crate) options: Value,
 }
 
-/// The object as it is to be, none if it is deleted; and as it is stored, none if it is new.
+/// The new object (`None` on delete) and the stored one (`None` on create).
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Objects<'a> {
     pub(crate) object: Option<&'a Value>,
@@ -80,7 +80,7 @@ pub(super) fn sender<'a>(attributes: &Attributes<'a>) -> Option<&'a User> {
 }
 
 impl Request<'_> {
-    /// The request as rules see it, were it made for `resource`.
+    /// The attributes that rules match, as if the request were for `resource`.
     pub(super) fn target<'t>(&'t self, resource: &'t Resource) -> Target<'t> {
         Target {
             operation: self.operation.name(),
@@ -93,20 +93,20 @@ impl Request<'_> {
         }
     }
 
-    /// The namespace; that of a namespace is itself.
+    /// The request's namespace; for a Namespace, its own name.
     fn namespace_name(&self) -> &str {
         let kind = &self.resource.kind;
         let is_namespace = kind.group.is_empty() && kind.kind == "Namespace";
         if is_namespace { self.name } else { self.namespace }
     }
 
-    /// Whether the object is of the resource's kind, and not of one of the subresource's own.
-    pub(super) fn is_of_own_kind(&self) -> bool {
+    /// Whether the object has the resource's kind, unlike a Scale, for example.
+    pub(super) fn has_resource_kind(&self) -> bool {
         self.kind == self.resource.kind
     }
 
-    /// Whether webhooks and policies must leave it alone: nobody could take away one that refuses
-    /// that it is taken away.
+    /// Whether the request bypasses webhooks and policies. Their own configuration does, or one
+    /// could block its own deletion.
     pub(super) fn is_exempt(&self) -> bool {
         const KINDS: [&str; 6] = [
             "ValidatingWebhookConfiguration",
@@ -120,7 +120,7 @@ impl Request<'_> {
         kind.group == "admissionregistration.k8s.io" && KINDS.contains(&kind.kind.as_str())
     }
 
-    /// The namespace that selectors look at; `None` where there is none.
+    /// The Namespace that `namespaceSelector` is matched against; `None` if there is none.
     pub(super) fn namespace_of(&self, objects: Objects<'_>) -> Result<Option<Value>, Status> {
         let name = self.namespace_name();
         let is_namespace = self.target(self.resource).is_namespace() && self.subresource.is_empty();
@@ -135,49 +135,49 @@ impl Request<'_> {
         Ok(Some(entry.object.value(&store.resource)))
     }
 
-    /// The namespace that the object is in, for expressions.
-    pub(super) fn surrounding_namespace(&self, objects: Objects<'_>) -> Option<Value> {
+    /// The CEL variable `namespaceObject`.
+    pub(super) fn namespace_object(&self, objects: Objects<'_>) -> Option<Value> {
         if self.target(self.resource).is_namespace() {
             return None;
         }
         self.namespace_of(objects).ok().flatten()
     }
 
-    /// The members of a review's request that tell of the request, had it been made for `resource`.
+    /// The `AdmissionRequest` fields besides the uid and objects, for the version of `resource`.
     pub(super) fn described(&self, resource: &Resource) -> Map<String, Value> {
-        let own = self.is_of_own_kind();
-        let mut members = Map::new();
+        let own = self.has_resource_kind();
+        let mut fields = Map::new();
         let sent = if own { &resource.kind } else { &self.kind };
-        members.insert("kind".to_owned(), kind_json(sent));
-        members.insert("resource".to_owned(), resource_json(resource));
-        members.insert("requestKind".to_owned(), kind_json(&self.kind));
-        members.insert("requestResource".to_owned(), resource_json(self.resource));
+        fields.insert("kind".to_owned(), kind_json(sent));
+        fields.insert("resource".to_owned(), resource_json(resource));
+        fields.insert("requestKind".to_owned(), kind_json(&self.kind));
+        fields.insert("requestResource".to_owned(), resource_json(self.resource));
         let namespace = self.namespace_name();
-        for (member, text) in [
+        for (field, text) in [
             ("subResource", self.subresource),
             ("requestSubResource", self.subresource),
             ("name", self.name),
             ("namespace", namespace),
         ] {
             if !text.is_empty() {
-                members.insert(member.to_owned(), json!(text));
+                fields.insert(field.to_owned(), json!(text));
             }
         }
-        members.insert("operation".to_owned(), json!(self.operation.name()));
-        members.insert("userInfo".to_owned(), self.sender.user.info());
-        members.insert("dryRun".to_owned(), json!(self.dry_run));
-        members.insert("options".to_owned(), self.options.clone());
-        members
+        fields.insert("operation".to_owned(), json!(self.operation.name()));
+        fields.insert("userInfo".to_owned(), self.sender.user.info());
+        fields.insert("dryRun".to_owned(), json!(self.dry_run));
+        fields.insert("options".to_owned(), self.options.clone());
+        fields
     }
 
-    /// An object of the version of `from` as `to` has it, written as clients get it.
+    /// Converts an object from version `from` to `to`, in the form that clients get.
     pub(super) async fn converted(
         &self,
         object: &Value,
         from: &Resource,
         to: &Resource,
     ) -> Result<Value, String> {
-        if !self.is_of_own_kind() {
+        if !self.has_resource_kind() {
             return Ok(object.clone());
         }
         let mut object = object.clone();
@@ -195,8 +195,8 @@ impl Request<'_> {
         Ok(object)
     }
 
-    /// What the request is about, for expressions that ask who may do it.
-    pub(super) fn addressed(&self) -> ResourceAccess {
+    /// The target of the CEL variable `authorizer.requestResource`.
+    pub(super) fn request_resource(&self) -> ResourceAccess {
         ResourceAccess {
             group: self.resource.kind.group.clone(),
             resource: self.resource.described.plural.clone(),
@@ -209,16 +209,16 @@ impl Request<'_> {
 
     /// Adds an annotation to the request's audit events.
     pub(super) fn annotate(&self, key: String, value: String) {
-        // What is no key of an annotation is not taken.
+        // Invalid annotation keys are dropped.
         let is_key = key.contains('/') && qualified_name(&key).is_empty();
         if let Some(record) = self.record.filter(|_| is_key) {
             record.annotate(key, value);
         }
     }
 
-    /// What an object is called of which the name may not be known yet.
-    pub(super) fn shown_name<'s>(&'s self, object: Option<&'s Value>) -> &'s str {
-        let of = |member| object.map_or("", |object| metadata::text(object, member));
+    /// The object's name for error messages, falling back to `generateName`.
+    pub(super) fn display_name<'s>(&'s self, object: Option<&'s Value>) -> &'s str {
+        let of = |field| object.map_or("", |object| metadata::text(object, field));
         let names = [self.name, of("name"), of("generateName")];
         names.into_iter().find(|name| !name.is_empty()).unwrap_or("Unknown!")
     }
@@ -239,7 +239,7 @@ fn resource_json(resource: &Resource) -> Value {
     json!({ "group": kind.group, "version": kind.version, "resource": resource.described.plural })
 }
 
-/// The options of a request, as reviews show them.
+/// The `options` field of an `AdmissionRequest`.
 fn options(kind: &str, manager: Option<&str>, dry_run: bool) -> Value {
     let mut options = json!({ "kind": kind, "apiVersion": "meta.k8s.io/v1" });
     if let Some(manager) = manager {
@@ -252,22 +252,22 @@ fn options(kind: &str, manager: Option<&str>, dry_run: bool) -> Value {
 }
 
 /// The options of a deletion as webhooks and policies see them.
-fn delete_options(asked: &DeleteOptions) -> Value {
-    let propagation = asked.propagation.filter(|_| asked.orphans_asked.is_none());
-    let mut shown = options("DeleteOptions", None, asked.dry_run);
-    for (member, value) in [("uid", &asked.uid), ("resourceVersion", &asked.resource_version)] {
+fn delete_options(delete: &DeleteOptions) -> Value {
+    let propagation = delete.propagation.filter(|_| delete.orphans_asked.is_none());
+    let mut json = options("DeleteOptions", None, delete.dry_run);
+    for (field, value) in [("uid", &delete.uid), ("resourceVersion", &delete.resource_version)] {
         if let Some(value) = value {
-            shown["preconditions"][member] = json!(value);
+            json["preconditions"][field] = json!(value);
         }
     }
-    for (member, value) in [
-        ("gracePeriodSeconds", json!(asked.grace_period_seconds)),
-        ("orphanDependents", json!(asked.orphans_asked)),
+    for (field, value) in [
+        ("gracePeriodSeconds", json!(delete.grace_period_seconds)),
+        ("orphanDependents", json!(delete.orphans_asked)),
         ("propagationPolicy", json!(propagation)),
     ] {
         if !value.is_null() {
-            shown[member] = value;
+            json[field] = value;
         }
     }
-    shown
+    json
 }

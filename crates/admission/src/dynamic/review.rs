@@ -1,11 +1,11 @@
-//! What a webhook is sent, and what its answer means.
+//! `AdmissionReview`: builds requests and parses responses.
 
 pub(super) mod fields;
 
 use api::status::Status;
 use serde_json::{Map, Value, json};
 
-/// A version of `AdmissionReview`. Both look alike; the newer one is stricter about answers.
+/// A version of `AdmissionReview`. Both have the same fields; v1 checks responses more strictly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Version {
     /// `admission.k8s.io/v1`
@@ -15,7 +15,7 @@ pub enum Version {
 }
 
 impl Version {
-    /// The first of a list that is known.
+    /// The first supported version in `admissionReviewVersions`.
     pub(super) fn first_known(list: &Value) -> Option<Self> {
         let mut list = list.as_array().into_iter().flatten();
         list.find_map(|version| match version.as_str()? {
@@ -33,40 +33,40 @@ impl Version {
     }
 }
 
-/// The document that is sent.
+/// The `AdmissionReview` to send.
 pub(super) fn document(version: Version, uid: &str, mut request: Map<String, Value>) -> Value {
     request.insert("uid".to_owned(), json!(uid));
     json!({ "kind": "AdmissionReview", "apiVersion": version.api_version(), "request": request })
 }
 
-/// What a webhook said.
+/// A webhook's `AdmissionResponse`.
 #[derive(Debug, PartialEq)]
 pub struct Answer {
-    /// Whether it agrees.
+    /// Whether the request is admitted.
     pub allowed: bool,
     /// A JSON patch, in JSON.
     pub patch: Option<Vec<u8>>,
-    /// For the client.
+    /// Warnings for the client.
     pub warnings: Vec<String>,
-    /// For the audit log, by keys of the webhook's own.
+    /// Audit annotations; the keys lack the webhook's name as a prefix.
     pub annotations: Vec<(String, String)>,
-    /// The Status with which it refused.
+    /// The Status of a rejection.
     pub result: Value,
 }
 
-/// Reads an answer, in the way kube-apiserver does.
+/// Parses and validates a response as kube-apiserver does.
 ///
 /// # Errors
 ///
-/// What is wrong with it.
+/// Why the response is invalid.
 pub fn read(
     mut review: Value,
     version: Version,
     uid: &str,
     mutating: bool,
 ) -> Result<Answer, String> {
-    let said = |member: &str| review[member].as_str().unwrap_or_default().to_owned();
-    let (api_version, kind) = (said("apiVersion"), said("kind"));
+    let text = |field: &str| review[field].as_str().unwrap_or_default().to_owned();
+    let (api_version, kind) = (text("apiVersion"), text("kind"));
     let mut response = review.get_mut("response").map(Value::take).unwrap_or_default();
     if !response.is_object() {
         return Err("webhook response was absent".to_owned());
@@ -119,8 +119,8 @@ pub fn read(
 }
 
 /// Whether the patch of an allowing response can be read. If not, the call counts as failed.
-pub(super) fn check_patch(answer: &Answer, patch_type: Option<&str>) -> Result<(), String> {
-    let Some(patch) = answer.patch.as_ref().filter(|_| answer.allowed) else { return Ok(()) };
+pub(super) fn check_patch(parsed: &Answer, patch_type: Option<&str>) -> Result<(), String> {
+    let Some(patch) = parsed.patch.as_ref().filter(|_| parsed.allowed) else { return Ok(()) };
     let operations = fields::operations(patch)
         .map_err(|why| format!("received undecodable patch in webhook response: {why}"))?;
     match patch_type {
@@ -131,10 +131,10 @@ pub(super) fn check_patch(answer: &Answer, patch_type: Option<&str>) -> Result<(
     }
 }
 
-/// The Status of a refusal: the webhook's own, made to be one.
+/// The Status of a rejection: the webhook's own, forced to be a failure.
 #[must_use]
 pub fn refusal(webhook: &str, result: &Value) -> Status {
-    let text = |member: &str| result[member].as_str().unwrap_or_default();
+    let text = |field: &str| result[field].as_str().unwrap_or_default();
     let code = result["code"].as_u64().and_then(|code| u16::try_from(code).ok());
     let code = code.filter(|code| (400..1000).contains(code)).unwrap_or(400);
     let denied = format!("admission webhook {webhook:?} denied the request");
@@ -165,18 +165,18 @@ mod tests {
     }
 
     #[test]
-    fn answers_say_what_is_allowed_and_changed() {
+    fn response_carries_allowed_patch_and_warnings() {
         let response = json!({ "uid": "u", "allowed": true, "patchType": "JSONPatch",
             "patch": STANDARD.encode("[]"), "warnings": ["careful"] });
-        let answer = read(review(&response), Version::V1, "u", true).unwrap();
-        assert_eq!(answer.patch.as_deref(), Some(b"[]".as_slice()));
-        assert!(answer.allowed && answer.warnings == ["careful"]);
-        let answer = read(review(&json!({ "uid": "u" })), Version::V1, "u", true).unwrap();
-        assert!(!answer.allowed && answer.patch.is_none());
+        let parsed = read(review(&response), Version::V1, "u", true).unwrap();
+        assert_eq!(parsed.patch.as_deref(), Some(b"[]".as_slice()));
+        assert!(parsed.allowed && parsed.warnings == ["careful"]);
+        let parsed = read(review(&json!({ "uid": "u" })), Version::V1, "u", true).unwrap();
+        assert!(!parsed.allowed && parsed.patch.is_none());
     }
 
     #[test]
-    fn answers_must_be_answers_to_the_question() {
+    fn invalid_v1_responses_are_rejected() {
         assert_eq!(why(&Value::Null, true), "webhook response was absent");
         let no_object = read(json!("1"), Version::V1, "u", true).unwrap_err();
         assert_eq!(no_object, "webhook response was absent");
@@ -217,14 +217,14 @@ mod tests {
     }
 
     #[test]
-    fn older_answers_need_no_uid_and_no_type_of_patch() {
+    fn v1beta1_responses_need_no_uid_or_patch_type() {
         let response = json!({ "response": { "allowed": true, "patch": STANDARD.encode("[]") } });
-        let answer = read(response, Version::V1Beta1, "u", true).unwrap();
-        assert!(answer.allowed && answer.patch.is_some());
+        let parsed = read(response, Version::V1Beta1, "u", true).unwrap();
+        assert!(parsed.allowed && parsed.patch.is_some());
     }
 
     #[test]
-    fn refusals_are_failures_whatever_the_webhook_says() {
+    fn rejections_always_have_an_error_code() {
         for (result, code, message) in [
             (Value::Null, 400, "admission webhook \"w\" denied the request without explanation"),
             (
@@ -263,7 +263,7 @@ mod tests {
     }
 
     #[test]
-    fn what_go_cannot_decode_is_a_failed_call() {
+    fn undecodable_response_fails_the_call() {
         let field = "into Go struct field AdmissionResponse.response";
         for (response, expected) in [
             (json!({ "allowed": "true" }), format!("string {field}.allowed of type bool")),
@@ -292,12 +292,12 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_of_the_webhooks_own_reaches_the_client() {
+    fn custom_reason_reaches_the_client() {
         assert_eq!(json!(refusal("w", &json!({ "reason": "Because" })))["reason"], "Because");
     }
 
     #[test]
-    fn a_refusal_keeps_its_causes() {
+    fn rejection_keeps_its_causes() {
         let details = json!({ "name": "a", "causes": [{ "field": "spec.size" }] });
         let status = refusal("hook", &json!({ "code": 422, "details": details }));
         assert_eq!(json!(status.details), details);

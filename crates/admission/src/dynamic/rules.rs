@@ -1,9 +1,8 @@
-//! Which requests webhooks and policies are asked about: operations, groups, versions, resources and
-//! scope.
+//! The rules of webhooks and policies: operations, groups, versions, resources and scope.
 
 use serde_json::Value;
 
-/// What a request is about, as rules see it.
+/// The request attributes that rules match.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Target<'a> {
     /// `CREATE`, `UPDATE`, `DELETE` or `CONNECT`
@@ -12,19 +11,19 @@ pub(crate) struct Target<'a> {
     pub(crate) version: &'a str,
     /// The plural.
     pub(crate) resource: &'a str,
-    /// Empty for objects themselves.
+    /// Empty for the main resource.
     pub(crate) subresource: &'a str,
-    /// Empty for what belongs to the whole cluster; a namespace's own is its name.
+    /// Empty for cluster-scoped resources; for a Namespace, its own name.
     pub(crate) namespace: &'a str,
     pub(crate) name: &'a str,
 }
 
 impl Target<'_> {
-    fn is_of_cluster(&self) -> bool {
+    fn is_cluster_scoped(&self) -> bool {
         self.namespace.is_empty() || self.is_namespace()
     }
 
-    /// Whether it is about a namespace itself.
+    /// Whether the resource is `namespaces`.
     pub(crate) fn is_namespace(&self) -> bool {
         self.group.is_empty() && self.resource == "namespaces"
     }
@@ -57,8 +56,8 @@ impl Rule {
     }
 
     fn of(rule: &Value) -> Self {
-        let texts = |member: &str| -> Vec<String> {
-            let list = rule[member].as_array().into_iter().flatten();
+        let texts = |field: &str| -> Vec<String> {
+            let list = rule[field].as_array().into_iter().flatten();
             list.filter_map(Value::as_str).map(str::to_owned).collect()
         };
         let split = |text: String| match text.split_once('/') {
@@ -79,7 +78,7 @@ impl Rule {
         }
     }
 
-    /// Whether a request is one of those that are meant.
+    /// Whether the rule matches a request.
     pub(crate) fn matches(&self, target: &Target<'_>) -> bool {
         let names = |list: &[String], wanted: &str| list.iter().any(|each| is(each, wanted));
         names(&self.operations, target.operation)
@@ -91,8 +90,8 @@ impl Rule {
             && (self.names.is_empty() || self.names.iter().any(|name| name == target.name))
             && match self.scope {
                 Scope::All => true,
-                Scope::Cluster => target.is_of_cluster(),
-                Scope::Namespaced => !target.is_of_cluster(),
+                Scope::Cluster => target.is_cluster_scoped(),
+                Scope::Namespaced => !target.is_cluster_scoped(),
             }
     }
 }
@@ -118,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn resources_and_subresources_are_named_or_all_of_them() {
+    fn resources_and_subresources_match_by_name_or_wildcard() {
         for (pattern, whole, status, other) in [
             ("pods", true, false, false),
             ("pods/status", false, true, false),
@@ -137,7 +136,7 @@ mod tests {
     #[test]
     fn every_part_of_a_rule_must_match() {
         let pod = target("pods", "", "ns");
-        for (member, value, expected) in [
+        for (field, value, expected) in [
             ("operations", json!(["*"]), true),
             ("operations", json!(["UPDATE", "DELETE"]), false),
             ("apiGroups", json!(["*"]), true),
@@ -148,13 +147,13 @@ mod tests {
             ("resourceNames", json!(["b"]), false),
         ] {
             let mut rule = rule(&["pods"]);
-            rule[member] = value;
+            rule[field] = value;
             assert_eq!(Rule::of(&rule).matches(&pod), expected, "{rule}");
         }
     }
 
     #[test]
-    fn namespaces_belong_to_the_cluster() {
+    fn namespaces_are_cluster_scoped() {
         for (scope, pod, node, namespace) in [
             ("*", true, true, true),
             ("Namespaced", true, false, false),

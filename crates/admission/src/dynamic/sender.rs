@@ -1,11 +1,11 @@
-//! What the sender of a request may do, for expressions that ask.
+//! Backs the CEL variable `authorizer`.
 
 use auth::User;
 use auth::authorize::{Attributes, Authorizer, ResourceTarget, Target};
 use auth::user::ServiceAccountName;
 use expressions::admission::{Access, Authority, Principal, Verdict};
 
-/// The sender, and who knows what they may do.
+/// The requesting user and the authorizer.
 #[derive(Clone, Copy)]
 pub(crate) struct Sender<'a> {
     pub(crate) user: &'a User,
@@ -27,7 +27,7 @@ impl Authority for Sender<'_> {
                 label_selector: &resource.label_selector,
             }),
         };
-        let answer = match who {
+        let decision = match who {
             Principal::Sender => {
                 self.authorizer.authorize(&Attributes { user: self.user, verb, target })
             }
@@ -37,6 +37,10 @@ impl Authority for Sender<'_> {
                 self.authorizer.authorize(&Attributes { user: &user, verb, target })
             }
         };
-        Verdict { allowed: answer.is_allowed(), reason: answer.reason.into_owned(), error: None }
+        Verdict {
+            allowed: decision.is_allowed(),
+            reason: decision.reason.into_owned(),
+            error: None,
+        }
     }
 }

@@ -6,13 +6,13 @@ use api::status::{Cause, Reason, Status};
 use expressions::admission::{Decision, Outcome, Policy, Subject};
 use serde_json::Value;
 
-use self::audit::{Failure, Notes};
+use self::audit::{AuditAnnotations, Failure};
 use super::bound::{self, Binding, Bound, Params};
+use super::cel_inputs::CelInputs;
 use super::request::{Objects, Request};
-use super::seen::Seen;
 use registry::blocking;
 
-/// All policies that are bound, in the order of their names.
+/// The policies that have a binding, sorted by name.
 #[derive(Debug, Default)]
 pub(crate) struct Policies(Vec<Bound<Policy>>);
 
@@ -26,28 +26,28 @@ impl Policies {
     }
 }
 
-/// A refusal and whose it is.
+/// A denial, with its policy and binding.
 struct Denial<'p> {
     policy: &'p str,
     binding: Option<&'p str>,
     message: String,
-    /// Empty if it is for the server to choose.
+    /// Empty means the default, `Invalid`.
     reason: String,
 }
 
-/// What policies said so far of a request.
+/// The results so far for one request.
 #[derive(Default)]
 struct Verdict<'p> {
-    /// The first refusal.
+    /// The first denial.
     denial: Option<Denial<'p>>,
     failures: Vec<Failure>,
 }
 
-/// Asks all policies whether a request may be done.
+/// Evaluates all matching policies.
 ///
 /// # Errors
 ///
-/// The first denial, by the order of policies and bindings.
+/// The first denial, in the order of policies and bindings.
 pub(crate) async fn check_policies(
     policies: &Policies,
     request: &Request<'_>,
@@ -60,7 +60,7 @@ pub(crate) async fn check_policies(
     for bound in &policies.0 {
         bound.check(request, objects, &mut verdict).await?;
     }
-    audit::note_failures(request, &verdict.failures);
+    audit::annotate_failures(request, &verdict.failures);
     match &verdict.denial {
         Some(denial) => Err(denied(denial, request, objects)),
         None => Ok(()),
@@ -75,14 +75,14 @@ impl Bound<Policy> {
         verdict: &mut Verdict<'p>,
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
-        let seen = Seen::of(request, &resource, objects).await?;
+        let inputs = CelInputs::of(request, &resource, objects).await?;
         blocking::evaluate(|| {
-            let subject = seen.subject().map_err(|why| Status::internal_error(&why))?;
-            let mut notes = Notes::default();
+            let subject = inputs.subject().map_err(|why| Status::internal_error(&why))?;
+            let mut annotations = AuditAnnotations::default();
             for binding in bindings {
-                self.check_binding(binding, request, &subject, verdict, &mut notes);
+                self.check_binding(binding, request, &subject, verdict, &mut annotations);
             }
-            notes.publish(&self.name, request);
+            annotations.publish(&self.name, request);
             Ok(())
         })
         .await
@@ -94,11 +94,11 @@ impl Bound<Policy> {
         request: &Request<'_>,
         subject: &Subject<'_>,
         verdict: &mut Verdict<'p>,
-        notes: &mut Notes,
+        annotations: &mut AuditAnnotations,
     ) {
         let mut decide = |subject: &Subject<'_>| {
             let outcome = self.policy.decide(subject);
-            self.take(binding, request, outcome, verdict, notes);
+            self.take(binding, request, outcome, verdict, annotations);
         };
         let Some(kind) = &self.param_kind else { return decide(subject) };
         match kind.params(binding.params.as_ref(), request) {
@@ -111,7 +111,7 @@ impl Bound<Policy> {
             }
             Err(_) if !self.policy.fails() => {}
             Err(error) => {
-                let of_policy = error.is_of_policy();
+                let of_policy = error.is_policy_error();
                 let whose = if of_policy { "policy" } else { "binding" };
                 verdict.denial.get_or_insert(Denial {
                     policy: &self.name,
@@ -123,14 +123,14 @@ impl Bound<Policy> {
         }
     }
 
-    /// Does with decisions what the binding says.
+    /// Applies the binding's `validationActions` to an outcome.
     fn take<'p>(
         &'p self,
         binding: &'p Binding,
         request: &Request<'_>,
         outcome: Outcome,
         verdict: &mut Verdict<'p>,
-        notes: &mut Notes,
+        annotations: &mut AuditAnnotations,
     ) {
         let denial = |message, reason| Denial {
             policy: &self.name,
@@ -161,8 +161,8 @@ impl Bound<Policy> {
         }
         for annotation in outcome.annotations {
             match annotation.value {
-                Ok(value) => notes.add(annotation.key, value),
-                // What cannot be noted is refused, whatever the binding says.
+                Ok(value) => annotations.add(annotation.key, value),
+                // A failed audit annotation denies, regardless of `validationActions`.
                 Err(why) => {
                     verdict.denial.get_or_insert(denial(why, String::new()));
                 }
@@ -171,14 +171,14 @@ impl Bound<Policy> {
     }
 }
 
-/// The answer to a request that is denied.
+/// The Status for a denied request.
 fn denied(denial: &Denial<'_>, request: &Request<'_>, objects: Objects<'_>) -> Status {
     let Denial { policy, binding, message, reason } = denial;
     let binding = binding.map_or(String::new(), |name| format!(" with binding '{name}'"));
     let message =
         format!("ValidatingAdmissionPolicy '{policy}'{binding} denied request: {message}");
     let resource = request.resource.group_resource();
-    let mut status = Status::forbidden(resource, request.shown_name(objects.object), &message);
+    let mut status = Status::forbidden(resource, request.display_name(objects.object), &message);
     let (code, reason) = match reason.as_str() {
         "Unauthorized" => (401, Reason::Unauthorized),
         "Forbidden" => (403, Reason::Forbidden),

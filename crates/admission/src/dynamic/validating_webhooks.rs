@@ -1,30 +1,31 @@
-//! Webhooks that refuse, asked all at once.
+//! Validating webhooks, called concurrently.
 
 use api::status::Status;
 use futures_util::future::join_all;
 
-use super::hook::Hook;
 use super::request::{Objects, Request};
+use super::webhook::AdmissionWebhook;
 
-/// Asks webhooks whether a request may be done.
+/// Calls the matching webhooks.
 ///
 /// # Errors
 ///
-/// The refusal or failure of the first one, by their order.
+/// The first rejection or failure, in webhook order.
 pub(crate) async fn validate(
-    hooks: &[Hook],
+    webhooks: &[AdmissionWebhook],
     request: &Request<'_>,
     objects: Objects<'_>,
 ) -> Result<(), Status> {
     if request.is_exempt() {
         return Ok(());
     }
-    let mut asked = Vec::new();
-    for hook in hooks {
-        if let Some(resource) = hook.concerns(request, objects).await? {
-            asked.push((hook, resource));
+    let mut matched = Vec::new();
+    for webhook in webhooks {
+        if let Some(resource) = webhook.matches(request, objects).await? {
+            matched.push((webhook, resource));
         }
     }
-    let answers = asked.iter().map(|(hook, resource)| hook.ask(request, resource, objects, false));
-    join_all(answers).await.into_iter().try_for_each(|answer| answer.map(drop))
+    let responses =
+        matched.iter().map(|(webhook, resource)| webhook.invoke(request, resource, objects, false));
+    join_all(responses).await.into_iter().try_for_each(|response| response.map(drop))
 }

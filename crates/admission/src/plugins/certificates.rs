@@ -128,12 +128,12 @@ fn authorize(
     Err(request.forbidden(object, &why))
 }
 
-/// No conditions may be written as an empty list or not at all.
+/// The conditions; an absent list equals an empty one.
 fn conditions(status: &Value) -> &[Value] {
     status["conditions"].as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
-/// Whether a request, which is PEM in base64, asks for the group that may do everything.
+/// Whether a CSR (base64 of PEM) requests the group `system:masters`.
 fn names_masters(request: &str) -> Result<bool, String> {
     Ok(requested_subject(request)?.is_in(MASTERS))
 }
@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn the_group_that_may_do_everything_is_found_in_the_subject() {
+    fn system_masters_is_found_in_the_subject() {
         assert_eq!(names_masters(&request("system:masters")), Ok(true));
         assert_eq!(names_masters(&request("dev")), Ok(false));
         for broken in ["", "!", "bm9wZQ=="] {

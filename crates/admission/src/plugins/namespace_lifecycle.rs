@@ -42,7 +42,7 @@ impl Plugin for NamespaceLifecycle {
         }
     }
 
-    /// Checks again: while webhooks were called, the namespace may have been emptied for good.
+    /// Checks again: the namespace may have been finalized while webhooks were called.
     fn reserve<'a>(
         &'a self,
         request: &'a Attributes<'a>,

@@ -24,7 +24,7 @@ impl Plugin for NodeRestriction {
             Operation::Delete => restriction::Operation::Delete,
             Operation::Connect => return Ok(()),
         };
-        // Deletions, evictions and token requests do not bring the stored object.
+        // Deletions, evictions and token requests do not carry the stored object.
         let stored = if request.writes_object() { None } else { cached(request) };
         let write = Write {
             resource: (&resource.kind.group, &resource.described.plural),

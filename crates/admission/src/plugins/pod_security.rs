@@ -1,4 +1,4 @@
-//! PodSecurity: what pods must not be, by the labels of their namespace.
+//! PodSecurity: enforces the Pod Security Standards that a namespace's labels select.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use validation::text::go_quote;
 
-/// How long the pods of a namespace of which more is asked are looked at.
+/// The time limit for checking existing pods when a namespace's level is raised.
 const EXISTING_PODS_TIME_MAX: Duration = Duration::from_secs(1);
 
-/// What makes pods, besides pods themselves.
+/// The kinds that have a pod template.
 const WORKLOADS: [(&str, &str); 8] = [
     ("", "ReplicationController"),
     ("", "PodTemplate"),
@@ -104,7 +104,7 @@ impl Enforcer {
     }
 }
 
-/// The uid of the controller that made a pod.
+/// The uid of a pod's controller.
 fn controller(pod: &ObjectEntry) -> Option<&str> {
     let owners = &Arc::as_ref(pod).object.metadata.owner_references;
     let controller = owners.iter().find(|owner| owner.controller == Some(true));

@@ -81,8 +81,8 @@ impl Plugin for ResourceQuota {
                 return Ok(None);
             }
             let lock = self.0.lock(namespace).await;
-            let seen = store.cache.wait_until(Freshness::Consistent).await;
-            seen.map_err(|error| errors::read(&error))?;
+            let synced = store.cache.wait_until(Freshness::Consistent).await;
+            synced.map_err(|error| errors::read(&error))?;
             // Nothing is charged until all quotas are known to have room.
             let mut due = Vec::new();
             for quota in quotas() {
@@ -149,7 +149,7 @@ async fn set_used(
     }
 }
 
-/// What is used, less what is given back.
+/// `used` minus a refund.
 fn without(used: &Value, delta: &Amounts) -> Value {
     use api::quantity::Quantity;
     let mut used = used.clone();
@@ -168,7 +168,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_given_back_is_used_no_longer() {
+    fn refund_is_subtracted_from_used() {
         let delta = Amounts::from([
             ("pods".to_owned(), "1".parse().unwrap()),
             ("cpu".to_owned(), "500m".parse().unwrap()),
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_namespace_is_charged_by_one_at_a_time() {
+    async fn namespace_lock_is_exclusive() {
         let locks = QuotaLocks::default();
         let held = locks.lock("a").await;
         let waits = tokio::time::timeout(std::time::Duration::ZERO, locks.lock("a"));

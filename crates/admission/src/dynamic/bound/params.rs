@@ -1,4 +1,4 @@
-//! The parameters of policies: objects that bindings choose.
+//! Policy parameters: the objects that a binding's `paramRef` selects.
 
 use std::sync::Arc;
 
@@ -16,34 +16,34 @@ pub(in crate::dynamic) struct ParamKind {
     kind: String,
 }
 
-/// Which objects of the kind a binding means.
+/// A binding's `paramRef`.
 #[derive(Debug)]
 pub(in crate::dynamic) struct ParamRef {
-    /// Empty if it is that of the request.
+    /// Empty means the request's namespace.
     namespace: String,
-    chosen: Chosen,
-    /// Whether nothing is asked if there are none.
+    selection: Selection,
+    /// Whether `parameterNotFoundAction` is `Allow`.
     allows_none: bool,
 }
 
 #[derive(Debug)]
-enum Chosen {
+enum Selection {
     Named(String),
     Selected(Selector),
 }
 
 /// Parameters of a binding.
 pub(in crate::dynamic) enum Params {
-    /// The binding names none.
+    /// The binding has no `paramRef`.
     Unbound,
-    /// The policy is asked once for each.
+    /// The policy is evaluated once for each.
     Found(Vec<Value>),
 }
 
-/// Why there are no parameters, in kube-apiserver's words.
+/// A failed parameter lookup, with kube-apiserver's messages.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(in crate::dynamic) enum ParamError {
-    /// Nothing of the kind is served.
+    /// The `paramKind` is not served.
     #[error("failed to find resource referenced by paramKind: '{api_version}, Kind={kind}'")]
     UnknownKind {
         /// Group and version.
@@ -51,36 +51,36 @@ pub(in crate::dynamic) enum ParamError {
         /// The kind.
         kind: String,
     },
-    /// A namespace is named for what is in none.
+    /// `paramRef.namespace` is set for a cluster-scoped kind.
     #[error("paramRef.namespace must not be provided for a cluster-scoped `paramKind`")]
     Namespaced,
-    /// No namespace is named, and the request is in none.
+    /// `paramRef.namespace` is empty, and the request is cluster-scoped.
     #[error(
         "cannot use namespaced paramRef in policy binding that matches cluster-scoped resources"
     )]
     NoNamespace,
-    /// There are none, and there must be some.
+    /// No parameters match, and `parameterNotFoundAction` is `Deny`.
     #[error("no params found for policy binding with `Deny` parameterNotFoundAction")]
     NotFound,
 }
 
 impl ParamError {
     /// Whether the policy is at fault, not the binding.
-    pub(in crate::dynamic) fn is_of_policy(&self) -> bool {
+    pub(in crate::dynamic) fn is_policy_error(&self) -> bool {
         matches!(self, Self::UnknownKind { .. })
     }
 }
 
 impl ParamRef {
     pub(in crate::dynamic) fn of(reference: &Value) -> Option<Self> {
-        let text = |member: &str| reference[member].as_str().unwrap_or_default().to_owned();
-        let chosen = match reference["selector"].is_object() {
-            true => Chosen::Selected(Selector::from_json(&reference["selector"])),
-            false => Chosen::Named(text("name")),
+        let text = |field: &str| reference[field].as_str().unwrap_or_default().to_owned();
+        let selection = match reference["selector"].is_object() {
+            true => Selection::Selected(Selector::from_json(&reference["selector"])),
+            false => Selection::Named(text("name")),
         };
         reference.is_object().then(|| Self {
             namespace: text("namespace"),
-            chosen,
+            selection,
             allows_none: reference["parameterNotFoundAction"] == "Allow",
         })
     }
@@ -88,11 +88,11 @@ impl ParamRef {
 
 impl ParamKind {
     pub(in crate::dynamic) fn of(kind: &Value) -> Option<Self> {
-        let text = |member: &str| kind[member].as_str().unwrap_or_default().to_owned();
+        let text = |field: &str| kind[field].as_str().unwrap_or_default().to_owned();
         kind.is_object().then(|| Self { api_version: text("apiVersion"), kind: text("kind") })
     }
 
-    /// What is served of the kind.
+    /// The served resource of this kind.
     ///
     /// # Errors
     ///
@@ -119,12 +119,12 @@ impl ParamKind {
             (false, "") => "",
             (false, _) => return Err(ParamError::Namespaced),
         };
-        let found = match &reference.chosen {
-            Chosen::Named(name) => {
+        let found = match &reference.selection {
+            Selection::Named(name) => {
                 let entry = store.cache.peek(&resource.key(namespace, name));
                 entry.iter().map(|entry| entry.object.value(&resource)).collect()
             }
-            Chosen::Selected(selector) => selected(&resource, &store, namespace, selector),
+            Selection::Selected(selector) => selected(&resource, &store, namespace, selector),
         };
         match (found.is_empty(), reference.allows_none) {
             (true, false) => Err(ParamError::NotFound),

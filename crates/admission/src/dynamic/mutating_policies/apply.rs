@@ -1,4 +1,4 @@
-//! Carrying out what a mutation says.
+//! Applies a policy's mutation: an apply configuration or a JSON patch.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use patch::PatchError;
 use patch::typed::{Duplicates, atomics, merge, validate};
 use serde_json::{Map, Value};
 
-use super::super::change::{read, taken};
+use super::super::change::{read, to_request_version};
 use super::super::request::Request;
 use codec::protobuf::known;
 use registry::resources::Resource;
@@ -20,11 +20,11 @@ use registry::resources::Resource;
 pub(super) enum ApplyError {
     /// The policy is at fault.
     Policy(String),
-    /// The object that it makes is none.
+    /// The object cannot be converted or decoded.
     Object(Box<Status>),
 }
 
-/// What a change makes of an object; `None` if it stays what it is.
+/// The mutated object; `None` if it is unchanged.
 pub(super) async fn changed(
     request: &Request<'_>,
     resource: &Resource,
@@ -34,15 +34,15 @@ pub(super) async fn changed(
     let internal = |why: String| ApplyError::Object(Box::new(Status::internal_error(&why)));
     let before = request.converted(object, request.resource, resource).await.map_err(internal)?;
     let (after, is_strict) = match change {
-        Change::Apply(members) => {
+        Change::Apply(fields) => {
             let type_def = type_of(request, resource)?;
-            (merged(&type_def, &before, members).map_err(ApplyError::Policy)?, false)
+            (merged(&type_def, &before, fields).map_err(ApplyError::Policy)?, false)
         }
         Change::Patch(operations) => {
             match patch::json_patch(before.clone(), Tree::from(operations)) {
-                // It is read strictly if its type is known.
+                // Built-in kinds are decoded strictly.
                 Ok(patched) => (patched.value, resource.is_typed()),
-                // What a patch tests for and does not find leaves the object alone.
+                // A failed `test` operation leaves the object unchanged.
                 Err(PatchError::TestFailed(_)) => return Ok(None),
                 Err(error) => return Err(ApplyError::Policy(format!("JSON Patch: {error}"))),
             }
@@ -52,11 +52,11 @@ pub(super) async fn changed(
     if is_strict && !problems.is_empty() {
         return Err(internal(format!("strict decoding error: {}", problems.join(", "))));
     }
-    taken(request, resource, object, &before, after).await.map_err(internal)
+    to_request_version(request, resource, object, &before, after).await.map_err(internal)
 }
 
 fn type_of(request: &Request<'_>, resource: &Resource) -> Result<Arc<TypeDef>, ApplyError> {
-    if request.is_of_own_kind() {
+    if request.has_resource_kind() {
         return Ok(Arc::clone(resource.type_def()));
     }
     known::type_of(&request.kind).ok_or_else(|| {
@@ -71,18 +71,18 @@ fn type_of(request: &Request<'_>, resource: &Resource) -> Result<Arc<TypeDef>, A
     })
 }
 
-/// The object with what was made of an `ApplyConfiguration` merged into it.
+/// Merges the result of an `ApplyConfiguration` expression into the object.
 fn merged(
     type_def: &TypeDef,
     object: &Value,
-    mut members: Map<String, Value>,
+    mut fields: Map<String, Value>,
 ) -> Result<Value, String> {
-    for member in ["apiVersion", "kind"] {
-        if let Some(value) = object.get(member) {
-            members.insert(member.to_owned(), value.clone());
+    for field in ["apiVersion", "kind"] {
+        if let Some(value) = object.get(field) {
+            fields.insert(field.to_owned(), value.clone());
         }
     }
-    let applied = Value::Object(members);
+    let applied = Value::Object(fields);
     let failed = |why: String| format!("error applying patch: {why}");
     validate(type_def, &applied, Duplicates::Refused).map_err(|error| {
         failed(format!("failed to convert patch object to typed object: {error}"))

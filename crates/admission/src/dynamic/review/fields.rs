@@ -70,7 +70,7 @@ pub(super) fn patch(response: &Value) -> Result<Option<Vec<u8>>, String> {
     Ok(Some(bytes).filter(|bytes| !bytes.is_empty()))
 }
 
-/// The operations of a JSON patch. Whether they can be applied is not asked here.
+/// Parses a JSON patch into operations, without checking that they apply.
 pub(crate) fn operations(patch: &[u8]) -> Result<Vec<Tree>, String> {
     let mismatch = |found: &Tree, go_type: &str| {
         Err(format!("json: cannot unmarshal {} into Go value of type {go_type}", found.kind()))

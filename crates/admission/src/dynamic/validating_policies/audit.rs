@@ -1,4 +1,4 @@
-//! What policies have written into the audit log.
+//! The audit annotations of validating policies.
 
 use std::collections::BTreeMap;
 
@@ -8,12 +8,12 @@ use super::super::request::Request;
 use codec::json;
 
 const FAILURES_KEY: &str = "validation.policy.admission.k8s.io/validation_failure";
-/// How many failures of one request are told.
+/// The most failures recorded for one request.
 const FAILURES_MAX: usize = 50;
-/// How many bytes of a note are kept.
-const NOTE_BYTES_MAX: usize = 10 * 1024;
+/// Annotation values are truncated to this length.
+const VALUE_BYTES_MAX: usize = 10 * 1024;
 
-/// Something that a policy has against a request, where its binding says `Audit`.
+/// A failed validation under a binding with the `Audit` action.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Failure {
@@ -24,25 +24,25 @@ pub(super) struct Failure {
     pub(super) validation_actions: Vec<String>,
 }
 
-/// Tells of all failures under one key.
-pub(super) fn note_failures(request: &Request<'_>, failures: &[Failure]) {
+/// Records the failures in one annotation.
+pub(super) fn annotate_failures(request: &Request<'_>, failures: &[Failure]) {
     if failures.is_empty() {
         return;
     }
-    let told = &failures[..failures.len().min(FAILURES_MAX)];
-    let text = String::from_utf8_lossy(&json::to_vec(&told)).into_owned();
+    let recorded = &failures[..failures.len().min(FAILURES_MAX)];
+    let text = String::from_utf8_lossy(&json::to_vec(&recorded)).into_owned();
     request.annotate(FAILURES_KEY.to_owned(), text);
 }
 
-/// What a policy's `auditAnnotations` say, over all of its bindings.
+/// A policy's `auditAnnotations`, collected over all its bindings.
 #[derive(Debug, Default)]
-pub(super) struct Notes(BTreeMap<String, Vec<String>>);
+pub(super) struct AuditAnnotations(BTreeMap<String, Vec<String>>);
 
-impl Notes {
-    /// What was said before under the same key is not said again.
+impl AuditAnnotations {
+    /// Adds a value, unless the key already has it.
     pub(super) fn add(&mut self, key: String, mut value: String) {
-        if value.len() > NOTE_BYTES_MAX {
-            value.truncate(value.floor_char_boundary(NOTE_BYTES_MAX));
+        if value.len() > VALUE_BYTES_MAX {
+            value.truncate(value.floor_char_boundary(VALUE_BYTES_MAX));
         }
         let values = self.0.entry(key).or_default();
         if !values.contains(&value) {
@@ -62,14 +62,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notes_are_cut_and_said_once() {
-        let mut notes = Notes::default();
+    fn annotations_are_truncated_and_deduplicated() {
+        let mut annotations = AuditAnnotations::default();
         for value in ["a", "b", "a"] {
-            notes.add("k".to_owned(), value.to_owned());
+            annotations.add("k".to_owned(), value.to_owned());
         }
-        notes.add("long".to_owned(), "ä".repeat(NOTE_BYTES_MAX));
-        assert_eq!(notes.0["k"], ["a", "b"]);
-        assert_eq!(notes.0["long"][0].len(), NOTE_BYTES_MAX);
+        annotations.add("long".to_owned(), "ä".repeat(VALUE_BYTES_MAX));
+        assert_eq!(annotations.0["k"], ["a", "b"]);
+        assert_eq!(annotations.0["long"][0].len(), VALUE_BYTES_MAX);
     }
 
     #[test]

@@ -7,39 +7,39 @@ use api::status::Status;
 use expressions::admission::Conditions;
 use serde_json::Value;
 
+use super::cel_inputs::CelInputs;
 use super::criteria::Criteria;
 use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
-use super::seen::Seen;
 use codec::json as text;
 use https::webhook::{ConfigError, Webhook};
 use registry::blocking;
 use registry::resources::Resource;
 
-/// How long a webhook may take if it does not say so.
+/// The default of `timeoutSeconds`.
 const TIMEOUT_SECONDS: u64 = 10;
 
-/// A webhook, ready to be asked.
+/// A compiled webhook.
 #[derive(Debug)]
-pub(crate) struct Hook {
+pub(crate) struct AdmissionWebhook {
     pub(super) name: String,
-    /// The configuration that it is of.
+    /// The name of its webhook configuration.
     pub(super) configuration: String,
     criteria: Criteria,
     conditions: Conditions,
-    /// One that cannot be used says so whenever it is needed.
+    /// An invalid `clientConfig` fails every call.
     webhook: Result<Webhook, ConfigError>,
     version: Option<Version>,
-    /// Whether a request fails if the webhook does.
-    fails: bool,
-    /// Whether it may be asked about what will not be stored.
-    takes_dry_run: bool,
-    /// Whether it wants to see what those after it changed.
+    /// Whether `failurePolicy` is `Fail`.
+    fails_closed: bool,
+    /// Whether `sideEffects` allows calls for dry runs.
+    supports_dry_run: bool,
+    /// Whether `reinvocationPolicy` is `IfNeeded`.
     pub(super) reinvoked: bool,
 }
 
-impl Hook {
-    /// Those of a stored configuration.
+impl AdmissionWebhook {
+    /// The webhooks of a stored configuration.
     pub(crate) fn list(configuration: &Value) -> Vec<Self> {
         let webhooks = configuration["webhooks"].as_array().into_iter().flatten();
         webhooks.map(|webhook| Self::new(super::name(configuration), webhook)).collect()
@@ -55,18 +55,18 @@ impl Hook {
             conditions: Conditions::compile(&webhook["matchConditions"], false),
             webhook: Webhook::new(&webhook["clientConfig"], Duration::from_secs(seconds)),
             version: Version::first_known(&webhook["admissionReviewVersions"]),
-            fails: webhook["failurePolicy"] != "Ignore",
-            takes_dry_run: matches!(effects, Some("None" | "NoneOnDryRun")),
+            fails_closed: webhook["failurePolicy"] != "Ignore",
+            supports_dry_run: matches!(effects, Some("None" | "NoneOnDryRun")),
             reinvoked: webhook["reinvocationPolicy"] == "IfNeeded",
         }
     }
 
-    /// Whether it is to be asked about a request, and in which version.
+    /// The version of the resource in which the webhook matches a request, if any.
     ///
     /// # Errors
     ///
-    /// 403 if its conditions cannot be evaluated, and it wants requests to fail then.
-    pub(super) async fn concerns(
+    /// 403 if `matchConditions` cannot be evaluated and the webhook fails closed.
+    pub(super) async fn matches(
         &self,
         request: &Request<'_>,
         objects: Objects<'_>,
@@ -75,11 +75,11 @@ impl Hook {
         if self.conditions.is_empty() {
             return Ok(Some(resource));
         }
-        let seen = Seen::of(request, &resource, objects).await?;
-        match blocking::evaluate(|| self.conditions.hold(&seen.subject()?)).await {
+        let inputs = CelInputs::of(request, &resource, objects).await?;
+        match blocking::evaluate(|| self.conditions.hold(&inputs.subject()?)).await {
             Ok(true) => Ok(Some(resource)),
             Ok(false) => Ok(None),
-            Err(_) if !self.fails => Ok(None),
+            Err(_) if !self.fails_closed => Ok(None),
             Err(why) => {
                 let resource = request.resource.group_resource();
                 Err(Status::forbidden(resource, request.name, &why))
@@ -87,38 +87,38 @@ impl Hook {
         }
     }
 
-    /// Asks. `None` if the webhook failed, and that is to be passed over.
+    /// Calls the webhook. `None` if the call failed and `failurePolicy` is `Ignore`.
     ///
     /// # Errors
     ///
-    /// What it refuses with, or that it failed.
-    pub(super) async fn ask(
+    /// The webhook's rejection, or the failure of the call.
+    pub(super) async fn invoke(
         &self,
         request: &Request<'_>,
         resource: &Resource,
         objects: Objects<'_>,
         mutating: bool,
     ) -> Result<Option<Answer>, Status> {
-        if request.dry_run && !self.takes_dry_run {
+        if request.dry_run && !self.supports_dry_run {
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));
         }
-        let answer = match self.call(request, resource, objects, mutating).await {
-            Ok(answer) => answer,
-            Err(why) if self.fails => return Err(self.failure(&why)),
+        let response = match self.call(request, resource, objects, mutating).await {
+            Ok(response) => response,
+            Err(why) if self.fails_closed => return Err(self.failure(&why)),
             Err(why) => {
                 tracing::warn!(webhook = self.name, %why, "a webhook failed; it is passed over");
                 return Ok(None);
             }
         };
-        answer.warnings.iter().for_each(|warning| request.warn(warning));
-        for (key, value) in &answer.annotations {
+        response.warnings.iter().for_each(|warning| request.warn(warning));
+        for (key, value) in &response.annotations {
             request.annotate(format!("{}/{key}", self.name), value.clone());
         }
-        if answer.allowed {
-            return Ok(Some(answer));
+        if response.allowed {
+            return Ok(Some(response));
         }
-        Err(review::refusal(&self.name, &answer.result))
+        Err(review::refusal(&self.name, &response.result))
     }
 
     fn failure(&self, why: &str) -> Status {
@@ -138,28 +138,30 @@ impl Hook {
         })?;
         let webhook = self.webhook.as_ref();
         let webhook = webhook.map_err(|why| format!("could not get REST client: {why}"))?;
-        let sent = Sent::new(request, resource, objects).await.map_err(|why| not_made(&why))?;
-        let mut members = request.described(resource);
-        members.insert("object".to_owned(), sent.object.unwrap_or_default());
-        members.insert("oldObject".to_owned(), sent.old.unwrap_or_default());
+        let versioned = VersionedObjects::new(request, resource, objects)
+            .await
+            .map_err(|why| not_made(&why))?;
+        let mut fields = request.described(resource);
+        fields.insert("object".to_owned(), versioned.object.unwrap_or_default());
+        fields.insert("oldObject".to_owned(), versioned.old.unwrap_or_default());
         let uid = uuid::Uuid::new_v4().to_string();
-        let document = text::to_vec(&review::document(version, &uid, members));
+        let document = text::to_vec(&review::document(version, &uid, fields));
         let failed = |why: String| format!("failed to call webhook: {why}");
-        let answer = webhook.call(request.catalog, document.into()).await;
-        let answer = answer.map_err(|error| failed(error.to_string()))?;
-        let review = https::webhook::decode(&answer).map_err(failed)?;
+        let response = webhook.call(request.catalog, document.into()).await;
+        let response = response.map_err(|error| failed(error.to_string()))?;
+        let review = https::webhook::decode(&response).map_err(failed)?;
         review::fields::check(&review).map_err(failed)?;
         let patch_type =
             review["response"]["patchType"].as_str().filter(|_| version == Version::V1);
         let patch_type = patch_type.map(str::to_owned);
-        let answer = review::read(review, version, &uid, mutating)
+        let response = review::read(review, version, &uid, mutating)
             .map_err(|why| format!("received invalid webhook response: {why}"))?;
-        review::check_patch(&answer, patch_type.as_deref())?;
-        Ok(answer)
+        review::check_patch(&response, patch_type.as_deref())?;
+        Ok(response)
     }
 
-    /// Says that it wants to change what cannot be changed.
-    pub(super) fn nothing_to_change(&self) -> Status {
+    /// The error for a patch to a request that has no object.
+    pub(super) fn no_object_error(&self) -> Status {
         Status::internal_error(&format!(
             "admission webhook {:?} attempted to modify the object, which is not supported for \
              this operation",
@@ -168,13 +170,13 @@ impl Hook {
     }
 }
 
-/// The objects in the version that is asked for.
-pub(super) struct Sent {
+/// The new and old object, converted to the matched version.
+pub(super) struct VersionedObjects {
     pub(super) object: Option<Value>,
     pub(super) old: Option<Value>,
 }
 
-impl Sent {
+impl VersionedObjects {
     pub(super) async fn new(
         request: &Request<'_>,
         resource: &Resource,

@@ -1,0 +1,45 @@
+//! The inputs of a request's CEL expressions.
+
+use api::status::Status;
+use expressions::admission::{ResourceAccess, Subject};
+use serde_json::Value;
+
+use super::request::{Objects, Request};
+use super::sender::Sender;
+use super::webhook::VersionedObjects;
+use registry::resources::Resource;
+
+/// A request and its objects, converted to the matched version.
+pub(super) struct CelInputs<'r> {
+    sender: Sender<'r>,
+    request_resource: ResourceAccess,
+    versioned: VersionedObjects,
+    described: Value,
+    namespace: Option<Value>,
+}
+
+impl<'r> CelInputs<'r> {
+    pub(super) async fn of(
+        request: &Request<'r>,
+        resource: &Resource,
+        objects: Objects<'_>,
+    ) -> Result<Self, Status> {
+        let versioned = VersionedObjects::new(request, resource, objects).await;
+        Ok(Self {
+            sender: request.sender,
+            request_resource: request.request_resource(),
+            versioned: versioned.map_err(|why| Status::internal_error(&why))?,
+            described: Value::Object(request.described(resource)),
+            namespace: request.namespace_object(objects),
+        })
+    }
+
+    /// Binds the inputs to CEL variables.
+    pub(super) fn subject(&self) -> Result<Subject<'_>, String> {
+        let Self { versioned, described, namespace, .. } = self;
+        let (object, old) = (versioned.object.as_ref(), versioned.old.as_ref());
+        let subject = Subject::new(object, old, described, namespace.as_ref());
+        let subject = subject.map_err(|error| error.to_string())?;
+        Ok(subject.with_authority(&self.sender, self.request_resource.clone()))
+    }
+}
