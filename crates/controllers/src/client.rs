@@ -1,4 +1,4 @@
-//! How the server's own controllers read and write: the way of every write, without HTTP.
+//! The controllers' client: the regular write path, without HTTP.
 
 use std::sync::Arc;
 
@@ -43,19 +43,19 @@ impl std::ops::Deref for Client {
     }
 }
 
-/// Reads and writes one kind.
+/// Reads and writes one resource.
 pub(super) struct ResourceClient {
     pub(super) client: Client,
     pub(super) store: Arc<ObjectStore>,
 }
 
 impl ResourceClient {
-    /// The kind of flow control with that plural.
+    /// The client for a flow control resource.
     pub(super) fn of(client: &Client, plural: &str) -> Result<Self, String> {
         Self::find(client, GROUP, api::flowcontrol::v1::VERSION, plural)
     }
 
-    /// The kind of that group, version and plural.
+    /// The client for a served resource.
     pub(super) fn find(
         client: &Client,
         group: &str,
@@ -69,19 +69,19 @@ impl ResourceClient {
         Ok(Self { client: client.clone(), store })
     }
 
-    /// Every object that there is.
+    /// Lists all objects, skipping those that cannot be decoded.
     pub(super) async fn list<T: DeserializeOwned>(&self) -> Result<Vec<Arc<T>>, String> {
         let list = self.store.cache.list(Freshness::Consistent).await;
         let list = list.map_err(|error| error.to_string())?;
         Ok(list.entries.iter().filter_map(|entry| self.read(&entry.object)).map(Arc::new).collect())
     }
 
-    /// A stored object; `None` if it cannot be read.
+    /// Decodes a stored object; `None` on failure.
     pub(super) fn read<T: DeserializeOwned>(&self, object: &Object) -> Option<T> {
         serde_json::from_slice(&object.full_json(&self.store.resource)).ok()
     }
 
-    /// Writes as a field manager.
+    /// A write context for the field manager `manager`.
     pub(super) fn context<'a>(
         &'a self,
         manager: &str,
@@ -92,7 +92,7 @@ impl ResourceClient {
         WriteContext::internal(&self.client, &self.store, manager, (namespace, name), subresource)
     }
 
-    /// Creates an object. If somebody was quicker, what they made stays.
+    /// Creates an object, unless it already exists.
     pub(super) async fn create_missing(
         &self,
         context: &WriteContext<'_>,

@@ -4,17 +4,17 @@ use admission::dynamic::{DynamicAdmission, GROUP, PLURALS};
 use registry::blocking;
 
 use crate::Client;
-use crate::watched::{Watched, find_all};
+use crate::watched::{WatchSet, find_all};
 
 /// Puts the stored configurations and policies in force, now and after every change.
 pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
-    let mut watched = Watched::new(find_all(client, GROUP, &PLURALS)?);
+    let mut watches = WatchSet::new(find_all(client, GROUP, &PLURALS)?);
     let registry = client.clone();
     let reload = move || blocking::run(true, || dynamic.reload(&registry.served()));
     reload();
     client.spawn(async move {
         loop {
-            watched.changed().await;
+            watches.changed().await;
             reload();
         }
     });

@@ -1,4 +1,4 @@
-//! `--controllers`: what the server does by itself that a cluster leaves to its controller manager.
+//! `--controllers`: which of kube-controller-manager's controllers run inside the server.
 
 use std::collections::BTreeSet;
 
@@ -7,29 +7,29 @@ use validation::text::go_quote;
 /// A controller inside the server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Controller {
-    /// Empties namespaces that go.
+    /// Empties terminating namespaces.
     Namespace,
-    /// Gives each namespace its service account `default`.
+    /// Creates the `default` service account in each namespace.
     ServiceAccount,
-    /// Gives each namespace the authority by which pods know the server.
+    /// Publishes the root CA in each namespace.
     RootCertificate,
-    /// Gives cluster roles that are made of others their rules.
+    /// Fills in the rules of aggregated ClusterRoles.
     RoleAggregation,
-    /// Deletes what lost its owners.
+    /// Deletes objects whose owners are gone.
     GarbageCollector,
-    /// Counts what quotas limit.
+    /// Recalculates quota usage.
     ResourceQuota,
-    /// Lets claims go that nobody uses.
+    /// Removes the finalizer of unused, terminating PersistentVolumeClaims.
     ClaimProtection,
-    /// Lets volumes go that nobody uses.
+    /// Removes the finalizer of unused, terminating PersistentVolumes.
     VolumeProtection,
-    /// Says of admission policies what their expressions have against the types of objects.
+    /// Type-checks ValidatingAdmissionPolicies and writes their status.
     PolicyStatus,
-    /// Lets classes of volumes' attributes go that nobody uses.
+    /// Removes the finalizer of unused, terminating VolumeAttributesClasses.
     AttributesClassProtection,
 }
 
-/// Every controller under its name and the names it goes by as well.
+/// Each controller's name and aliases.
 const NAMES: [(Controller, &[&str]); 10] = [
     (Controller::Namespace, &["namespace-controller", "namespace"]),
     (Controller::ServiceAccount, &["serviceaccount-controller", "serviceaccount"]),
@@ -70,9 +70,8 @@ const NAMES: [(Controller, &[&str]); 10] = [
 pub struct Controllers(BTreeSet<Controller>);
 
 impl Controllers {
-    /// Those that run where no flag says otherwise. A control plane without the ServiceAccount
-    /// plugin has no controllers beside it, so that it gets the one that clients cannot do without.
-    /// The garbage collector is for those who ask for it.
+    /// The default set. A `bare` control plane (no ServiceAccount plugin) gets only the namespace
+    /// controller, which clients cannot do without. The garbage collector is opt-in.
     #[must_use]
     pub fn usual(bare: bool) -> Self {
         let usual =
@@ -84,12 +83,12 @@ impl Controllers {
         Self(usual.collect())
     }
 
-    /// Those of a list as kube-controller-manager takes it: `*` is all, `name` that one, `-name`
-    /// all but that one. An empty list is the usual one.
+    /// Parses a list as kube-controller-manager does: `*` enables all, `name` enables one, `-name`
+    /// disables one. An empty list means the default set.
     ///
     /// # Errors
     ///
-    /// A line for each name that there is no controller of.
+    /// One line per unknown name.
     pub fn parse(list: &[&str], bare: bool) -> Result<Self, Vec<String>> {
         if list.is_empty() {
             return Ok(Self::usual(bare));
@@ -97,17 +96,17 @@ impl Controllers {
         let is_known = |item: &&&str| **item == "*" || find(item).is_some();
         let unknown: Vec<_> = list.iter().filter(|item| !is_known(item)).collect();
         if !unknown.is_empty() {
-            let told = |item: &&str| {
+            let message = |item: &&str| {
                 let name = item.strip_prefix('-').unwrap_or(item);
                 format!("{} is not in the list of known controllers", go_quote(name))
             };
-            return Err(unknown.into_iter().map(told).collect());
+            return Err(unknown.into_iter().map(message).collect());
         }
         let all = list.contains(&"*");
-        // What is said of a controller first holds.
+        // The first mention of a controller wins.
         let runs = |controller: Controller| {
-            let said = list.iter().find(|item| find(item) == Some(controller));
-            said.map_or(all, |item| !item.starts_with('-'))
+            let first = list.iter().find(|item| find(item) == Some(controller));
+            first.map_or(all, |item| !item.starts_with('-'))
         };
         let controllers = NAMES.iter().map(|(controller, _)| *controller);
         Ok(Self(controllers.filter(|controller| runs(*controller)).collect()))
@@ -124,7 +123,7 @@ impl Controllers {
     }
 }
 
-/// The controller that an item of the list is about.
+/// The controller that a list item names.
 fn find(item: &str) -> Option<Controller> {
     let name = item.strip_prefix('-').unwrap_or(item);
     let named = NAMES.iter().find(|(_, names)| names.contains(&name));
@@ -140,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_is_all_and_a_dash_all_but_one() {
+    fn star_enables_all_and_dash_disables_one() {
         assert_eq!(parse(&["*"]).len(), NAMES.len());
         assert!(!parse(&["*", "-garbage-collector"]).contains(&Controller::GarbageCollector));
         assert_eq!(parse(&["namespace", "-serviceaccount"]), [Controller::Namespace]);
@@ -158,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn unknown_names_are_told() {
+    fn unknown_names_are_reported() {
         let errors = Controllers::parse(&["*", "-deploy", "serviceaccount", "x"], false);
         assert_eq!(
             errors.unwrap_err(),

@@ -1,5 +1,4 @@
-//! Tells by a Lease in `kube-system` that this server is there, and takes away those of servers that
-//! are not.
+//! Renews this server's identity Lease in `kube-system`, and deletes expired ones.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -26,28 +25,28 @@ const IDENTITY_LABEL: &str = "apiserver.kubernetes.io/identity";
 const HOSTNAME_LABEL: &str = "kubernetes.io/hostname";
 const ADDRESS: &str = "kubernetes.io/peer-advertise-address";
 
-/// How long a server counts as being there after it last said so.
+/// The Lease's `leaseDurationSeconds`.
 const DURATION_SECONDS: i64 = 3600;
 const RENEWED_EVERY: Duration = Duration::from_secs(10);
-/// So many renewals come between two looks for servers that are gone: an hour.
-const RENEWALS_PER_LOOK: u32 = 360;
-/// Whoever waits for the server to be ready does not wait for this.
+/// Renewals between two sweeps for expired Leases: one hour.
+const RENEWALS_PER_SWEEP: u32 = 360;
+/// Delays the first write, so that it does not slow down readiness.
 const BEGINS_AFTER: Duration = Duration::from_millis(250);
 
-/// Begins to tell; `address` is where other servers reach this one.
+/// Starts renewing the Lease; `address` is where peers reach this server.
 pub fn start(client: &Client, hostname: String, address: Option<SocketAddr>) -> Result<(), String> {
-    // Groups can be switched off.
-    let Ok(kind) = ResourceClient::find(client, "coordination.k8s.io", "v1", "leases") else {
+    // The API group may be disabled.
+    let Ok(leases) = ResourceClient::find(client, "coordination.k8s.io", "v1", "leases") else {
         return Ok(());
     };
     let name = name_of(&hostname);
     let holder = format!("{name}_{}", uuid::Uuid::new_v4());
-    let teller = LeaseHolder { kind, hostname, name, holder, address };
-    client.spawn(teller.keep_telling());
+    let lease_holder = LeaseHolder { leases, hostname, name, holder, address };
+    client.spawn(lease_holder.run());
     Ok(())
 }
 
-/// What a server calls itself: the same at each start, and another one on each machine.
+/// The Lease's name: stable across restarts, and distinct per hostname.
 fn name_of(hostname: &str) -> String {
     let mut text = Vec::new();
     for part in [hostname, IDENTITY] {
@@ -62,9 +61,9 @@ fn base32(bytes: &[u8]) -> String {
     BASE32_NOPAD.encode(bytes).to_ascii_lowercase()
 }
 
-/// Who tells.
+/// This server's identity.
 struct LeaseHolder {
-    kind: ResourceClient,
+    leases: ResourceClient,
     hostname: String,
     name: String,
     holder: String,
@@ -72,12 +71,12 @@ struct LeaseHolder {
 }
 
 impl LeaseHolder {
-    async fn keep_telling(self) {
+    async fn run(self) {
         tokio::time::sleep(BEGINS_AFTER).await;
-        // What a former process said of itself is not true of this one.
+        // A Lease left by a previous process is stale.
         report("an old lease could not be deleted", self.delete(&self.name).await);
         loop {
-            for _ in 0..RENEWALS_PER_LOOK {
+            for _ in 0..RENEWALS_PER_SWEEP {
                 report("the server's lease could not be renewed", self.renew().await);
                 tokio::time::sleep(RENEWED_EVERY).await;
             }
@@ -86,24 +85,24 @@ impl LeaseHolder {
     }
 
     async fn renew(&self) -> Result<(), Status> {
-        let context = self.kind.context(FIELD_MANAGER, NAMESPACE, &self.name, Subresource::NONE);
+        let context = self.leases.context(FIELD_MANAGER, NAMESPACE, &self.name, Subresource::NONE);
         if context.live().await?.is_none() {
-            let (object, _) = context.decode(self.told(json!({}))).map_err(Status::other)?;
+            let (object, _) = context.decode(self.renewed(json!({}))).map_err(Status::other)?;
             return context.create(object).await.map(drop);
         }
         let propose = |live: &Value| {
-            let (object, _) = context.decode(self.told(live.clone())).map_err(Status::other)?;
+            let (object, _) = context.decode(self.renewed(live.clone())).map_err(Status::other)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
         match context.update(propose).await {
-            // It was deleted meanwhile, and is made again next time.
+            // Deleted meanwhile; the next renewal recreates it.
             Err(status) if status.code == 404 => Ok(()),
             outcome => outcome.map(drop),
         }
     }
 
-    /// A lease that says that the server is there now.
-    fn told(&self, mut lease: Value) -> Value {
+    /// The Lease with this server's identity and the current `renewTime`.
+    fn renewed(&self, mut lease: Value) -> Value {
         metadata::set(&mut lease, "name", json!(self.name));
         metadata::set(&mut lease, "namespace", json!(NAMESPACE));
         let metadata = &mut lease["metadata"];
@@ -112,7 +111,7 @@ impl LeaseHolder {
         if let Some(address) = self.address {
             metadata["annotations"][ADDRESS] = json!(address.to_string());
         }
-        let now = MicroTime::from_system_time(self.kind.client.clock.now());
+        let now = MicroTime::from_system_time(self.leases.client.clock.now());
         lease["spec"]["holderIdentity"] = json!(self.holder);
         lease["spec"]["leaseDurationSeconds"] = json!(DURATION_SECONDS);
         lease["spec"]["renewTime"] = json!(now.to_string());
@@ -120,10 +119,10 @@ impl LeaseHolder {
     }
 
     async fn delete_expired(&self) -> Result<(), Status> {
-        let store = &self.kind.store;
+        let store = &self.leases.store;
         let list = store.cache.list(Freshness::Any).await;
         let list = list.map_err(|error| Status::other(error.to_string()))?;
-        let now = self.kind.client.clock.timestamp().unix_seconds();
+        let now = self.leases.client.clock.timestamp().unix_seconds();
         let leases = list.entries.iter().map(|entry| entry.object.value(&store.resource));
         for lease in leases.filter(|lease| is_expired(lease, now)) {
             self.delete(metadata::text(&lease, "name")).await?;
@@ -132,7 +131,7 @@ impl LeaseHolder {
     }
 
     async fn delete(&self, name: &str) -> Result<(), Status> {
-        let ResourceClient { client, store } = &self.kind;
+        let ResourceClient { client, store } = &self.leases;
         let deletion = Deletion { registry: client, resource: &store.resource, store };
         let key = store.resource.key(NAMESPACE, name);
         match deletion.delete(&key, name, &DeleteOptions::default()).await {
@@ -148,14 +147,14 @@ fn report(what: &str, outcome: Result<(), Status>) {
     }
 }
 
-/// Whether a server that is gone said it was there; `now` is in seconds since 1970.
+/// Whether this is an expired identity Lease; `now` is in Unix seconds.
 fn is_expired(lease: &Value, now: i64) -> bool {
     let is_ours = metadata::text(lease, "namespace") == NAMESPACE
         && lease["metadata"]["labels"][IDENTITY_LABEL] == IDENTITY;
     let renewed = lease["spec"]["renewTime"].as_str();
     let renewed = renewed.and_then(|time| time.parse::<jiff::Timestamp>().ok());
     let lasts = lease["spec"]["leaseDurationSeconds"].as_i64();
-    // One that does not say when it was renewed, or for how long, is nobody's.
+    // A Lease without a renew time or duration counts as expired.
     is_ours && renewed.zip(lasts).is_none_or(|(time, lasts)| time.as_second() + lasts < now)
 }
 
@@ -163,21 +162,21 @@ fn is_expired(lease: &Value, now: i64) -> bool {
 mod tests {
     use super::*;
 
-    /// As kube-apiserver calls itself on a machine of that name.
+    /// The expected name is kube-apiserver's for this hostname.
     #[test]
-    fn a_server_has_the_same_name_at_each_start() {
+    fn lease_name_is_stable() {
         assert_eq!(name_of("vm"), "apiserver-wlv32tlttr4jl3gtroqexyxapa");
     }
 
     #[test]
-    fn base_32_has_five_bits_in_a_digit() {
+    fn base32_is_lowercase_and_unpadded() {
         for (bytes, text) in [("", ""), ("f", "my"), ("fo", "mzxq"), ("foobar", "mzxw6ytboi")] {
             assert_eq!(base32(bytes.as_bytes()), text);
         }
     }
 
     #[test]
-    fn a_lease_expires_once_its_time_is_over() {
+    fn lease_expires_after_its_duration() {
         let lease = |renewed: Value| {
             json!({
                 "metadata": { "namespace": NAMESPACE, "labels": { IDENTITY_LABEL: IDENTITY } },

@@ -1,4 +1,4 @@
-//! Follows the watch caches of many kinds, also of those that come later.
+//! An informer over the watch caches of many resources, including ones served later.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -12,24 +12,24 @@ use crate::Client;
 use registry::catalog::Served;
 use registry::objects::{Object, ObjectStore};
 
-/// What was seen of a kind.
+/// An event for one resource.
 pub(super) enum InformerEvent {
-    /// It is followed from now on, or was lost from sight for a while: all its objects.
+    /// All its objects: the initial list, or a relist after the watch fell behind.
     All(Arc<ObjectStore>, List<Object>),
     /// An object changed.
     Changed(Arc<ObjectStore>, Arc<Event<Object>>),
-    /// It is not served any more. What its keys began with.
+    /// The resource with this key prefix is no longer served.
     Unserved(Arc<str>),
 }
 
 type Recv = (Weak<ObjectStore>, Subscription<Object>, Option<Arc<Event<Object>>>);
 
-/// The kinds that are followed.
+/// Watches every served resource that `wanted` selects.
 pub(super) struct Informer {
     client: Client,
-    /// What was served when it was last looked.
+    /// The served resources at the last [`Self::catch_up`].
     served: Weak<Served>,
-    /// Whether a kind is one of them.
+    /// Selects the resources to watch.
     wanted: fn(&ObjectStore) -> bool,
     stores: BTreeMap<Arc<str>, Arc<ObjectStore>>,
     next: FuturesUnordered<Pin<Box<dyn Future<Output = Recv> + Send>>>,
@@ -50,7 +50,7 @@ impl Informer {
         self.stores.get(prefix)
     }
 
-    /// Begins to follow kinds that came since the last call, and forgets those that went.
+    /// Starts watching newly served resources, and drops those no longer served.
     pub(super) fn catch_up(&mut self) -> Vec<InformerEvent> {
         let served = self.client.served();
         if self.served.as_ptr() == Arc::as_ptr(&served) {
@@ -80,34 +80,34 @@ impl Informer {
         events
     }
 
-    /// What is seen next.
+    /// Waits for the next event.
     pub(super) async fn next(&mut self) -> InformerEvent {
         loop {
             let Some(received) = self.next.next().await else {
                 return std::future::pending().await;
             };
-            if let Some(seen) = self.take(received) {
-                return seen;
+            if let Some(event) = self.take(received) {
+                return event;
             }
         }
     }
 
-    /// What was seen already, if anything.
+    /// The next event, if one is ready.
     pub(super) fn next_ready(&mut self) -> Option<InformerEvent> {
         loop {
             let received = tokio::task::unconstrained(self.next.next()).now_or_never()??;
-            if let Some(seen) = self.take(received) {
-                return Some(seen);
+            if let Some(event) = self.take(received) {
+                return Some(event);
             }
         }
     }
 
     fn take(&self, (store, watch, event): Recv) -> Option<InformerEvent> {
-        // A kind that was made anew has another store, with a watch of its own.
+        // A recreated resource has a new store, with its own watch.
         let store = store.upgrade()?;
         self.store(store.resource.key_prefix()).filter(|now| Arc::ptr_eq(now, &store))?;
         let Some(event) = event else {
-            // The watch did not keep up.
+            // The watch fell behind.
             return self.follow(store);
         };
         self.wait(&store, watch);

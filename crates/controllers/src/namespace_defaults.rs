@@ -1,5 +1,5 @@
-//! Keeps what every namespace has: its service account `default`, and the authority by which pods
-//! know the server.
+//! The service account and root CA controllers: every namespace gets the `default` ServiceAccount
+//! and the `kube-root-ca.crt` ConfigMap.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -16,12 +16,12 @@ use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// How often it is tried again what failed.
+/// The retry interval after failures.
 const RETRY: Duration = Duration::from_secs(1);
-/// So many namespaces are furnished together.
-const TOGETHER: usize = 16;
+/// How many namespaces are synced concurrently.
+const CONCURRENCY: usize = 16;
 
-/// The annotation that says what the object is there for, and what it says.
+/// The description annotation of the ConfigMap: key and value.
 const DESCRIPTION: &str = "kubernetes.io/description";
 const ROOT_CERTIFICATE_DESCRIPTION: &str = "Contains a CA bundle that can be used to verify the kube-apiserver when using internal \
      endpoints such as the internal service IP or kubernetes.default.svc. No other usage is \
@@ -31,8 +31,8 @@ const ROOT_CERTIFICATE_DESCRIPTION: &str = "Contains a CA bundle that can be use
 struct DefaultObject {
     plural: &'static str,
     object: Value,
-    /// The stored object as it should be; `None` if it is so.
-    put_right: fn(live: &Value, wanted: &Value) -> Option<Value>,
+    /// Returns the corrected object; `None` if it is already correct.
+    reconcile: fn(live: &Value, wanted: &Value) -> Option<Value>,
 }
 
 impl DefaultObject {
@@ -41,13 +41,13 @@ impl DefaultObject {
     }
 }
 
-/// Sees to it that each namespace has a service account `default`.
+/// Ensures that each namespace has a `default` service account.
 pub(super) fn keep_service_accounts(client: &Client) -> Result<(), String> {
     let object = json!({ "metadata": { "name": "default" } });
-    start(client, DefaultObject { plural: "serviceaccounts", object, put_right: |_, _| None })
+    start(client, DefaultObject { plural: "serviceaccounts", object, reconcile: |_, _| None })
 }
 
-/// Sees to it that each namespace has the authority's certificate, in PEM.
+/// Ensures that each namespace has the root CA certificate, in PEM.
 pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(), String> {
     let object = json!({
         "metadata": {
@@ -56,10 +56,10 @@ pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
         },
         "data": { "ca.crt": pem },
     });
-    start(client, DefaultObject { plural: "configmaps", object, put_right: with_certificate })
+    start(client, DefaultObject { plural: "configmaps", object, reconcile: with_certificate })
 }
 
-/// The data must be the certificate alone; it is enough that there is some description.
+/// `data` must hold only the certificate; any non-empty description is accepted.
 fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
     let described = live["metadata"]["annotations"][DESCRIPTION].as_str().unwrap_or_default();
     if live["data"] == wanted["data"] && !described.is_empty() {
@@ -77,28 +77,28 @@ fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
 }
 
 fn start(client: &Client, default: DefaultObject) -> Result<(), String> {
-    let keeper = Keeper {
+    let controller = Controller {
         namespaces: ResourceClient::find(client, "", "v1", "namespaces")?,
-        kind: ResourceClient::find(client, "", "v1", default.plural)?,
+        resource_client: ResourceClient::find(client, "", "v1", default.plural)?,
         default,
     };
-    client.spawn(keeper.run());
+    client.spawn(controller.run());
     Ok(())
 }
 
-struct Keeper {
+struct Controller {
     namespaces: ResourceClient,
-    kind: ResourceClient,
+    resource_client: ResourceClient,
     default: DefaultObject,
 }
 
-impl Keeper {
+impl Controller {
     async fn run(self) {
         let mut namespaces = self.namespaces.store.cache.subscribe_with_state();
-        let mut objects = self.kind.store.cache.subscribe_with_state();
+        let mut objects = self.resource_client.store.cache.subscribe_with_state();
         let mut waiting = self.all();
         loop {
-            waiting = self.furnish(waiting).await;
+            waiting = self.sync(waiting).await;
             let again = async {
                 if waiting.is_empty() {
                     std::future::pending::<()>().await;
@@ -120,20 +120,20 @@ impl Keeper {
                             waiting.insert(metadata.namespace.clone());
                         }
                     }
-                    None => waiting = self.watch_again(&self.kind, &mut objects),
+                    None => waiting = self.watch_again(&self.resource_client, &mut objects),
                 },
                 () = again => {}
             }
         }
     }
 
-    /// What happened since a watch ended is unknown.
+    /// Restarts a watch and returns all namespaces, since events were missed.
     fn watch_again(
         &self,
-        kind: &ResourceClient,
+        resource_client: &ResourceClient,
         watch: &mut Subscription<Object>,
     ) -> BTreeSet<String> {
-        *watch = kind.store.cache.subscribe_with_state();
+        *watch = resource_client.store.cache.subscribe_with_state();
         self.all()
     }
 
@@ -143,11 +143,11 @@ impl Keeper {
         entries.map(|entry| entry.object.metadata.name.clone()).collect()
     }
 
-    /// Furnishes namespaces; gives those where it failed.
-    async fn furnish(&self, namespaces: BTreeSet<String>) -> BTreeSet<String> {
-        let furnished = namespaces.into_iter().map(|namespace| async {
-            match self.furnish_one(&namespace).await {
-                // It is going, or somebody was quicker: that is an event of its own.
+    /// Syncs namespaces; returns those that failed.
+    async fn sync(&self, namespaces: BTreeSet<String>) -> BTreeSet<String> {
+        let synced = namespaces.into_iter().map(|namespace| async {
+            match self.sync_namespace(&namespace).await {
+                // The namespace is terminating, or another writer won; either causes an event.
                 Ok(()) | Err(Status { code: 403 | 404 | 409, .. }) => None,
                 Err(status) => {
                     let name = self.default.name();
@@ -156,11 +156,11 @@ impl Keeper {
                 }
             }
         });
-        let failed: Vec<_> = stream::iter(furnished).buffer_unordered(TOGETHER).collect().await;
+        let failed: Vec<_> = stream::iter(synced).buffer_unordered(CONCURRENCY).collect().await;
         failed.into_iter().flatten().collect()
     }
 
-    async fn furnish_one(&self, namespace: &str) -> Result<(), Status> {
+    async fn sync_namespace(&self, namespace: &str) -> Result<(), Status> {
         let key = self.namespaces.store.resource.key("", namespace);
         let found = self.namespaces.store.cache.get(&key, Freshness::Consistent).await;
         let found = found.map_err(|error| Status::other(error.to_string()))?;
@@ -168,17 +168,21 @@ impl Keeper {
             return Ok(());
         }
         let default = &self.default;
-        let context =
-            self.kind.context(FIELD_MANAGER, namespace, default.name(), Subresource::NONE);
+        let context = self.resource_client.context(
+            FIELD_MANAGER,
+            namespace,
+            default.name(),
+            Subresource::NONE,
+        );
         let Some(live) = context.live().await? else {
-            return self.kind.create_missing(&context, &default.object).await;
+            return self.resource_client.create_missing(&context, &default.object).await;
         };
-        let live = live.object.value(&self.kind.store.resource);
-        if (default.put_right)(&live, &default.object).is_none() {
+        let live = live.object.value(&self.resource_client.store.resource);
+        if (default.reconcile)(&live, &default.object).is_none() {
             return Ok(());
         }
         let propose = |live: &Value| {
-            let right = (default.put_right)(live, &default.object);
+            let right = (default.reconcile)(live, &default.object);
             let object = right.unwrap_or_else(|| live.clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
@@ -195,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_certificate_is_put_right_and_other_annotations_stay() {
+    fn changed_certificate_is_restored_and_annotations_are_kept() {
         let live = json!({ "metadata": { "annotations": { "own": "x" } }, "data": { "a": "b" } });
         let right = with_certificate(&live, &wanted()).unwrap();
         assert_eq!(right["data"], json!({ "ca.crt": "c" }));
@@ -204,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn any_description_will_do() {
+    fn any_description_is_accepted() {
         let mut live = wanted();
         live["metadata"]["annotations"][DESCRIPTION] = json!("their own");
         assert_eq!(with_certificate(&live, &wanted()), None);

@@ -1,4 +1,4 @@
-//! Tells the node authorizer which objects nodes have to do with.
+//! Feeds the node authorizer's graph.
 
 use std::sync::Arc;
 
@@ -10,21 +10,23 @@ use crate::Client;
 use crate::client::ResourceClient;
 use registry::objects::{Object, ObjectEntry};
 
-/// Follows each kind that says something about nodes, if their authorizer is asked at all.
+/// Watches each resource that relates objects to nodes.
 pub fn start(client: &Client, authorizer: &Arc<NodeAuthorizer>) {
     for object in NodeObject::ALL {
         let (group, plural) = object.group_resource();
-        // A kind that is not served says nothing.
-        let Ok(kind) = ResourceClient::find(client, group, "v1", plural) else { continue };
-        let follower = Follower { kind, object, authorizer: Arc::clone(authorizer) };
-        // What is there already counts for the first request.
+        // Skip resources that are not served.
+        let Ok(resource_client) = ResourceClient::find(client, group, "v1", plural) else {
+            continue;
+        };
+        let follower = Follower { resource_client, object, authorizer: Arc::clone(authorizer) };
+        // Load existing objects now, before the first request.
         let subscription = follower.subscribe();
         client.spawn(follower.follow(subscription));
     }
 }
 
 struct Follower {
-    kind: ResourceClient,
+    resource_client: ResourceClient,
     object: NodeObject,
     authorizer: Arc<NodeAuthorizer>,
 }
@@ -35,15 +37,15 @@ impl Follower {
             match subscription.events.recv().await {
                 Some(event) if event.kind == EventKind::Delete => self.remove(&event.current),
                 Some(event) => self.put(&event.current),
-                // Too slow, so some changes were missed.
+                // The watch fell behind: relist.
                 None => subscription = self.subscribe(),
             }
         }
     }
 
-    /// Begins to follow, and takes in what is there.
+    /// Starts a watch and loads the existing objects.
     fn subscribe(&self) -> Subscription<Object> {
-        let subscription = self.kind.store.cache.subscribe_with_state();
+        let subscription = self.resource_client.store.cache.subscribe_with_state();
         self.authorizer.forget(self.object);
         for entry in subscription.initial.iter().flat_map(|list| list.entries.iter()) {
             self.put(entry);
@@ -53,7 +55,7 @@ impl Follower {
 
     fn put(&self, entry: &ObjectEntry) {
         let metadata = &entry.object.metadata;
-        let value = entry.object.value(&self.kind.store.resource);
+        let value = entry.object.value(&self.resource_client.store.resource);
         self.authorizer.put(self.object, &metadata.namespace, &metadata.name, &value);
     }
 

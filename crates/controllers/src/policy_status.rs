@@ -1,6 +1,5 @@
-//! Says of ValidatingAdmissionPolicies which generation was looked at, and what their expressions have
-//! against the types of the objects that they are about (upstream: the
-//! validatingadmissionpolicy-status controller).
+//! Writes `observedGeneration` and the type-checking warnings of ValidatingAdmissionPolicies
+//! (upstream: the validatingadmissionpolicy-status controller).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::watched::{Watched, find_all};
+use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::blocking;
 use registry::objects::metadata;
@@ -23,40 +22,40 @@ const FIELD_MANAGER: &str = "validatingadmissionpolicy-status";
 /// How many kinds one rule is checked against.
 const KINDS_MAX: usize = 10;
 
-/// Looks at each policy when its specification changes.
+/// Type-checks each policy when its spec changes.
 pub(super) fn start(client: &Client) -> Result<(), String> {
-    let mut watched = Watched::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
+    let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
     client.spawn(async move {
         loop {
-            for kind in &watched.kinds {
-                if let Err(error) = pass(kind).await {
+            for policies in &watches.clients {
+                if let Err(error) = pass(policies).await {
                     tracing::error!(%error, "the types of policies could not be checked");
                 }
             }
-            watched.changed().await;
+            watches.changed().await;
         }
     });
     Ok(())
 }
 
-async fn pass(kind: &ResourceClient) -> Result<(), String> {
-    let list = kind.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+async fn pass(policies: &ResourceClient) -> Result<(), String> {
+    let list = policies.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     for entry in list.entries.iter() {
-        let policy = entry.object.value(&kind.store.resource);
+        let policy = entry.object.value(&policies.store.resource);
         if is_stale(&policy) {
-            write(kind, &policy).await?;
+            write(policies, &policy).await?;
         }
     }
     Ok(())
 }
 
 fn is_stale(policy: &Value) -> bool {
-    let seen = policy["status"]["observedGeneration"].as_i64().unwrap_or(0);
-    policy["metadata"]["generation"].as_i64().unwrap_or(0) > seen
+    let observed = policy["status"]["observedGeneration"].as_i64().unwrap_or(0);
+    policy["metadata"]["generation"].as_i64().unwrap_or(0) > observed
 }
 
-async fn write(kind: &ResourceClient, policy: &Value) -> Result<(), String> {
-    let warnings = warnings(&kind.client, &policy["spec"]);
+async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), String> {
+    let warnings = warnings(&policies.client, &policy["spec"]);
     let name = metadata::text(policy, "name");
     let mut type_checking = json!({});
     if !warnings.is_empty() {
@@ -74,9 +73,9 @@ async fn write(kind: &ResourceClient, policy: &Value) -> Result<(), String> {
             "typeChecking": type_checking,
         },
     });
-    let context = kind.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let context = policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     match context.update(|live| context.applied(Some(live), &applied, true)).await {
-        // It was deleted meanwhile, or is looked at again after what changed it.
+        // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(format!("{name}: {}", status.message)),
     }
@@ -92,17 +91,17 @@ fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
         });
         found.map(|resource| Arc::clone(resource.type_def()))
     });
-    // Expressions are compiled on a thread of their own, which is waited for.
+    // Blocks while another thread compiles the expressions.
     blocking::run(true, || type_warnings(spec, &kinds, params.as_deref()))
 }
 
-/// The kinds that rules name without wildcards, in their order.
+/// The kinds that the rules name without wildcards, sorted.
 fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
     let served = client.served();
     let mut found: BTreeMap<(String, String, String), CheckedKind> = BTreeMap::new();
     for rule in rules.as_array().into_iter().flatten() {
         let [groups, versions, mut plurals] =
-            ["apiGroups", "apiVersions", "resources"].map(|member| sorted(&rule[member]));
+            ["apiGroups", "apiVersions", "resources"].map(|field| sorted(&rule[field]));
         if groups.iter().chain(&versions).any(|name| name.contains('*')) {
             continue;
         }
@@ -146,7 +145,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_policy_is_looked_at_once_for_each_generation() {
+    fn policy_is_checked_once_per_generation() {
         let policy = |generation: i64, status: Value| json!({ "metadata": { "generation": generation }, "status": status });
         assert!(is_stale(&policy(1, json!({}))));
         assert!(is_stale(&policy(2, json!({ "observedGeneration": 1 }))));

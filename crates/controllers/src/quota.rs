@@ -1,5 +1,5 @@
-//! Counts what quotas limit. What is created is counted by admission; here
-//! is counted anew what was deleted or shrank, and what a quota limits from now on.
+//! The ResourceQuota controller. Admission charges for new objects; this recalculates usage when
+//! objects are deleted or shrink, or a quota changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,19 +21,19 @@ use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// Changes of so long are counted together.
-const TOGETHER: Duration = Duration::from_millis(50);
-/// How often new kinds are looked for.
+/// Changes within this window share one recalculation.
+const BATCH_WINDOW: Duration = Duration::from_millis(50);
+/// How often to check for newly served resources.
 const CATCH_UP: Duration = Duration::from_secs(1);
-/// How often everything is counted, whatever happened.
+/// The interval of full recalculations.
 const RESYNC: Duration = Duration::from_secs(300);
 
-/// Counts until the server stops.
+/// Runs the controller until the server stops.
 pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), String> {
     let quotas = ResourceClient::find(client, "", "v1", "resourcequotas")?;
     client.spawn(async move {
         let mut watch = quotas.store.cache.subscribe_with_state();
-        // Nothing is followed for quotas that nobody has.
+        // Do not start the informer until a quota exists.
         while quotas.store.cache.size().0 == 0 {
             if watch.events.recv().await.is_none() {
                 watch = quotas.store.cache.subscribe_with_state();
@@ -48,7 +48,7 @@ pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), String> {
 struct Counter {
     quotas: ResourceClient,
     locks: QuotaLocks,
-    /// Namespaces in which something is to be counted.
+    /// The namespaces queued for recalculation.
     waiting: BTreeSet<String>,
 }
 
@@ -60,27 +60,27 @@ impl Counter {
         let mut due = Instant::now();
         loop {
             if self.waiting.is_empty() {
-                // From the first change on it stays, however many follow.
-                due = Instant::now() + TOGETHER;
+                // The first change fixes the deadline; later ones do not extend it.
+                due = Instant::now() + BATCH_WINDOW;
             }
             tokio::select! {
                 () = tokio::time::sleep_until(due), if !self.waiting.is_empty() => {
-                    while let Some(seen) = informer.next_ready() {
-                        self.see(&seen);
+                    while let Some(event) = informer.next_ready() {
+                        self.handle(&event);
                     }
                     self.count_waiting().await;
-                    due = Instant::now() + TOGETHER;
+                    due = Instant::now() + BATCH_WINDOW;
                 }
-                seen = informer.next() => self.see(&seen),
+                event = informer.next() => self.handle(&event),
                 _ = catch_up.tick() => drop(informer.catch_up()),
                 _ = resync.tick() => self.waiting.extend(self.namespaces()),
             }
         }
     }
 
-    fn see(&mut self, seen: &InformerEvent) {
-        match seen {
-            // What happened meanwhile is unknown.
+    fn handle(&mut self, event: &InformerEvent) {
+        match event {
+            // Events may have been missed.
             InformerEvent::All(..) => self.waiting.extend(self.namespaces()),
             InformerEvent::Changed(store, event) => {
                 let namespace = &event.current.object.metadata.namespace;
@@ -112,11 +112,11 @@ impl Counter {
         }
     }
 
-    /// Counts everything that the quotas of a namespace limit. Nothing is created meanwhile.
+    /// Recalculates a namespace's quotas. The lock keeps admission from charging meanwhile.
     async fn count(&self, namespace: &str) -> Result<(), Status> {
         let _lock = self.locks.lock(namespace).await;
-        let seen = self.quotas.store.cache.wait_until(Freshness::Consistent).await;
-        seen.map_err(|error| Status::other(error.to_string()))?;
+        let synced = self.quotas.store.cache.wait_until(Freshness::Consistent).await;
+        synced.map_err(|error| Status::other(error.to_string()))?;
         for entry in self.quotas_of(namespace) {
             let quota = entry.object.value(&self.quotas.store.resource);
             let sums = self.sums(namespace, &quota);
@@ -172,7 +172,7 @@ fn counted(store: &ObjectStore) -> Counted<'_> {
     Counted { group: &store.resource.kind.group, plural: &store.resource.described.plural }
 }
 
-/// Whether something is to be counted anew after a change.
+/// Whether an event requires a recalculation.
 fn changes_counts(store: &ObjectStore, event: &Event<Object>) -> bool {
     let is_quota = counted(store) == (Counted { group: "", plural: "resourcequotas" });
     match (&event.kind, &event.previous) {
@@ -180,15 +180,14 @@ fn changes_counts(store: &ObjectStore, event: &Event<Object>) -> bool {
         (EventKind::Put, None) => is_quota,
         (EventKind::Put, Some(previous)) if is_quota => {
             let value = |object: &Object| object.value(&store.resource);
-            limits_otherwise(&value(&previous.object), &value(&event.current.object))
+            limits_changed(&value(&previous.object), &value(&event.current.object))
         }
         (EventKind::Put, Some(_)) => counted(store).is_measured(),
     }
 }
 
-/// Whether a quota limits something else than it did, or does not tell what it limits. That it was
-/// charged is no reason to count.
-fn limits_otherwise(before: &Value, now: &Value) -> bool {
+/// Whether a quota's spec changed or `status.hard` is stale. A charge needs no recalculation.
+fn limits_changed(before: &Value, now: &Value) -> bool {
     before["spec"] != now["spec"] || now["status"]["hard"] != now["spec"]["hard"]
 }
 
@@ -199,14 +198,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_charge_is_no_reason_to_count() {
+    fn charge_does_not_trigger_recalculation() {
         let hard = json!({ "pods": "2" });
         let quota = |used: &str| json!({ "spec": { "hard": hard }, "status": { "hard": hard, "used": { "pods": used } } });
-        assert!(!limits_otherwise(&quota("1"), &quota("2")));
+        assert!(!limits_changed(&quota("1"), &quota("2")));
         let mut changed = quota("1");
         changed["status"]["hard"]["pods"] = json!("9");
-        assert!(limits_otherwise(&quota("1"), &changed));
+        assert!(limits_changed(&quota("1"), &changed));
         changed["spec"]["hard"]["pods"] = json!("9");
-        assert!(limits_otherwise(&quota("1"), &changed));
+        assert!(limits_changed(&quota("1"), &changed));
     }
 }

@@ -1,4 +1,4 @@
-//! Keeps the default roles and bindings, and takes what is stored into force.
+//! Reconciles the default roles and bindings, and loads the stored ones into the RBAC authorizer.
 
 use std::sync::Arc;
 
@@ -11,43 +11,42 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::watched::{Watched, find_all};
+use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "kube-apiserver";
-/// The annotation by which an object of the default policy is kept complete.
+/// The annotation that enables reconciliation of a default role or binding.
 const AUTOUPDATE: &str = "rbac.authorization.kubernetes.io/autoupdate";
-/// So many writes are under way together, and share what it takes to make them last. Each holds its
-/// object and what it is made from in memory.
-const TOGETHER: usize = 32;
+/// Concurrent writes, which share a disk sync. Each holds its object and its source in memory.
+const CONCURRENCY: usize = 32;
 
 const PLURALS: [&str; 4] = ["clusterroles", "clusterrolebindings", "roles", "rolebindings"];
 
-/// Creates what is missing of the default roles and bindings.
+/// Creates or reconciles the default roles and bindings.
 pub async fn create_defaults(
     client: &Client,
     objects: impl Iterator<Item = Result<Value, BootstrapError>>,
 ) -> Result<(), String> {
-    let kinds = &find_all(client, GROUP, &PLURALS)?;
+    let clients = &find_all(client, GROUP, &PLURALS)?;
     let writes = objects.map(|object| async move {
-        ensure(kinds, &object.map_err(|error| error.to_string())?).await
+        ensure(clients, &object.map_err(|error| error.to_string())?).await
     });
-    stream::iter(writes).buffer_unordered(TOGETHER).try_collect::<()>().await
+    stream::iter(writes).buffer_unordered(CONCURRENCY).try_collect::<()>().await
 }
 
-/// Authorizes by the stored roles and bindings from now on.
+/// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
-    let mut watched = Watched::new(find_all(client, GROUP, &PLURALS)?);
-    reload(&watched.kinds, rbac).await?;
+    let mut watches = WatchSet::new(find_all(client, GROUP, &PLURALS)?);
+    reload(&watches.clients, rbac).await?;
 
     let rbac = Arc::clone(rbac);
     client.spawn(async move {
         loop {
-            watched.changed().await;
-            if let Err(error) = reload(&watched.kinds, &rbac).await {
+            watches.changed().await;
+            if let Err(error) = reload(&watches.clients, &rbac).await {
                 tracing::error!(%error, "the policy cannot be read");
             }
         }
@@ -55,11 +54,12 @@ pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), St
     Ok(())
 }
 
-async fn reload(kinds: &[ResourceClient], rbac: &RbacAuthorizer) -> Result<(), String> {
+async fn reload(clients: &[ResourceClient], rbac: &RbacAuthorizer) -> Result<(), String> {
     let mut policy = PolicyObjects::default();
-    for kind in kinds {
-        let list = kind.store.cache.list(Freshness::Any).await.map_err(|e| e.to_string())?;
-        let name = kind.store.resource.kind.kind.as_str();
+    for resource_client in clients {
+        let list =
+            resource_client.store.cache.list(Freshness::Any).await.map_err(|e| e.to_string())?;
+        let name = resource_client.store.resource.kind.kind.as_str();
         for entry in list.entries.iter() {
             // They are stored in the only version that is served.
             let mut text = serde_json::Deserializer::from_slice(entry.object.item_json());
@@ -72,54 +72,56 @@ async fn reload(kinds: &[ResourceClient], rbac: &RbacAuthorizer) -> Result<(), S
     Ok(())
 }
 
-/// Creates an object of the default policy, or completes the stored one if that is allowed.
-async fn ensure(kinds: &[ResourceClient], object: &Value) -> Result<(), String> {
+/// Creates a default role or binding, or reconciles the stored one if it allows that.
+async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), String> {
     let wanted = object["kind"].as_str().unwrap_or_default();
-    let Some(kind) = kinds.iter().find(|kind| kind.store.resource.kind.kind == wanted) else {
+    let Some(resource_client) =
+        clients.iter().find(|resource_client| resource_client.store.resource.kind.kind == wanted)
+    else {
         return Err(format!("{wanted} is no kind of policy"));
     };
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
-    let context = kind.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
+    let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let write = async {
         let Some(live) = context.live().await? else {
-            return kind.create_missing(&context, object).await;
+            return resource_client.create_missing(&context, object).await;
         };
-        let live = live.object.value(&kind.store.resource);
-        if completed(&live, object).is_none() {
+        let live = live.object.value(&resource_client.store.resource);
+        if reconciled(&live, object).is_none() {
             return Ok(());
         }
         let propose = |live: &Value| {
-            let object = completed(live, object).unwrap_or_else(|| live.clone());
+            let object = reconciled(live, object).unwrap_or_else(|| live.clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
         context.update(propose).await.map(drop)
     };
     match write.await {
         Ok(()) => Ok(()),
-        // Somebody else was quicker, or does not want it.
+        // Another writer changed or deleted it first.
         Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(format!("{wanted} {name}: {}", status.message)),
     }
 }
 
-/// The stored object with the rules or subjects that it lacks; `None` if it lacks nothing, or its
-/// owner keeps it.
-fn completed(live: &Value, object: &Value) -> Option<Value> {
+/// The stored object plus its missing rules or subjects; `None` if none are missing or autoupdate
+/// is off.
+fn reconciled(live: &Value, object: &Value) -> Option<Value> {
     if live["metadata"]["annotations"][AUTOUPDATE] != "true" {
         return None;
     }
-    let mut completed = live.clone();
+    let mut reconciled = live.clone();
     let mut lacks = false;
-    for member in ["rules", "subjects"] {
-        let wanted = object[member].as_array().into_iter().flatten();
-        let stored = live[member].as_array().cloned().unwrap_or_default();
+    for field in ["rules", "subjects"] {
+        let wanted = object[field].as_array().into_iter().flatten();
+        let stored = live[field].as_array().cloned().unwrap_or_default();
         let missing: Vec<_> = wanted.filter(|item| !stored.contains(item)).cloned().collect();
         if !missing.is_empty() {
             lacks = true;
-            completed[member] = [stored, missing].concat().into();
+            reconciled[field] = [stored, missing].concat().into();
         }
     }
-    lacks.then_some(completed)
+    lacks.then_some(reconciled)
 }
 
 #[cfg(test)]
@@ -134,14 +136,14 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_were_taken_away_come_back_and_others_stay() {
-        let completed = completed(&role("true", &["own"]), &role("true", &["get"])).unwrap();
-        assert_eq!(completed, role("true", &["own", "get"]));
+    fn missing_rules_are_restored_and_extra_rules_are_kept() {
+        let reconciled = reconciled(&role("true", &["own"]), &role("true", &["get"])).unwrap();
+        assert_eq!(reconciled, role("true", &["own", "get"]));
     }
 
     #[test]
-    fn what_its_owner_keeps_is_left_alone() {
-        assert_eq!(completed(&role("false", &[]), &role("true", &["get"])), None);
-        assert_eq!(completed(&role("true", &["get", "own"]), &role("true", &["get"])), None);
+    fn complete_or_opted_out_roles_are_unchanged() {
+        assert_eq!(reconciled(&role("false", &[]), &role("true", &["get"])), None);
+        assert_eq!(reconciled(&role("true", &["get", "own"]), &role("true", &["get"])), None);
     }
 }

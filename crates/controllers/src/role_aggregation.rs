@@ -1,5 +1,5 @@
-//! Writes the rules of cluster roles that are made of others (upstream: the clusterrole-aggregation
-//! controller). What may be done does not depend on it: the authorizer puts rules together itself.
+//! Writes the rules of aggregated ClusterRoles (upstream: the clusterrole-aggregation controller).
+//! Authorization does not depend on it: the authorizer aggregates rules itself.
 
 use std::collections::BTreeMap;
 
@@ -17,18 +17,18 @@ use registry::objects::ObjectEntry;
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
 
-/// Writes what is missing, and from then on what changes.
+/// Syncs now and after every change.
 pub(super) async fn start(client: &Client) -> Result<(), String> {
-    let kind = ResourceClient::find(client, GROUP, "v1", "clusterroles")?;
-    let mut watch = kind.store.cache.subscribe_with_state();
-    pass(&kind).await?;
+    let cluster_roles = ResourceClient::find(client, GROUP, "v1", "clusterroles")?;
+    let mut watch = cluster_roles.store.cache.subscribe_with_state();
+    pass(&cluster_roles).await?;
     client.spawn(async move {
         loop {
             if watch.events.recv().await.is_none() {
-                watch = kind.store.cache.subscribe_with_state();
+                watch = cluster_roles.store.cache.subscribe_with_state();
             }
             while watch.events.try_recv().is_ok() {}
-            if let Err(error) = pass(&kind).await {
+            if let Err(error) = pass(&cluster_roles).await {
                 tracing::error!(%error, "cluster roles could not be put together");
             }
         }
@@ -36,16 +36,17 @@ pub(super) async fn start(client: &Client) -> Result<(), String> {
     Ok(())
 }
 
-async fn pass(kind: &ResourceClient) -> Result<(), String> {
-    let list = kind.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
-    let resource = &kind.store.resource;
+async fn pass(cluster_roles: &ResourceClient) -> Result<(), String> {
+    let list =
+        cluster_roles.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+    let resource = &cluster_roles.store.resource;
     let concerned = concerned(&list.entries);
     let roles = concerned.into_iter().map(|entry| entry.object.value(resource)).collect();
-    let writes = stale(roles).into_iter().map(|(name, rules)| write(kind, name, rules));
+    let writes = stale(roles).into_iter().map(|(name, rules)| write(cluster_roles, name, rules));
     futures_util::future::try_join_all(writes).await.map(drop)
 }
 
-/// The roles that are made of others, and those that they are made of.
+/// The aggregated roles and the roles that they select.
 fn concerned(entries: &[ObjectEntry]) -> Vec<&ObjectEntry> {
     let read = |entry: &ObjectEntry| serde_json::from_slice(entry.object.item_json()).ok();
     let roles: Vec<(&ObjectEntry, Role)> =
@@ -59,8 +60,12 @@ fn concerned(entries: &[ObjectEntry]) -> Vec<&ObjectEntry> {
     roles.iter().filter(|(_, role)| concerns(role)).map(|(entry, _)| *entry).collect()
 }
 
-async fn write(kind: &ResourceClient, name: String, rules: Vec<Value>) -> Result<(), String> {
-    let context = kind.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+async fn write(
+    cluster_roles: &ResourceClient,
+    name: String,
+    rules: Vec<Value>,
+) -> Result<(), String> {
+    let context = cluster_roles.context(FIELD_MANAGER, "", &name, Subresource::NONE);
     let applied = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
         "kind": "ClusterRole",
@@ -68,21 +73,20 @@ async fn write(kind: &ResourceClient, name: String, rules: Vec<Value>) -> Result
         "rules": rules,
     });
     match context.update(|live| context.applied(Some(live), &applied, true)).await {
-        // It was deleted meanwhile, or is looked at again after what changed it.
+        // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => Err(format!("{name}: {}", status.message)),
     }
 }
 
-/// A role, as stored and as read.
+/// A role, as JSON and decoded.
 struct Stored {
     object: Value,
     role: Role,
 }
 
-/// The roles whose rules are not those of their parts, by name, with the rules that they should
-/// have. Parts may be made of others: passes go on until nothing changes, at most once for each
-/// role.
+/// The new rules of the out-of-date roles, by name. Aggregation can nest, so this iterates to a
+/// fixed point, with at most one pass per role.
 fn stale(roles: Vec<Value>) -> BTreeMap<String, Vec<Value>> {
     let read = |object: Value| Role::deserialize(&object).ok().map(|role| Stored { object, role });
     let mut roles: Vec<Stored> = roles.into_iter().filter_map(read).collect();
@@ -103,8 +107,8 @@ fn stale(roles: Vec<Value>) -> BTreeMap<String, Vec<Value>> {
     stale
 }
 
-/// The rules that a role should have, if it has others: those of the roles that its selectors pick,
-/// selector by selector and by name, each once.
+/// A role's aggregated rules, if they differ from its current ones: ordered by selector, then by
+/// source name, without duplicates.
 fn wanted(role: &Stored, roles: &[Stored]) -> Option<(String, Vec<Value>)> {
     let name = &role.role.metadata.name;
     let mut rules: Vec<Value> = Vec::new();
@@ -147,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_gets_the_rules_of_its_parts_once_and_by_their_names() {
+    fn rules_are_aggregated_by_name_without_duplicates() {
         let stale = stale(vec![
             whole("view", "none", "to-view", &[]),
             source("b", "to-view", &["get", "list"]),
@@ -159,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn parts_may_be_made_of_parts() {
+    fn aggregation_can_nest() {
         let stale = stale(vec![
             whole("admin", "none", "to-admin", &[]),
             whole("edit", "to-admin", "to-edit", &[]),
@@ -169,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn rules_that_no_part_has_go_and_right_ones_are_left_alone() {
+    fn extra_rules_are_removed_and_current_roles_are_unchanged() {
         let stale_role = whole("view", "none", "to-view", &[rule("get"), rule("own")]);
         let parts = source("x", "to-view", &["get"]);
         assert_eq!(stale(vec![stale_role, parts.clone()])["view"], [rule("get")]);
@@ -179,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn circles_come_to_an_end() {
+    fn aggregation_cycles_terminate() {
         let one = whole("one", "to-two", "to-one", &[rule("get")]);
         let two = whole("two", "to-one", "to-two", &[rule("list")]);
         assert!(stale(vec![one, two]).len() <= 2);

@@ -1,5 +1,5 @@
-//! Lets claims, volumes and their classes go that are being deleted once nobody uses them (the other
-//! half of the admission plugin StorageObjectInUseProtection).
+//! Removes the protection finalizer from terminating PVCs, PVs and VolumeAttributesClasses once
+//! they are unused. The StorageObjectInUseProtection admission plugin adds it.
 
 use std::time::Duration;
 
@@ -15,10 +15,10 @@ use registry::objects::{Object, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// How often it is tried again what failed.
+/// The retry interval after failures.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// One of the kinds: its group and plural, its finalizer, and whether an object is in use.
+/// A protected resource, its finalizer and its in-use check.
 struct Protected {
     group: &'static str,
     plural: &'static str,
@@ -65,17 +65,17 @@ const CLASSES: Protected = Protected {
     },
 };
 
-/// Lets claims go until the server stops.
+/// Starts the PVC protection controller.
 pub(super) fn release_claims(client: &Client) -> Result<(), String> {
     start(client, &CLAIMS, |store| is_one_of(store, &["persistentvolumeclaims", "pods"]))
 }
 
-/// Lets volumes go until the server stops.
+/// Starts the PV protection controller.
 pub(super) fn release_volumes(client: &Client) -> Result<(), String> {
     start(client, &VOLUMES, |store| is_one_of(store, &["persistentvolumes"]))
 }
 
-/// Lets classes of volumes' attributes go until the server stops.
+/// Starts the VolumeAttributesClass protection controller.
 pub(super) fn release_classes(client: &Client) -> Result<(), String> {
     start(client, &CLASSES, |store| {
         let class = store.resource.kind.group == CLASSES.group
@@ -93,12 +93,12 @@ fn start(
     protected: &'static Protected,
     follows: fn(&ObjectStore) -> bool,
 ) -> Result<(), String> {
-    let kind = ResourceClient::find(client, protected.group, "v1", protected.plural)?;
+    let resource_client = ResourceClient::find(client, protected.group, "v1", protected.plural)?;
     let mut informer = Informer::new(client, follows);
     client.spawn(async move {
         informer.catch_up();
         loop {
-            let failed = match pass(&kind, protected).await {
+            let failed = match pass(&resource_client, protected).await {
                 Ok(()) => false,
                 Err(error) => {
                     tracing::error!(%error, plural = protected.plural, "cannot be let go");
@@ -120,7 +120,7 @@ fn start(
     Ok(())
 }
 
-/// Waits for a change that may let something go.
+/// Waits for an event that may release an object.
 async fn matters(informer: &mut Informer) {
     loop {
         match informer.next().await {
@@ -131,34 +131,36 @@ async fn matters(informer: &mut Informer) {
     while informer.next_ready().is_some() {}
 }
 
-/// Something is gone or is to go, or changed: pods may have ended, volumes may be bound no more.
+/// Any deletion or update may: a pod may have terminated, or a volume become unbound.
 fn may_release(event: &Event<Object>) -> bool {
     event.kind == EventKind::Delete || event.previous.is_some()
 }
 
-async fn pass(kind: &ResourceClient, protected: &Protected) -> Result<(), String> {
-    let list = kind.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result<(), String> {
+    let list =
+        resource_client.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     let held = list.entries.iter().filter(|entry| {
         let metadata = &entry.object.metadata;
         metadata.deletion_timestamp.is_some()
             && metadata.finalizers.iter().any(|finalizer| finalizer == protected.finalizer)
     });
     for entry in held {
-        let object = entry.object.value(&kind.store.resource);
-        if !(protected.in_use)(&kind.client, &object) {
-            release(kind, protected, &object).await?;
+        let object = entry.object.value(&resource_client.store.resource);
+        if !(protected.in_use)(&resource_client.client, &object) {
+            release(resource_client, protected, &object).await?;
         }
     }
     Ok(())
 }
 
 async fn release(
-    kind: &ResourceClient,
+    resource_client: &ResourceClient,
     protected: &Protected,
     object: &Value,
 ) -> Result<(), String> {
-    let of = |member| metadata::text(object, member);
-    let context = kind.context(FIELD_MANAGER, of("namespace"), of("name"), Subresource::NONE);
+    let of = |field| metadata::text(object, field);
+    let context =
+        resource_client.context(FIELD_MANAGER, of("namespace"), of("name"), Subresource::NONE);
     let propose = |live: &Value| {
         let mut finalizers = metadata::finalizers(live);
         finalizers.retain(|finalizer| finalizer != protected.finalizer);
@@ -169,13 +171,13 @@ async fn release(
     };
     match context.update(propose).await {
         Ok(_) => Ok(()),
-        // It is gone, or another one has its name: that is an event of its own.
+        // Deleted or recreated meanwhile, which causes its own event.
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
         Err(status) => Err(status.message),
     }
 }
 
-/// Whether a claim or volume has a class, had it until a change that is under way, or is to get it.
+/// Whether a class is the requested, current or target class of a claim or volume.
 fn has_class(object: &Value, class: &str) -> bool {
     let status = &object["status"];
     let named = [
@@ -186,7 +188,7 @@ fn has_class(object: &Value, class: &str) -> bool {
     named.into_iter().any(|name| name == class)
 }
 
-/// Whether a pod uses a claim. One that never got to a node cannot, and will not be started.
+/// Whether a pod uses a claim. An unscheduled pod does not, and will not be started.
 fn uses(pod: &Value, claim: &str) -> bool {
     let name = metadata::text(pod, "name");
     let on_node = pod["spec"]["nodeName"].as_str().is_some_and(|node| !node.is_empty());
@@ -206,7 +208,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_class_is_used_by_what_has_it_or_is_to_get_it() {
+    fn requested_current_and_target_classes_are_in_use() {
         let status = json!({ "currentVolumeAttributesClassName": "was",
             "modifyVolumeStatus": { "targetVolumeAttributesClassName": "will" } });
         let claim = json!({ "spec": { "volumeAttributesClassName": "is" }, "status": status });

@@ -1,4 +1,4 @@
-//! Kinds that are watched together: a change of any of them is a reason to look at all of them.
+//! Watches several resources together, for controllers that resync on any change.
 
 use storage::cache::Subscription;
 
@@ -6,28 +6,31 @@ use crate::Client;
 use crate::client::ResourceClient;
 use registry::objects::Object;
 
-/// The kinds, and what is still to be heard of them.
-pub(super) struct Watched {
-    pub(super) kinds: Vec<ResourceClient>,
+/// The resources and their watches.
+pub(super) struct WatchSet {
+    pub(super) clients: Vec<ResourceClient>,
     watches: Vec<Subscription<Object>>,
 }
 
-impl Watched {
-    /// Watches them from now on.
-    pub(super) fn new(kinds: Vec<ResourceClient>) -> Self {
-        let watches = kinds.iter().map(|kind| kind.store.cache.subscribe_with_state()).collect();
-        Self { kinds, watches }
+impl WatchSet {
+    /// Starts the watches.
+    pub(super) fn new(clients: Vec<ResourceClient>) -> Self {
+        let watches = clients
+            .iter()
+            .map(|resource_client| resource_client.store.cache.subscribe_with_state())
+            .collect();
+        Self { clients, watches }
     }
 
-    /// Waits for a change of any kind, and takes those that wait behind it.
+    /// Waits for an event of any resource, then drains all queues.
     pub(super) async fn changed(&mut self) {
-        let Self { kinds, watches } = self;
+        let Self { clients, watches } = self;
         let next = watches.iter_mut().map(|watch| Box::pin(watch.events.recv()));
         let (event, at, _) = futures_util::future::select_all(next).await;
         if event.is_none()
-            && let (Some(kind), Some(watch)) = (kinds.get(at), watches.get_mut(at))
+            && let (Some(resource_client), Some(watch)) = (clients.get(at), watches.get_mut(at))
         {
-            *watch = kind.store.cache.subscribe_with_state();
+            *watch = resource_client.store.cache.subscribe_with_state();
         }
         for watch in watches {
             while watch.events.try_recv().is_ok() {}
@@ -35,7 +38,7 @@ impl Watched {
     }
 }
 
-/// The kinds of a group's version `v1` with these plurals.
+/// The clients for these `v1` resources of a group.
 pub(super) fn find_all(
     client: &Client,
     group: &str,

@@ -1,4 +1,4 @@
-//! Takes away the objects of a definition that goes, and then lets it go.
+//! Deletes the custom resources of a terminating CRD, then removes its finalizer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use kinds::deletion::CLEANUP;
 use serde_json::{Value, json};
 use storage::cache::{Freshness, List};
 
-use super::known::Known;
+use super::known::CachedCrd;
 use super::{FIELD_MANAGER, write_status};
 use crate::client::ResourceClient;
 use registry::Subresource;
@@ -18,26 +18,26 @@ use registry::options::DeleteOptions;
 use registry::write::Deletion;
 use registry::write::UpdatedObject;
 
-/// How often objects are looked at again that something holds.
+/// The retry interval while objects remain, or after an error.
 const RETRY: Duration = Duration::from_secs(1);
-/// So many deletions are under way together, and share what it takes to make them last.
-const TOGETHER: usize = 64;
+/// Concurrent deletions, so that they share a disk sync.
+const CONCURRENCY: usize = 64;
 
-/// The end of a definition's objects.
+/// The deletion of one CRD's custom resources.
 pub(super) struct Cleanup {
-    kind: Arc<ResourceClient>,
+    crds: Arc<ResourceClient>,
     name: String,
-    /// Its finalizer can be taken off by force, and another definition be made under its name.
+    /// Tells the CRD from a successor of the same name, as its finalizer can be removed by force.
     uid: String,
-    /// Where its objects are; `None` if there are none of its own.
+    /// `None` if the CRD has no store of its own.
     store: Option<Arc<ObjectStore>>,
     nothing: Progress,
 }
 
 impl Cleanup {
-    pub(super) fn new(kind: &Arc<ResourceClient>, name: &str, known: &Known) -> Self {
+    pub(super) fn new(crds: &Arc<ResourceClient>, name: &str, known: &CachedCrd) -> Self {
         let stored = known.compiled().map(|compiled| compiled.stored());
-        let served = kind.client.served();
+        let served = crds.client.served();
         let store = stored.and_then(|stored| served.stores.of(stored)).map(Arc::clone);
         let nothing = if definition::is_true(&known.value, ESTABLISHED) {
             Progress::Overlapping
@@ -45,7 +45,7 @@ impl Cleanup {
             Progress::NeverEstablished
         };
         Self {
-            kind: Arc::clone(kind),
+            crds: Arc::clone(crds),
             name: name.to_owned(),
             uid: known.uid().to_owned(),
             store,
@@ -53,7 +53,7 @@ impl Cleanup {
         }
     }
 
-    /// Runs until nothing is left; ends with the definition's uid.
+    /// Runs until no objects remain; returns the CRD's uid.
     pub(super) async fn run(self) -> String {
         while let Err(error) = self.try_run().await {
             tracing::error!(%error, name = self.name, "objects could not be deleted");
@@ -78,29 +78,29 @@ impl Cleanup {
             definition::set_condition(&mut noted, &condition, now);
             (noted != *live && metadata::text(live, "uid") == self.uid).then_some(noted)
         };
-        write_status(&self.kind, &self.name, change).await.map(drop)
+        write_status(&self.crds, &self.name, change).await.map(drop)
     }
 
-    /// Deletes what there is; whether nothing is left.
+    /// Deletes all objects; returns whether none remain.
     async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<bool, String> {
         let entries = list(store).await?.entries.to_vec();
-        // Asked after the list was made, so that nothing in it is a successor's.
-        if !self.is_defined().await? {
+        // Checked after listing, so that the list has no objects of a recreated CRD.
+        if !self.crd_exists().await? {
             return Ok(true);
         }
         let deletions = stream::iter(entries).map(|entry| self.delete(store, entry));
-        deletions.buffer_unordered(TOGETHER).try_collect::<()>().await?;
+        deletions.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
         Ok(list(store).await?.entries.is_empty())
     }
 
-    async fn is_defined(&self) -> Result<bool, String> {
-        let live = self.kind.context(FIELD_MANAGER, "", &self.name, Subresource::NONE).live().await;
+    async fn crd_exists(&self) -> Result<bool, String> {
+        let live = self.crds.context(FIELD_MANAGER, "", &self.name, Subresource::NONE).live().await;
         let live = live.map_err(|status| status.message)?;
         Ok(live.is_some_and(|live| live.object.metadata.uid == self.uid))
     }
 
     async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), String> {
-        let deletion = Deletion { registry: &self.kind.client, resource: &store.resource, store };
+        let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
         match deletion.delete(entry.key.as_str(), name, &DeleteOptions::default()).await {
             Ok(_) => Ok(()),
@@ -114,9 +114,9 @@ async fn list(store: &ObjectStore) -> Result<List<Object>, String> {
     store.cache.list(Freshness::Consistent).await.map_err(|error| error.to_string())
 }
 
-/// Takes off what holds a definition without objects. The last finalizer takes it with it.
-pub(super) async fn let_go(kind: &ResourceClient, name: &str) -> Result<(), String> {
-    let context = kind.context(FIELD_MANAGER, "", name, Subresource::NONE);
+/// Removes the cleanup finalizer from an empty CRD. Removing the last finalizer deletes the CRD.
+pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Result<(), String> {
+    let context = crds.context(FIELD_MANAGER, "", name, Subresource::NONE);
     let propose = |live: &Value| {
         let mut object = live.clone();
         let mut finalizers = metadata::finalizers(live);

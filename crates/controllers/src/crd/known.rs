@@ -1,4 +1,4 @@
-//! The definitions as they were last seen, and what was made of them.
+//! The controller's cache of CRDs and their compiled forms.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,19 +13,19 @@ use registry::objects::{ObjectEntry, metadata};
 use registry::resources::Resource;
 use registry::resources::custom::Compiled;
 
-/// A definition.
-pub(super) struct Known {
+/// A cached CRD.
+pub(super) struct CachedCrd {
     pub(super) value: Value,
     modified: Revision,
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
     served: Option<Serving>,
-    /// It has changed since what is served of it was looked at.
+    /// Whether it changed since the last [`CrdCache::compile`].
     changed: bool,
-    /// Its objects were taken away, and no further ones can be made.
+    /// Whether its objects are deleted and no new ones can be created.
     pub(super) is_empty: bool,
 }
 
-/// What a definition says of its objects: as long as it is the same, so is what was compiled.
+/// The inputs of compilation: a CRD is recompiled only when they change.
 #[derive(Debug, Clone, PartialEq)]
 struct Basis {
     uid: String,
@@ -38,7 +38,7 @@ struct Serving {
     resource: CustomResource,
 }
 
-impl Known {
+impl CachedCrd {
     fn new(value: Value, modified: Revision) -> Self {
         Self { value, modified, compiled: None, served: None, changed: true, is_empty: false }
     }
@@ -51,7 +51,7 @@ impl Known {
         self.value["spec"]["group"].as_str().unwrap_or_default()
     }
 
-    /// Whether it goes as soon as its objects are gone.
+    /// Whether it is terminating and still has the cleanup finalizer.
     pub(super) fn awaits_cleanup(&self) -> bool {
         metadata::is_being_deleted(&self.value)
             && metadata::finalizers(&self.value).iter().any(|finalizer| finalizer == CLEANUP)
@@ -77,29 +77,29 @@ impl Known {
         })
     }
 
-    /// Whether its objects are to be served: not any more if nothing but their end holds it.
+    /// Whether to serve it: not once it is empty and only the cleanup finalizer remains.
     fn is_wanted(&self) -> bool {
         let alone = metadata::finalizers(&self.value).len() <= 1;
         definition::is_served(&self.value) && !(self.is_empty && alone)
     }
 }
 
-/// All definitions by name.
+/// All CRDs by name.
 #[derive(Default)]
-pub(super) struct KnownDefinitions {
-    all: BTreeMap<String, Known>,
-    /// Those whose names are to be looked at, by the revision of their last change.
+pub(super) struct CrdCache {
+    all: BTreeMap<String, CachedCrd>,
+    /// The CRDs queued for a name check, ordered by last modification.
     unsettled: BTreeSet<(Revision, String)>,
-    /// A definition is gone that was served.
+    /// Whether a served CRD was deleted.
     gone: bool,
 }
 
-impl KnownDefinitions {
-    pub(super) fn get(&self, name: &str) -> Option<&Known> {
+impl CrdCache {
+    pub(super) fn get(&self, name: &str) -> Option<&CachedCrd> {
         self.all.get(name)
     }
 
-    /// Notes that the objects of a definition were taken away.
+    /// Records that a CRD's objects are deleted.
     pub(super) fn set_empty(&mut self, name: &str) {
         if let Some(known) = self.all.get_mut(name) {
             known.is_empty = true;
@@ -107,13 +107,13 @@ impl KnownDefinitions {
         }
     }
 
-    /// The names of those that are so.
-    pub(super) fn names(&self, are: impl Fn(&Known) -> bool) -> Vec<String> {
-        let chosen = self.all.iter().filter(|(_, known)| are(known));
+    /// The names of the CRDs that match a predicate.
+    pub(super) fn names(&self, predicate: impl Fn(&CachedCrd) -> bool) -> Vec<String> {
+        let chosen = self.all.iter().filter(|(_, known)| predicate(known));
         chosen.map(|(name, _)| name.clone()).collect()
     }
 
-    /// Takes in what is stored.
+    /// Syncs the cache with the stored CRDs.
     pub(super) fn refresh(&mut self, stored: &[ObjectEntry], resource: &Resource) {
         let mut freed = BTreeSet::new();
         let names: BTreeSet<&str> =
@@ -138,13 +138,13 @@ impl KnownDefinitions {
                     known.modified = entry.modified;
                     self.replace(name, value);
                 }
-                None => drop(self.all.insert(name.clone(), Known::new(value, entry.modified))),
+                None => drop(self.all.insert(name.clone(), CachedCrd::new(value, entry.modified))),
             }
         }
         freed.iter().for_each(|group| self.unsettle(group));
     }
 
-    /// Takes in what became of a definition. Who waits for a name of its group gets another chance.
+    /// Updates a CRD. If that may free a name, requeues the group's CRDs with name conflicts.
     pub(super) fn replace(&mut self, name: &str, value: Value) {
         let Some(known) = self.all.get_mut(name) else { return };
         let before = std::mem::replace(&mut known.value, value);
@@ -159,7 +159,7 @@ impl KnownDefinitions {
         }
     }
 
-    /// Looks again at those of a group that did not get their names.
+    /// Requeues the CRDs of a group whose names are not accepted.
     fn unsettle(&mut self, group: &str) {
         let waiting = self.all.iter().filter(|(_, known)| {
             known.group() == group && !definition::is_true(&known.value, "NamesAccepted")
@@ -167,12 +167,12 @@ impl KnownDefinitions {
         self.unsettled.extend(waiting.map(|(name, known)| (known.modified, name.clone())));
     }
 
-    /// The next one whose names are to be looked at.
+    /// The next CRD whose names need checking.
     pub(super) fn next_unsettled(&mut self) -> Option<String> {
         loop {
             let (_, name) = self.unsettled.pop_first()?;
-            let goes = |known: &Known| metadata::is_being_deleted(&known.value);
-            if self.all.get(&name).is_some_and(|known| !goes(known)) {
+            let is_terminating = |known: &CachedCrd| metadata::is_being_deleted(&known.value);
+            if self.all.get(&name).is_some_and(|known| !is_terminating(known)) {
                 return Some(name);
             }
         }
@@ -180,14 +180,14 @@ impl KnownDefinitions {
 
     /// The names that are accepted in a group.
     pub(super) fn taken_names(&self, group: &str) -> TakenNames {
-        let members = self.all.values().filter(|known| known.group() == group);
-        TakenNames::of(members.map(|known| &known.value))
+        let crds = self.all.values().filter(|known| known.group() == group);
+        TakenNames::of(crds.map(|known| &known.value))
     }
 
-    /// Brings what is served up to date; whether it has changed.
+    /// Compiles the changed CRDs; returns whether the served resources changed.
     pub(super) async fn compile(&mut self, catalog: &Catalog) -> bool {
         let mut changed = std::mem::take(&mut self.gone);
-        // Looking at each of many definitions for each change would cost more than all else.
+        // With many CRDs, visiting all of them on every change would dominate the cost.
         for (name, known) in self.all.iter_mut().filter(|(_, known)| known.changed) {
             known.changed = false;
             if !known.is_wanted() {
@@ -210,13 +210,13 @@ impl KnownDefinitions {
         changed
     }
 
-    /// What is to be served.
+    /// The resources to serve.
     pub(super) fn served(&self) -> Vec<CustomResource> {
         let served = self.all.values().filter_map(|known| known.served.as_ref());
         served.map(|served| served.resource.clone()).collect()
     }
 
-    /// What could not be served is tried again.
+    /// Makes the next pass retry after serving failed.
     pub(super) fn forget_served(&mut self) {
         for known in self.all.values_mut() {
             known.served = None;
@@ -226,7 +226,7 @@ impl KnownDefinitions {
     }
 }
 
-/// Compiles a definition, which may take a while; `None` if its objects cannot be served.
+/// Compiles a CRD on a blocking thread; `None` if it cannot be served.
 async fn compile(name: &str, value: &Value, catalog: &Catalog) -> Option<Arc<Compiled>> {
     let value = value.clone();
     let compiled = tokio::task::spawn_blocking(move || Compiled::new(&value)).await;
@@ -266,13 +266,13 @@ mod tests {
         Catalog::open(&backend, built_in, AboutServer::default()).await.unwrap()
     }
 
-    /// Definitions as they are known when they were just read.
-    fn known(definitions: &[Value]) -> KnownDefinitions {
-        let mut known = KnownDefinitions::default();
-        for (revision, value) in (1..).zip(definitions) {
+    /// A cache that has just read these CRDs.
+    fn known(crds: &[Value]) -> CrdCache {
+        let mut known = CrdCache::default();
+        for (revision, value) in (1..).zip(crds) {
             let name = metadata::text(value, "name").to_owned();
             known.unsettled.insert((Revision(revision), name.clone()));
-            known.all.insert(name, Known::new(value.clone(), Revision(revision)));
+            known.all.insert(name, CachedCrd::new(value.clone(), Revision(revision)));
         }
         known
     }
@@ -280,17 +280,17 @@ mod tests {
     const NAME: &str = "widgets.example.com";
 
     #[tokio::test]
-    async fn what_says_the_same_of_its_objects_is_not_compiled_again() {
+    async fn crd_is_recompiled_only_when_its_spec_changes() {
         let catalog = catalog().await;
         let mut known = known(&[definition()]);
         assert!(known.compile(&catalog).await);
         let first = known.served();
         assert!(!known.compile(&catalog).await, "nothing has changed");
 
-        let mut going = definition();
+        let mut terminating = definition();
         let condition = json!({ "type": "Terminating", "status": "True" });
-        going["status"]["conditions"].as_array_mut().unwrap().push(condition);
-        known.replace(NAME, going);
+        terminating["status"]["conditions"].as_array_mut().unwrap().push(condition);
+        known.replace(NAME, terminating);
         assert!(known.compile(&catalog).await);
         assert!(Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
 
@@ -302,24 +302,24 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_waits_only_for_the_end_of_its_objects_is_served_no_more_when_they_are_gone() {
+    async fn empty_crd_with_only_the_cleanup_finalizer_is_not_served() {
         let catalog = catalog().await;
-        let mut going = definition();
-        going["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
-        going["metadata"]["finalizers"] = json!([CLEANUP, "example.com/mine"]);
-        let mut known = known(&[going.clone()]);
+        let mut terminating = definition();
+        terminating["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
+        terminating["metadata"]["finalizers"] = json!([CLEANUP, "example.com/mine"]);
+        let mut known = known(&[terminating.clone()]);
         known.compile(&catalog).await;
         known.set_empty(NAME);
         assert!(!known.compile(&catalog).await, "somebody else holds it");
-        going["metadata"]["finalizers"] = json!([CLEANUP]);
-        known.replace(NAME, going);
+        terminating["metadata"]["finalizers"] = json!([CLEANUP]);
+        known.replace(NAME, terminating);
         assert!(known.get(NAME).unwrap().awaits_cleanup());
         assert!(known.compile(&catalog).await);
         assert_eq!(known.served().len(), 0);
     }
 
     #[tokio::test]
-    async fn a_definition_of_a_built_in_kind_takes_nothing_over() {
+    async fn crd_cannot_shadow_a_built_in_resource() {
         let catalog = catalog().await;
         let mut definition = definition();
         definition["spec"]["group"] = json!("events.k8s.io");
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_for_a_name_gets_another_chance_when_one_is_freed() {
+    fn conflicting_crd_is_requeued_when_a_name_is_freed() {
         let mut waiting = definition();
         waiting["metadata"]["name"] = json!("gadgets.example.com");
         waiting["status"] = json!({ "acceptedNames": { "plural": "", "kind": "" } });

@@ -1,5 +1,4 @@
-//! Looks after the definitions of custom resources: accepts their names, serves their objects, and
-//! when they go takes their objects with them.
+//! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 
 mod cleanup;
 mod known;
@@ -17,7 +16,7 @@ use storage::cache::{Freshness, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
-use known::{Known, KnownDefinitions};
+use known::{CachedCrd, CrdCache};
 use registry::Subresource;
 use registry::objects::Object;
 use registry::write::UpdatedObject;
@@ -26,14 +25,14 @@ const GROUP: &str = "apiextensions.k8s.io";
 const PLURAL: &str = "customresourcedefinitions";
 const FIELD_MANAGER: &str = "kube-apiserver";
 
-/// When something is tried again that failed.
+/// The delay before retrying a failed pass.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Serves what is defined, and from then on follows the definitions.
+/// Serves the stored CRDs, then watches for changes.
 pub async fn start(client: &Client) -> Result<(), String> {
-    let Ok(kind) = ResourceClient::find(client, GROUP, "v1", PLURAL) else { return Ok(()) };
-    let mut watch = kind.store.cache.subscribe_with_state();
-    let mut controller = Controller::new(kind);
+    let Ok(crds) = ResourceClient::find(client, GROUP, "v1", PLURAL) else { return Ok(()) };
+    let mut watch = crds.store.cache.subscribe_with_state();
+    let mut controller = Controller::new(crds);
     controller.pass().await?;
     client.spawn(async move {
         loop {
@@ -49,26 +48,26 @@ pub async fn start(client: &Client) -> Result<(), String> {
 }
 
 struct Controller {
-    kind: Arc<ResourceClient>,
-    known: KnownDefinitions,
-    /// What takes objects of definitions away, each ending with the definition's uid.
+    crds: Arc<ResourceClient>,
+    known: CrdCache,
+    /// The running cleanups; each returns its CRD's uid.
     cleanups: FuturesUnordered<BoxFuture<'static, String>>,
     cleaning: BTreeSet<String>,
     retry: bool,
 }
 
 impl Controller {
-    fn new(kind: ResourceClient) -> Self {
+    fn new(crds: ResourceClient) -> Self {
         Self {
-            kind: Arc::new(kind),
-            known: KnownDefinitions::default(),
+            crds: Arc::new(crds),
+            known: CrdCache::default(),
             cleanups: FuturesUnordered::new(),
             cleaning: BTreeSet::new(),
             retry: false,
         }
     }
 
-    /// Waits for something to do.
+    /// Waits for a CRD event, a finished cleanup or a retry.
     async fn next(&mut self, watch: &mut Subscription<Object>) {
         let again = async {
             if self.retry { tokio::time::sleep(RETRY).await } else { std::future::pending().await }
@@ -76,9 +75,9 @@ impl Controller {
         tokio::select! {
             event = watch.events.recv() => {
                 if event.is_none() {
-                    *watch = self.kind.store.cache.subscribe_with_state();
+                    *watch = self.crds.store.cache.subscribe_with_state();
                 }
-                // One look at all is enough for those that wait behind it.
+                // One pass covers all queued events.
                 while watch.events.try_recv().is_ok() {}
             }
             Some(uid) = self.cleanups.next() => {
@@ -92,23 +91,23 @@ impl Controller {
     }
 
     async fn pass(&mut self) -> Result<(), String> {
-        let list = self.kind.store.cache.list(Freshness::Consistent).await;
+        let list = self.crds.store.cache.list(Freshness::Consistent).await;
         let list = list.map_err(|error| error.to_string())?;
-        self.known.refresh(&list.entries, &self.kind.store.resource);
+        self.known.refresh(&list.entries, &self.crds.store.resource);
         self.accept_names().await?;
         self.serve().await?;
         self.establish().await?;
         self.clean_up().await
     }
 
-    /// Settles which names definitions get, in the order in which they ask.
+    /// Accepts or rejects the names of CRDs, first come, first served.
     async fn accept_names(&mut self) -> Result<(), String> {
         while let Some(name) = self.known.next_unsettled() {
             let Some(known) = self.known.get(&name) else { continue };
             let group = known.group().to_owned();
             let taken = self.known.taken_names(&group);
             let named = |live: &Value, now: &str| definition::with_names(live, &taken, now);
-            let written = write_status(&self.kind, &name, named).await?;
+            let written = write_status(&self.crds, &name, named).await?;
             if let Some(written) = written {
                 self.known.replace(&name, written);
             }
@@ -117,7 +116,7 @@ impl Controller {
     }
 
     async fn serve(&mut self) -> Result<(), String> {
-        let catalog = &self.kind.client.catalog;
+        let catalog = &self.crds.client.catalog;
         if self.known.compile(catalog).await {
             let served = self.known.served();
             let swapped = catalog.serve(&served).await;
@@ -129,12 +128,12 @@ impl Controller {
         Ok(())
     }
 
-    /// Says of those whose objects are served now that they are.
+    /// Sets the Established condition of CRDs that are now served.
     async fn establish(&mut self) -> Result<(), String> {
         let now = self.now();
-        let ready = |known: &Known| definition::established(&known.value, &now).is_some();
+        let ready = |known: &CachedCrd| definition::established(&known.value, &now).is_some();
         for name in self.known.names(ready) {
-            let written = write_status(&self.kind, &name, definition::established).await?;
+            let written = write_status(&self.crds, &name, definition::established).await?;
             if let Some(written) = written {
                 self.known.replace(&name, written);
             }
@@ -142,14 +141,14 @@ impl Controller {
         Ok(())
     }
 
-    /// Begins to take away the objects of definitions that go, and lets those go that have none.
+    /// Starts the cleanup of terminating CRDs, and removes the finalizer of empty ones.
     async fn clean_up(&mut self) -> Result<(), String> {
-        for name in self.known.names(Known::awaits_cleanup) {
+        for name in self.known.names(CachedCrd::awaits_cleanup) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
-                cleanup::let_go(&self.kind, &name).await?;
+                cleanup::remove_finalizer(&self.crds, &name).await?;
             } else if self.cleaning.insert(known.uid().to_owned()) {
-                let cleanup = cleanup::Cleanup::new(&self.kind, &name, known);
+                let cleanup = cleanup::Cleanup::new(&self.crds, &name, known);
                 self.cleanups.push(Box::pin(cleanup.run()));
             }
         }
@@ -157,21 +156,20 @@ impl Controller {
     }
 
     fn now(&self) -> String {
-        self.kind.client.clock.timestamp().to_string()
+        self.crds.client.clock.timestamp().to_string()
     }
 }
 
-/// Writes the status that `change` gives a definition, if it gives another one. `None` if the
-/// definition is gone, or stays as it is.
+/// Writes the status that `change` returns for a CRD. `None` if the CRD is gone or unchanged.
 async fn write_status(
-    kind: &ResourceClient,
+    crds: &ResourceClient,
     name: &str,
     change: impl Fn(&Value, &str) -> Option<Value>,
 ) -> Result<Option<Value>, String> {
-    let context = kind.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    let now = kind.client.clock.timestamp().to_string();
+    let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let now = crds.client.clock.timestamp().to_string();
     let live = match context.live().await {
-        Ok(Some(live)) => live.object.value(&kind.store.resource),
+        Ok(Some(live)) => live.object.value(&crds.store.resource),
         Ok(None) => return Ok(None),
         Err(status) => return Err(status.message),
     };
@@ -183,7 +181,7 @@ async fn write_status(
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     match context.update(propose).await {
-        Ok(written) => Ok(Some(written.value(&kind.store.resource))),
+        Ok(written) => Ok(Some(written.value(&crds.store.resource))),
         Err(status) if status.code == 404 => Ok(None),
         Err(status) => Err(format!("{name}: {}", status.message)),
     }

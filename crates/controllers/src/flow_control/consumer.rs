@@ -1,4 +1,4 @@
-//! Takes every change of FlowSchemas and priority levels into use, and keeps the Dangling condition.
+//! Applies changes of FlowSchemas and priority levels, and maintains the Dangling condition.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,20 +19,20 @@ use crate::client::ResourceClient;
 use registry::Subresource;
 use registry::objects::Object;
 
-/// Waiting times after failures.
+/// The bounds of the backoff after failures.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
 const BACKOFF_MAX: Duration = Duration::from_secs(8 * 3600);
 
-/// So many conditions are written before it is seen whether the configuration changed meanwhile.
+/// Conditions written per batch. Configuration changes are checked for between batches.
 const WRITES_AT_A_TIME: usize = 16;
 
-/// Each change is digested with all FlowSchemas. With thousands that would keep a processor busy, so
-/// changes then gather for this long for each of them: a few times what it takes.
+/// The pause after a sync, per FlowSchema: a few times the sync's cost. Every sync digests all
+/// FlowSchemas, which with thousands would keep a CPU busy.
 const REST_PER_SCHEMA: Duration = Duration::from_micros(10);
-/// Up to so many there is no rest.
+/// There is no pause up to this many FlowSchemas.
 const FEW_SCHEMAS: u32 = 500;
 
-/// Takes the configuration into use, and from then on every change of it.
+/// Applies the configuration, now and after every change.
 pub async fn start(
     client: &Client,
     controller: Arc<FlowController>,
@@ -78,7 +78,7 @@ fn schema_matters(event: &Event<Object>) -> bool {
 
 /// Added, deleted, or changed in spec.
 fn level_matters(event: &Event<Object>) -> bool {
-    changed_besides_metadata(event, |member| member != "status")
+    changed_besides_metadata(event, |field| field != "status")
 }
 
 fn changed_besides_metadata(event: &Event<Object>, counts: fn(&str) -> bool) -> bool {
@@ -89,8 +89,8 @@ fn changed_besides_metadata(event: &Event<Object>, counts: fn(&str) -> bool) -> 
     let rest = |object: &Object| {
         let mut value: serde_json::Value =
             serde_json::from_slice(object.item_json()).unwrap_or_default();
-        if let serde_json::Value::Object(members) = &mut value {
-            members.retain(|name, _| name != "metadata" && counts(name));
+        if let serde_json::Value::Object(fields) = &mut value {
+            fields.retain(|name, _| name != "metadata" && counts(name));
         }
         value
     };
@@ -106,7 +106,7 @@ struct Consumer {
 }
 
 impl Consumer {
-    /// Takes the whole configuration into use. Gives the time after which to do it again.
+    /// Applies the whole configuration. Returns the delay after which to retry, if any.
     async fn run(&mut self) -> Option<Duration> {
         match self.try_run().await {
             Ok(None) => {
@@ -124,7 +124,7 @@ impl Consumer {
     }
 
     async fn rest(&self) {
-        let (schemas, _bytes) = self.schemas.kind.store.cache.size();
+        let (schemas, _bytes) = self.schemas.resource_client.store.cache.size();
         let schemas = u32::try_from(schemas).unwrap_or(u32::MAX);
         if schemas > FEW_SCHEMAS {
             tokio::time::sleep(REST_PER_SCHEMA * schemas).await;
@@ -147,7 +147,7 @@ impl Consumer {
         for updates in updates.chunks(WRITES_AT_A_TIME) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
             again_after = again_after.or(writes.again_after);
-            // Together, so that they share what it takes to make them last.
+            // Concurrent, so that the writes share a disk sync.
             let written =
                 join_all(writes.now.iter().map(|update| self.write_condition(update))).await;
             for (update, written) in writes.now.iter().zip(written) {
@@ -159,7 +159,7 @@ impl Consumer {
                 }
             }
             if updates.len() == WRITES_AT_A_TIME && self.has_changes() {
-                // First things first: the rest is found again.
+                // Apply the new configuration first; the next sync finds the remaining updates.
                 again_after = Some(Duration::ZERO);
                 break;
             }
@@ -173,8 +173,9 @@ impl Consumer {
 
     async fn write_condition(&self, update: &ConditionUpdate) -> Result<(), String> {
         let name = &update.flow_schema_name;
-        let context = self.schemas.kind.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-        let now = self.schemas.kind.client.clock.timestamp();
+        let context =
+            self.schemas.resource_client.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+        let now = self.schemas.resource_client.client.clock.timestamp();
         let applied = json!({
             "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
             "kind": "FlowSchema",

@@ -1,4 +1,4 @@
-//! Keeps the objects that every server has.
+//! Maintains the mandatory and suggested FlowSchemas and priority levels.
 
 use std::time::Duration;
 
@@ -24,8 +24,8 @@ const PERIOD: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_secs(1);
 const FIRST_PASS_MAX: Duration = Duration::from_secs(300);
 
-/// One of the two kinds, as this controller sees it.
-trait Kept: DeserializeOwned + Serialize + Send + Sync {
+/// A FlowSchema or PriorityLevelConfiguration.
+trait Bootstrapped: DeserializeOwned + Serialize + Send + Sync {
     type Spec: BootstrapSpec + Serialize + Send + Sync;
     fn metadata(&self) -> &ObjectMeta;
     fn spec(&self) -> &Self::Spec;
@@ -33,7 +33,7 @@ trait Kept: DeserializeOwned + Serialize + Send + Sync {
     fn is_obsolete(metadata: &ObjectMeta) -> bool;
 }
 
-impl Kept for FlowSchema {
+impl Bootstrapped for FlowSchema {
     type Spec = api::flowcontrol::v1::FlowSchemaSpec;
 
     fn metadata(&self) -> &ObjectMeta {
@@ -53,7 +53,7 @@ impl Kept for FlowSchema {
     }
 }
 
-impl Kept for PriorityLevelConfiguration {
+impl Bootstrapped for PriorityLevelConfiguration {
     type Spec = api::flowcontrol::v1::PriorityLevelConfigurationSpec;
 
     fn metadata(&self) -> &ObjectMeta {
@@ -73,7 +73,7 @@ impl Kept for PriorityLevelConfiguration {
     }
 }
 
-/// Makes one pass, and then one a minute.
+/// Syncs now, and then once a minute.
 pub async fn start(client: &Client) -> Result<(), String> {
     let first = async {
         while let Err(error) = pass(client).await {
@@ -115,33 +115,33 @@ async fn pass(client: &Client) -> Result<(), String> {
     remove_obsolete::<PriorityLevelConfiguration>(&levels).await
 }
 
-async fn ensure<T: Kept>(
-    kind: &ResourceClient,
+async fn ensure<T: Bootstrapped>(
+    resource_client: &ResourceClient,
     objects: Vec<BootstrapObject<T::Spec>>,
 ) -> Result<(), String> {
-    let stored = kind.list::<T>().await?;
+    let stored = resource_client.list::<T>().await?;
     let ensured = objects.iter().map(|object| async {
         let found = stored.iter().find(|stored| stored.metadata().name == object.name);
         let done = match found {
-            None => create::<T>(kind, object).await,
-            Some(found) => restore::<T>(kind, object, found).await,
+            None => create::<T>(resource_client, object).await,
+            Some(found) => restore::<T>(resource_client, object, found).await,
         };
         done.map_err(|status| format!("{}: {}", object.name, status.message))
     });
     futures_util::future::try_join_all(ensured).await.map(drop)
 }
 
-async fn create<T: Kept>(
-    kind: &ResourceClient,
+async fn create<T: Bootstrapped>(
+    resource_client: &ResourceClient,
     object: &BootstrapObject<T::Spec>,
 ) -> Result<(), Status> {
-    // The next pass looks at what somebody else made.
-    let context = kind.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
-    kind.create_missing(&context, &T::build(object)).await
+    // If another writer creates it first, the next pass checks it.
+    let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
+    resource_client.create_missing(&context, &T::build(object)).await
 }
 
-async fn restore<T: Kept>(
-    kind: &ResourceClient,
+async fn restore<T: Bootstrapped>(
+    resource_client: &ResourceClient,
     object: &BootstrapObject<T::Spec>,
     found: &T,
 ) -> Result<(), Status> {
@@ -149,10 +149,10 @@ async fn restore<T: Kept>(
     else {
         return Ok(());
     };
-    let mut value = kind.canonical(found)?;
+    let mut value = resource_client.canonical(found)?;
     if let Some(spec) = spec {
         value["spec"] = serde_json::to_value(spec).map_err(|e| Status::other(e.to_string()))?;
-        value = kind.canonical(&value)?;
+        value = resource_client.canonical(&value)?;
     }
     if let Some(autoupdate) = autoupdate {
         let mut annotations = value["metadata"]["annotations"].take();
@@ -161,29 +161,30 @@ async fn restore<T: Kept>(
         }
         annotations[AUTOUPDATE_ANNOTATION] = json!(autoupdate.to_string());
         metadata::set(&mut value, "annotations", annotations);
-        value = kind.canonical(&value)?;
+        value = resource_client.canonical(&value)?;
     }
-    let context = kind.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
+    let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
     let propose =
         |_live: &_| Ok(UpdatedObject { object: value.clone(), applied: false, uid: None });
     match context.update(propose).await {
         Ok(_) => Ok(()),
-        // Somebody wrote meanwhile, or deleted; the next pass looks at it again.
+        // Updated or deleted meanwhile; the next pass checks it again.
         Err(status) if status.code == 409 || status.code == 404 => Ok(()),
         Err(status) => Err(status),
     }
 }
 
-async fn remove_obsolete<T: Kept>(kind: &ResourceClient) -> Result<(), String> {
-    for object in kind.list::<T>().await? {
+async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> Result<(), String> {
+    for object in resource_client.list::<T>().await? {
         if !T::is_obsolete(object.metadata()) {
             continue;
         }
         let ObjectMeta { name, resource_version, .. } = object.metadata();
-        let resource = &kind.store.resource;
+        let resource = &resource_client.store.resource;
         let resource_version = Some(resource_version.clone());
         let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
-        let deletion = Deletion { registry: &kind.client, resource, store: &kind.store };
+        let deletion =
+            Deletion { registry: &resource_client.client, resource, store: &resource_client.store };
         match deletion.delete(&resource.key("", name), name, &options).await {
             Ok(_) | Err(Status { code: 404 | 409, .. }) => {}
             Err(status) => return Err(status.message),

@@ -1,5 +1,5 @@
-//! Does what was decided: looks owners up, deletes, and takes off references and finalizers. Each
-//! write is for one object by its uid, and is refused should it have changed meanwhile.
+//! Runs jobs: looks up owners, deletes objects, and removes owner references and finalizers. Every
+//! write checks the object's uid; a deletion also checks its resourceVersion.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +10,9 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
 use storage::cache::Freshness;
 
-use super::graph::{Dependents, Job, Place, Task, Uid};
-use super::see::{FOREGROUND, ORPHAN};
-use super::verdict::{Defendant, OwnerState, Verdict, judge};
+use super::events::{FOREGROUND, ORPHAN};
+use super::graph::{Dependents, Job, ObjectRef, Task, Uid};
+use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::client::ResourceClient;
 use registry::Subresource;
@@ -23,24 +23,24 @@ use registry::write::Deletion;
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
-/// Who tells about owners in the wrong namespace.
+/// The source component of `OwnerRefInvalidNamespace` events.
 const REPORTER: &str = "garbage-collector-controller";
-/// So many dependents of one owner are let go together.
-const TOGETHER: usize = 16;
+/// How many dependents of one owner are orphaned concurrently.
+const CONCURRENCY: usize = 16;
 
-/// What came of a job.
+/// The result of a job.
 pub(super) enum Outcome {
     Done,
-    /// It is to be tried again soon.
+    /// Retry soon.
     Failed(String),
-    /// The kind of an owner is not served, for now or for ever.
+    /// An owner's kind is not served, at least for now.
     Undecided,
-    /// Some owners are not where the object is.
-    ElsewhereOwned(Box<Found>),
+    /// Some owners were not found in the object's namespace.
+    OwnersMissing(Box<MissingOwners>),
 }
 
 /// An object some of whose owners were not found.
-pub(super) struct Found {
+pub(super) struct MissingOwners {
     pub(super) namespace: String,
     pub(super) owners: Vec<Missing>,
     object: Value,
@@ -49,7 +49,7 @@ pub(super) struct Found {
 /// An owner that is not in the namespace of its dependent.
 pub(super) type Missing = OwnerReference;
 
-/// The stores of dependents, by the prefix of their keys.
+/// The stores of dependents, by key prefix.
 pub(super) type StoresByPrefix = BTreeMap<Arc<str>, Arc<ObjectStore>>;
 
 pub(super) struct Actor {
@@ -69,34 +69,38 @@ impl Actor {
         stores: StoresByPrefix,
     ) -> Outcome {
         let (Task::Check(uid) | Task::Finish(uid) | Task::Orphan(uid)) = task;
-        let kind = self.kind(store);
+        let resource_client = self.client_for(store);
         let done = match job {
-            Job::Check { place, dependents, deleted_owners } => {
-                self.check(&kind, uid, place, *dependents, deleted_owners).await
+            Job::Check { object_ref, dependents, deleted_owners } => {
+                self.check(&resource_client, uid, object_ref, *dependents, deleted_owners).await
             }
-            Job::Finish { place } => {
-                self.take_off(&kind, uid, place, FOREGROUND).await.map(|()| Outcome::Done)
-            }
-            Job::Orphan { place, dependents } => {
-                self.orphan(&kind, uid, place, dependents, &stores).await.map(|()| Outcome::Done)
-            }
+            Job::Finish { object_ref } => self
+                .remove_finalizer(&resource_client, uid, object_ref, FOREGROUND)
+                .await
+                .map(|()| Outcome::Done),
+            Job::Orphan { object_ref, dependents } => self
+                .orphan(&resource_client, uid, object_ref, dependents, &stores)
+                .await
+                .map(|()| Outcome::Done),
         };
         done.unwrap_or_else(|status| Outcome::Failed(status.message))
     }
 
-    fn kind(&self, store: Arc<ObjectStore>) -> ResourceClient {
+    fn client_for(&self, store: Arc<ObjectStore>) -> ResourceClient {
         ResourceClient { client: self.client.clone(), store }
     }
 
     async fn check(
         &self,
-        kind: &ResourceClient,
+        resource_client: &ResourceClient,
         uid: &Uid,
-        place: &Place,
+        object_ref: &ObjectRef,
         dependents: Dependents,
         deleted_owners: &[Uid],
     ) -> Result<Outcome, Status> {
-        let Some(live) = live(&kind.store, place).await? else { return Ok(Outcome::Done) };
+        let Some(live) = live(&resource_client.store, object_ref).await? else {
+            return Ok(Outcome::Done);
+        };
         let found = &live.object.metadata;
         if *found.uid != **uid {
             return Ok(Outcome::Done);
@@ -104,50 +108,53 @@ impl Actor {
         let mut owners = Vec::new();
         for owner in &found.owner_references {
             let uid = Uid::from(owner.uid.as_str());
-            let state = match self.look_up(owner, place).await? {
+            let state = match self.look_up(owner, object_ref).await? {
                 OwnerState::Unknown if deleted_owners.contains(&uid) => OwnerState::Absent,
                 state => state,
             };
             owners.push((uid, state));
         }
-        let defendant = Defendant {
-            is_going: found.deletion_timestamp.is_some(),
-            says: propagation_of(&found.finalizers),
+        let candidate = Candidate {
+            is_terminating: found.deletion_timestamp.is_some(),
+            propagation: propagation_of(&found.finalizers),
             dependents,
         };
         let missing = found.owner_references.iter().zip(&owners);
-        let missing = missing
-            .filter(|(_, (_, state))| matches!(state, OwnerState::Absent | OwnerState::OutOfReach));
+        let missing = missing.filter(|(_, (_, state))| {
+            matches!(state, OwnerState::Absent | OwnerState::Unresolvable)
+        });
         let missing: Vec<Missing> = missing.map(|(owner, _)| owner.clone()).collect();
-        match judge(defendant, &owners) {
+        match judge(candidate, &owners) {
             Verdict::Keep => {}
-            Verdict::LookAgain => return Ok(Outcome::Undecided),
-            Verdict::Release(owners) => release(kind, uid, place, &owners).await?,
-            Verdict::Delete(propagation) => self.delete(kind, &live, propagation).await?,
-            Verdict::BreakCircle => {
-                unblock(kind, uid, place).await?;
-                let Some(live) = self::live(&kind.store, place).await? else {
+            Verdict::Recheck => return Ok(Outcome::Undecided),
+            Verdict::Release(owners) => release(resource_client, uid, object_ref, &owners).await?,
+            Verdict::Delete(propagation) => {
+                self.delete(resource_client, &live, propagation).await?;
+            }
+            Verdict::BreakCycle => {
+                unblock(resource_client, uid, object_ref).await?;
+                let Some(live) = self::live(&resource_client.store, object_ref).await? else {
                     return Ok(Outcome::Done);
                 };
-                self.delete(kind, &live, Propagation::Foreground).await?;
+                self.delete(resource_client, &live, Propagation::Foreground).await?;
             }
         }
         if missing.is_empty() {
             return Ok(Outcome::Done);
         }
-        let object = live.object.value(&kind.store.resource);
-        let namespace = place.namespace.clone();
-        Ok(Outcome::ElsewhereOwned(Box::new(Found { namespace, owners: missing, object })))
+        let object = live.object.value(&resource_client.store.resource);
+        let namespace = object_ref.namespace.clone();
+        Ok(Outcome::OwnersMissing(Box::new(MissingOwners { namespace, owners: missing, object })))
     }
 
-    /// Looks an owner up where the dependent's reference says it is.
-    async fn look_up(&self, owner: &OwnerReference, at: &Place) -> Result<OwnerState, Status> {
+    /// Resolves an owner reference of the dependent at `at`.
+    async fn look_up(&self, owner: &OwnerReference, at: &ObjectRef) -> Result<OwnerState, Status> {
         let served = self.client.served();
         let resource = served.resources.of_kind(&owner.api_version, &owner.kind);
         let Some(resource) = resource else { return Ok(OwnerState::Unknown) };
         let Some(store) = served.stores.of(resource) else { return Ok(OwnerState::Unknown) };
         if resource.described.namespaced && at.namespace.is_empty() {
-            return Ok(OwnerState::OutOfReach);
+            return Ok(OwnerState::Unresolvable);
         }
         let key = store.resource.key(&at.namespace, &owner.name);
         let found = read(store, &key).await?;
@@ -156,20 +163,20 @@ impl Actor {
             None => OwnerState::Absent,
             Some(found) => {
                 let waits = found.finalizers.iter().any(|finalizer| finalizer == FOREGROUND);
-                let going = found.deletion_timestamp.is_some();
-                if going && waits { OwnerState::Waiting } else { OwnerState::Solid }
+                let terminating = found.deletion_timestamp.is_some();
+                if terminating && waits { OwnerState::Waiting } else { OwnerState::Solid }
             }
         })
     }
 
-    /// Deletes an object as it was judged; one that changed since is judged again.
+    /// Deletes an object unless it changed since the verdict; the job is then retried.
     async fn delete(
         &self,
-        kind: &ResourceClient,
+        resource_client: &ResourceClient,
         judged: &ObjectEntry,
         propagation: Propagation,
     ) -> Result<(), Status> {
-        let (client, store) = (&*self.client, &*kind.store);
+        let (client, store) = (&*self.client, &*resource_client.store);
         let found = &judged.object.metadata;
         let options = DeleteOptions {
             uid: Some(found.uid.clone()),
@@ -187,31 +194,31 @@ impl Actor {
 
     async fn orphan(
         &self,
-        kind: &ResourceClient,
+        resource_client: &ResourceClient,
         uid: &Uid,
-        place: &Place,
-        dependents: &[(Uid, Place)],
+        object_ref: &ObjectRef,
+        dependents: &[(Uid, ObjectRef)],
         stores: &StoresByPrefix,
     ) -> Result<(), Status> {
-        let let_go = dependents.iter().filter_map(|(dependent, place)| {
-            let kind = self.kind(Arc::clone(stores.get(&place.prefix)?));
+        let releases = dependents.iter().filter_map(|(dependent, object_ref)| {
+            let resource_client = self.client_for(Arc::clone(stores.get(&object_ref.prefix)?));
             let owners = std::slice::from_ref(uid);
-            Some(async move { release(&kind, dependent, place, owners).await })
+            Some(async move { release(&resource_client, dependent, object_ref, owners).await })
         });
-        let let_go: Vec<_> = let_go.collect();
-        stream::iter(let_go).buffer_unordered(TOGETHER).try_collect::<()>().await?;
-        self.take_off(kind, uid, place, ORPHAN).await
+        let releases: Vec<_> = releases.collect();
+        stream::iter(releases).buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+        self.remove_finalizer(resource_client, uid, object_ref, ORPHAN).await
     }
 
-    /// Takes a finalizer off; the last one takes the object with it.
-    async fn take_off(
+    /// Removes a finalizer. Removing the last one deletes the object.
+    async fn remove_finalizer(
         &self,
-        kind: &ResourceClient,
+        resource_client: &ResourceClient,
         uid: &Uid,
-        place: &Place,
+        object_ref: &ObjectRef,
         finalizer: &str,
     ) -> Result<(), Status> {
-        change(kind, uid, place, |object| {
+        change(resource_client, uid, object_ref, |object| {
             let mut finalizers = metadata::finalizers(object);
             finalizers.retain(|each| each != finalizer);
             let left = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
@@ -220,23 +227,26 @@ impl Actor {
         .await
     }
 
-    /// Tells that owners are not in the namespace of their dependent.
-    pub(super) async fn report(&self, found: &Found, owners: &[Missing]) {
-        let Ok(kind) = ResourceClient::find(&self.client, "", "v1", "events") else { return };
+    /// Emits an `OwnerRefInvalidNamespace` event for each owner.
+    pub(super) async fn report(&self, found: &MissingOwners, owners: &[Missing]) {
+        let Ok(resource_client) = ResourceClient::find(&self.client, "", "v1", "events") else {
+            return;
+        };
         let now = self.client.clock.timestamp();
         for owner in owners {
             let event = event(found, owner, &now.to_string());
             let namespace = metadata::text(&event, "namespace").to_owned();
             let name = metadata::text(&event, "name").to_owned();
-            let context = kind.context(FIELD_MANAGER, &namespace, &name, Subresource::NONE);
-            if let Err(status) = kind.create_missing(&context, &event).await {
+            let context =
+                resource_client.context(FIELD_MANAGER, &namespace, &name, Subresource::NONE);
+            if let Err(status) = resource_client.create_missing(&context, &event).await {
                 tracing::debug!(error = status.message, "an event could not be written");
             }
         }
     }
 }
 
-fn event(found: &Found, owner: &Missing, now: &str) -> Value {
+fn event(found: &MissingOwners, owner: &Missing, now: &str) -> Value {
     let metadata = &found.object["metadata"];
     let name = metadata["name"].as_str().unwrap_or_default();
     let namespace = if found.namespace.is_empty() { "default" } else { &found.namespace };
@@ -266,7 +276,7 @@ fn event(found: &Found, owner: &Missing, now: &str) -> Value {
     })
 }
 
-/// What the finalizers of an object say about its dependents.
+/// The propagation policy that an object's finalizers imply.
 fn propagation_of(finalizers: &[String]) -> Propagation {
     let has = |name: &str| finalizers.iter().any(|finalizer| finalizer == name);
     match (has(ORPHAN), has(FOREGROUND)) {
@@ -281,18 +291,18 @@ async fn read(store: &ObjectStore, key: &str) -> Result<Option<ObjectEntry>, Sta
     found.map_err(|error| Status::other(error.to_string()))
 }
 
-async fn live(store: &ObjectStore, place: &Place) -> Result<Option<ObjectEntry>, Status> {
-    read(store, &store.resource.key(&place.namespace, &place.name)).await
+async fn live(store: &ObjectStore, object_ref: &ObjectRef) -> Result<Option<ObjectEntry>, Status> {
+    read(store, &store.resource.key(&object_ref.namespace, &object_ref.name)).await
 }
 
-/// Takes references to owners off.
+/// Removes the references to `owners`.
 async fn release(
-    kind: &ResourceClient,
+    resource_client: &ResourceClient,
     uid: &Uid,
-    place: &Place,
+    object_ref: &ObjectRef,
     owners: &[Uid],
 ) -> Result<(), Status> {
-    change(kind, uid, place, |object| {
+    change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array();
         let kept = references.into_iter().flatten().filter(|reference| {
             let of = reference["uid"].as_str().unwrap_or_default();
@@ -305,9 +315,13 @@ async fn release(
     .await
 }
 
-/// No owner waits for the object any longer.
-async fn unblock(kind: &ResourceClient, uid: &Uid, place: &Place) -> Result<(), Status> {
-    change(kind, uid, place, |object| {
+/// Clears `blockOwnerDeletion` on all owner references.
+async fn unblock(
+    resource_client: &ResourceClient,
+    uid: &Uid,
+    object_ref: &ObjectRef,
+) -> Result<(), Status> {
+    change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array_mut();
         for reference in references.into_iter().flatten() {
             if reference["blockOwnerDeletion"] == true {
@@ -318,15 +332,21 @@ async fn unblock(kind: &ResourceClient, uid: &Uid, place: &Place) -> Result<(), 
     .await
 }
 
-/// Changes the object with that uid, if it is still there.
+/// Updates the object with this uid, if it still exists.
 async fn change(
-    kind: &ResourceClient,
+    resource_client: &ResourceClient,
     uid: &Uid,
-    place: &Place,
+    object_ref: &ObjectRef,
     make: impl Fn(&mut Value),
 ) -> Result<(), Status> {
-    let context = kind.context(FIELD_MANAGER, &place.namespace, &place.name, Subresource::NONE);
-    let another = || Status::not_found(kind.store.resource.group_resource(), &place.name);
+    let context = resource_client.context(
+        FIELD_MANAGER,
+        &object_ref.namespace,
+        &object_ref.name,
+        Subresource::NONE,
+    );
+    let another =
+        || Status::not_found(resource_client.store.resource.group_resource(), &object_ref.name);
     let propose = |live: &Value| {
         if metadata::text(live, "uid") != &**uid {
             return Err(another());
@@ -347,7 +367,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_owner_in_another_namespace_is_told_in_kube_apiservers_words() {
+    fn invalid_namespace_event_has_the_upstream_message() {
         let object = json!({ "kind": "Pod", "apiVersion": "v1",
             "metadata": { "name": "p", "namespace": "a", "uid": "1" } });
         let owner = OwnerReference {
@@ -357,7 +377,8 @@ mod tests {
             uid: "2".to_owned(),
             ..OwnerReference::default()
         };
-        let found = Found { namespace: "a".to_owned(), owners: vec![owner.clone()], object };
+        let found =
+            MissingOwners { namespace: "a".to_owned(), owners: vec![owner.clone()], object };
         let event = event(&found, &owner, "2026-01-01T00:00:00Z");
         assert_eq!(
             event["message"],
@@ -369,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn orphaning_goes_before_waiting() {
+    fn orphan_finalizer_takes_precedence_over_foreground() {
         let of = |names: &[&str]| {
             let finalizers: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
             propagation_of(&finalizers)

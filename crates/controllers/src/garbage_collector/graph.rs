@@ -1,6 +1,5 @@
-//! Who belongs to whom, and what there is to do about it. Pure: it is told what happens to objects,
-//! and hands out jobs. There is at most one job of a kind for each object, so that there are never
-//! more than a few times as many as there are objects.
+//! The ownership graph and its work queue. Pure: it takes object events and returns jobs. An object
+//! has at most one task of each type, which bounds the queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -8,17 +7,17 @@ use std::sync::Arc;
 /// An object's uid.
 pub(super) type Uid = Arc<str>;
 
-/// Where an object is.
+/// An object's resource, namespace and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Place {
-    /// What the keys of its kind begin with.
+pub(super) struct ObjectRef {
+    /// The key prefix of its resource.
     pub(super) prefix: Arc<str>,
-    /// Empty for objects of the whole cluster.
+    /// Empty for cluster-scoped objects.
     pub(super) namespace: String,
     pub(super) name: String,
 }
 
-/// An owner as its dependent names it.
+/// An owner reference.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Owner {
     pub(super) uid: Uid,
@@ -26,67 +25,66 @@ pub(super) struct Owner {
     pub(super) blocks: bool,
 }
 
-/// How far the deletion of an object has got.
+/// An object's deletion state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Nobody asked for it.
+    /// Not being deleted.
     Live,
-    /// It waits for others than the collector.
-    Going,
-    /// It waits until its dependents are gone.
+    /// Terminating, but not waiting for the collector.
+    Terminating,
+    /// Waiting for its dependents to be deleted.
     Foreground,
-    /// It waits until its dependents are let go.
+    /// Waiting for its dependents to be orphaned.
     Orphaning,
 }
 
-/// An object as it was seen.
+/// An object as last observed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Node {
-    pub(super) place: Place,
+    pub(super) object_ref: ObjectRef,
     pub(super) owners: Vec<Owner>,
     pub(super) phase: Phase,
 }
 
-/// What is to be done with an object; what others wait for comes first.
+/// Queued work for an object. Tasks that others wait for sort first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Task {
-    /// Let its dependents go.
+    /// Orphan its dependents.
     Orphan(Uid),
-    /// See whether its dependents are gone.
+    /// Check whether its dependents are gone.
     Finish(Uid),
-    /// See whether its owners are still there.
+    /// Check whether its owners still exist.
     Check(Uid),
 }
 
-/// So many objects are looked at to find out whether some that are being deleted wait for each
-/// other in a circle.
-const CIRCLE_MAX: usize = 1_000;
+/// The most objects visited when searching for a cycle of foreground deletions.
+const CYCLE_SEARCH_MAX: usize = 1_000;
 
 /// A task, and what the graph knows about it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Job {
-    /// See whether the owners are still there, and judge by [`super::verdict::judge`].
-    Check { place: Place, dependents: Dependents, deleted_owners: Vec<Uid> },
-    /// Nothing is waited for any more: take off the finalizer.
-    Finish { place: Place },
-    /// Take the owner off each dependent, then take off the finalizer.
-    Orphan { place: Place, dependents: Vec<(Uid, Place)> },
+    /// Look up the owners, and act on [`super::verdict::judge`].
+    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: Vec<Uid> },
+    /// No dependent blocks any more: remove the finalizer.
+    Finish { object_ref: ObjectRef },
+    /// Remove the owner reference from each dependent, then remove the finalizer.
+    Orphan { object_ref: ObjectRef, dependents: Vec<(Uid, ObjectRef)> },
 }
 
-/// What there is below an object.
+/// Whether an object has dependents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Dependents {
     None,
     Some,
-    /// Some, of which one waits for its own dependents: it may be a circle.
+    /// At least one is in foreground deletion, so there may be a cycle.
     Waiting,
 }
 
-/// The objects, and the tasks about them.
+/// The objects and their queued tasks.
 #[derive(Debug, Default)]
 pub(super) struct Graph {
     nodes: BTreeMap<Uid, Node>,
-    /// By the owner's uid, be it there or not.
+    /// Keyed by the owner's uid, even if the owner does not exist.
     dependents: BTreeMap<Uid, BTreeSet<Uid>>,
     /// Owners whose deletion was seen, for as long as they have dependents.
     deleted: BTreeSet<Uid>,
@@ -94,7 +92,7 @@ pub(super) struct Graph {
 }
 
 impl Graph {
-    /// An object is there, as it is now.
+    /// Adds or updates an object.
     pub(super) fn observe(&mut self, uid: &Uid, node: Node) {
         let old = self.nodes.remove(uid);
         let old_owners = old.as_ref().map(|old| old.owners.as_slice()).unwrap_or_default();
@@ -113,10 +111,10 @@ impl Graph {
         if old_phase != phase {
             self.enter(uid, phase);
         }
-        owners.iter().for_each(|owner| self.look_at_owner(owner));
+        owners.iter().for_each(|owner| self.requeue_owner(owner));
     }
 
-    /// An object was deleted. That stays known when its kind is no longer there to be asked.
+    /// Records a deletion, which stays known even if the kind is no longer served.
     pub(super) fn delete(&mut self, uid: &Uid) {
         self.forget(uid);
         if self.dependents.contains_key(uid) {
@@ -124,33 +122,33 @@ impl Graph {
         }
     }
 
-    /// An object is gone, or out of sight.
+    /// Removes an object that is deleted or no longer watched.
     pub(super) fn forget(&mut self, uid: &Uid) {
         let Some(node) = self.nodes.remove(uid) else { return };
         self.unlink(uid, &node.owners);
         self.check_dependents(uid);
-        node.owners.iter().for_each(|owner| self.look_at_owner(&owner.uid));
+        node.owners.iter().for_each(|owner| self.requeue_owner(&owner.uid));
     }
 
-    /// All objects of a kind, after it is unknown what happened to them.
+    /// Replaces all objects of a resource after a relist.
     pub(super) fn replace(&mut self, prefix: &str, objects: Vec<(Uid, Node)>) {
         let there: BTreeSet<&Uid> = objects.iter().map(|(uid, _)| uid).collect();
-        let of_kind = self.nodes.iter().filter(|(_, node)| &*node.place.prefix == prefix);
+        let of_kind = self.nodes.iter().filter(|(_, node)| &*node.object_ref.prefix == prefix);
         let gone = of_kind.filter(|(uid, _)| !there.contains(uid)).map(|(uid, _)| Arc::clone(uid));
         let gone: Vec<Uid> = gone.collect();
         gone.iter().for_each(|uid| self.forget(uid));
         objects.into_iter().for_each(|(uid, node)| self.observe(&uid, node));
     }
 
-    /// Something is to be done, again.
-    pub(super) fn put_back(&mut self, task: Task) {
+    /// Requeues a task.
+    pub(super) fn requeue(&mut self, task: Task) {
         self.tasks.insert(task);
     }
 
-    /// What to do next, but for tasks that are under way.
-    pub(super) fn next(&mut self, under_way: &BTreeSet<Task>) -> Option<(Task, Job)> {
+    /// The next job, skipping tasks that are in flight.
+    pub(super) fn next(&mut self, in_flight: &BTreeSet<Task>) -> Option<(Task, Job)> {
         loop {
-            let task = self.tasks.iter().find(|task| !under_way.contains(task))?.clone();
+            let task = self.tasks.iter().find(|task| !in_flight.contains(task))?.clone();
             self.tasks.remove(&task);
             if let Some(job) = self.job(&task) {
                 return Some((task, job));
@@ -160,10 +158,10 @@ impl Graph {
 
     /// The namespace of the object with that uid, if there is one.
     pub(super) fn namespace_of(&self, uid: &str) -> Option<&str> {
-        self.nodes.get(uid).map(|node| node.place.namespace.as_str())
+        self.nodes.get(uid).map(|node| node.object_ref.namespace.as_str())
     }
 
-    /// Whether an object has an owner that was never seen: nobody will tell when that is gone.
+    /// Whether an object has an owner outside the graph, whose deletion would cause no event.
     pub(super) fn has_unseen_owner(&self, uid: &Uid) -> bool {
         let owners = self.nodes.get(uid).map(|node| node.owners.as_slice()).unwrap_or_default();
         owners.iter().any(|owner| !self.nodes.contains_key(&owner.uid))
@@ -172,26 +170,27 @@ impl Graph {
     fn job(&mut self, task: &Task) -> Option<Job> {
         match task {
             Task::Check(uid) => {
-                let Node { place, owners, .. } = self.nodes.get(uid)?;
+                let Node { object_ref, owners, .. } = self.nodes.get(uid)?;
                 let deleted = owners.iter().filter_map(|owner| self.deleted.get(&owner.uid));
-                let (place, deleted_owners) = (place.clone(), deleted.cloned().collect());
-                Some(Job::Check { place, dependents: self.below(uid), deleted_owners })
+                let (object_ref, deleted_owners) = (object_ref.clone(), deleted.cloned().collect());
+                Some(Job::Check { object_ref, dependents: self.below(uid), deleted_owners })
             }
             Task::Finish(uid) => self.finish(uid),
             Task::Orphan(uid) => {
-                let place = self.nodes.get(uid)?.place.clone();
+                let object_ref = self.nodes.get(uid)?.object_ref.clone();
                 let dependents = self.dependents_of(uid);
-                let dependents =
-                    dependents.map(|(uid, node)| (Arc::clone(uid), node.place.clone())).collect();
-                Some(Job::Orphan { place, dependents })
+                let dependents = dependents
+                    .map(|(uid, node)| (Arc::clone(uid), node.object_ref.clone()))
+                    .collect();
+                Some(Job::Orphan { object_ref, dependents })
             }
         }
     }
 
-    /// Those that an owner waits for are seen to; it is done if there are none.
+    /// Queues checks of an owner's blocking dependents; returns the `Finish` job if there are none.
     fn finish(&mut self, uid: &Uid) -> Option<Job> {
-        let place =
-            self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?.place.clone();
+        let object_ref =
+            self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?.object_ref.clone();
         let blocks =
             |node: &Node| node.owners.iter().any(|owner| owner.uid == *uid && owner.blocks);
         let blocking = self.dependents_of(uid).filter(|(_, node)| blocks(node));
@@ -199,17 +198,17 @@ impl Graph {
         let blocking: Vec<(Uid, Phase)> =
             blocking.map(|(uid, node)| (Arc::clone(uid), node.phase)).collect();
         if blocking.is_empty() {
-            return Some(Job::Finish { place });
+            return Some(Job::Finish { object_ref });
         }
         let idle = blocking.into_iter().filter(|(_, phase)| *phase == Phase::Live);
         self.tasks.extend(idle.map(|(uid, _)| Task::Check(uid)));
         None
     }
 
-    /// Whether an object that waits for its dependents waits for `target` in the end. If both do
-    /// so for each other, nobody but the collector can end it.
+    /// Whether an object in foreground deletion transitively waits for `target`. Only the collector
+    /// can break such a cycle.
     fn waits_for(&self, uid: &Uid, target: &Uid) -> bool {
-        let mut seen = BTreeSet::from([uid]);
+        let mut visited = BTreeSet::from([uid]);
         let mut next = vec![uid];
         while let Some(uid) = next.pop() {
             if uid == target {
@@ -217,11 +216,11 @@ impl Graph {
             }
             let waits =
                 |uid: &Uid| self.nodes.get(uid).is_some_and(|node| node.phase == Phase::Foreground);
-            if !waits(uid) || seen.len() > CIRCLE_MAX {
+            if !waits(uid) || visited.len() > CYCLE_SEARCH_MAX {
                 continue;
             }
             let below = self.dependents_of(uid).map(|(uid, _)| uid).filter(|uid| waits(uid));
-            next.extend(below.filter(|uid| seen.insert(uid)));
+            next.extend(below.filter(|uid| visited.insert(uid)));
         }
         false
     }
@@ -247,7 +246,7 @@ impl Graph {
 
     fn enter(&mut self, uid: &Uid, phase: Phase) {
         match phase {
-            Phase::Live | Phase::Going => {}
+            Phase::Live | Phase::Terminating => {}
             Phase::Orphaning => drop(self.tasks.insert(Task::Orphan(Arc::clone(uid)))),
             Phase::Foreground => {
                 self.check_dependents(uid);
@@ -261,8 +260,8 @@ impl Graph {
         self.tasks.extend(dependents.map(|uid| Task::Check(Arc::clone(uid))));
     }
 
-    /// An owner that waits for its dependents may be done when one of them changes.
-    fn look_at_owner(&mut self, uid: &Uid) {
+    /// Requeues an owner in foreground deletion: a change of a dependent may unblock it.
+    fn requeue_owner(&mut self, uid: &Uid) {
         if self.nodes.get(uid).is_some_and(|owner| owner.phase == Phase::Foreground) {
             self.tasks.insert(Task::Finish(Arc::clone(uid)));
         }

@@ -1,11 +1,11 @@
-//! The garbage collector: what lost its owners goes, and what is to go in order goes in order.
+//! The garbage collector: background and foreground cascading deletion, and orphaning.
 //!
-//! [`graph`] and [`verdict`] decide and are pure; [`see`] sees, [`act`] does. Nothing is
-//! remembered but in the objects' finalizers and references, so a restart begins where it was.
+//! [`graph`] and [`verdict`] are pure and decide; [`events`] feeds the graph and [`act`] writes.
+//! All durable state is in finalizers and owner references, so it resumes after a restart.
 
 mod act;
+mod events;
 mod graph;
-mod see;
 #[cfg(test)]
 mod simulation;
 mod verdict;
@@ -24,26 +24,26 @@ use self::graph::{Graph, Job, Task};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 
-/// So many jobs are under way together.
-const TOGETHER: usize = 32;
-/// How often failed jobs are tried again.
+/// The most jobs in flight.
+const CONCURRENCY: usize = 32;
+/// The retry interval of failed jobs.
 const RETRY: Duration = Duration::from_secs(1);
-/// How often owners are looked for again whose kind is not served or not followed.
-const LOOK_AGAIN: Duration = Duration::from_secs(30);
+/// The recheck interval for owners whose kind is not served or not watched.
+const RECHECK: Duration = Duration::from_secs(30);
 
-/// Collects until the server stops.
+/// Runs the collector until the server stops.
 pub(super) fn start(client: &Client) {
     client.spawn(Collector::new(client).run());
 }
 
-/// A job under way.
+/// A job in flight.
 type Running = Pin<Box<dyn Future<Output = (Task, Outcome)> + Send>>;
 
 struct Collector {
     informer: Informer,
     graph: Graph,
     actor: Arc<Actor>,
-    under_way: BTreeSet<Task>,
+    in_flight: BTreeSet<Task>,
     running: FuturesUnordered<Running>,
     failed: BTreeSet<Task>,
     undecided: BTreeSet<Task>,
@@ -52,10 +52,10 @@ struct Collector {
 impl Collector {
     fn new(client: &Client) -> Self {
         Self {
-            informer: Informer::new(client, see::is_collectable),
+            informer: Informer::new(client, events::is_collectable),
             graph: Graph::default(),
             actor: Arc::new(Actor::new(client)),
-            under_way: BTreeSet::new(),
+            in_flight: BTreeSet::new(),
             running: FuturesUnordered::new(),
             failed: BTreeSet::new(),
             undecided: BTreeSet::new(),
@@ -67,71 +67,73 @@ impl Collector {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut looked = Instant::now();
         loop {
-            self.begin_what_can_begin();
+            self.start_jobs();
             tokio::select! {
-                seen = self.informer.next() => self.see(seen),
+                event = self.informer.next() => self.handle_event(event),
                 Some((task, outcome)) = self.running.next() => self.end(task, outcome),
                 _ = ticks.tick() => {
-                    std::mem::take(&mut self.failed).into_iter().for_each(|t| self.graph.put_back(t));
-                    if looked.elapsed() >= LOOK_AGAIN {
+                    let failed = std::mem::take(&mut self.failed);
+                    failed.into_iter().for_each(|task| self.graph.requeue(task));
+                    if looked.elapsed() >= RECHECK {
                         looked = Instant::now();
-                        self.look_again();
+                        self.recheck();
                     }
                 }
             }
         }
     }
 
-    /// Jobs begin only when everything that happened was seen: who lets dependents go must know
-    /// all of them.
-    fn begin_what_can_begin(&mut self) {
-        while self.running.len() < TOGETHER {
-            while let Some(seen) = self.informer.next_ready() {
-                self.see(seen);
+    /// Starts jobs, but only after draining pending events: orphaning must know every dependent.
+    fn start_jobs(&mut self) {
+        while self.running.len() < CONCURRENCY {
+            while let Some(event) = self.informer.next_ready() {
+                self.handle_event(event);
             }
             let came = self.informer.catch_up();
             if !came.is_empty() {
-                came.into_iter().for_each(|seen| self.see(seen));
-                self.look_again();
+                came.into_iter().for_each(|event| self.handle_event(event));
+                self.recheck();
             }
-            let Some((task, job)) = self.graph.next(&self.under_way) else { break };
+            let Some((task, job)) = self.graph.next(&self.in_flight) else { break };
             self.begin(task, job);
         }
     }
 
-    fn look_again(&mut self) {
-        std::mem::take(&mut self.undecided).into_iter().for_each(|task| self.graph.put_back(task));
+    fn recheck(&mut self) {
+        std::mem::take(&mut self.undecided).into_iter().for_each(|task| self.graph.requeue(task));
     }
 
     fn begin(&mut self, task: Task, job: Job) {
-        let (Job::Check { place, .. } | Job::Finish { place } | Job::Orphan { place, .. }) = &job;
-        let Some(store) = self.informer.store(&place.prefix).map(Arc::clone) else { return };
+        let (Job::Check { object_ref, .. }
+        | Job::Finish { object_ref }
+        | Job::Orphan { object_ref, .. }) = &job;
+        let Some(store) = self.informer.store(&object_ref.prefix).map(Arc::clone) else { return };
         let dependents = match &job {
             Job::Orphan { dependents, .. } => dependents.as_slice(),
             _ => &[],
         };
-        let stores = dependents.iter().filter_map(|(_, place)| {
+        let stores = dependents.iter().filter_map(|(_, object_ref)| {
             self.informer
-                .store(&place.prefix)
-                .map(|store| (Arc::clone(&place.prefix), Arc::clone(store)))
+                .store(&object_ref.prefix)
+                .map(|store| (Arc::clone(&object_ref.prefix), Arc::clone(store)))
         });
         let (stores, actor) = (stores.collect(), Arc::clone(&self.actor));
-        self.under_way.insert(task.clone());
+        self.in_flight.insert(task.clone());
         self.running.push(Box::pin(async move {
             let outcome = actor.perform(&task, &job, store, stores).await;
             (task, outcome)
         }));
     }
 
-    fn see(&mut self, seen: InformerEvent) {
-        see::see(&mut self.graph, seen);
+    fn handle_event(&mut self, event: InformerEvent) {
+        events::apply(&mut self.graph, event);
     }
 
     fn end(&mut self, task: Task, outcome: Outcome) {
-        self.under_way.remove(&task);
+        self.in_flight.remove(&task);
         match outcome {
             Outcome::Done => {
-                // An owner of a kind that is not followed yet may go unseen.
+                // The deletion of an owner whose kind is not watched yet causes no event.
                 if let Task::Check(uid) = &task
                     && self.graph.has_unseen_owner(uid)
                 {
@@ -143,7 +145,7 @@ impl Collector {
                 self.failed.insert(task);
             }
             Outcome::Undecided => drop(self.undecided.insert(task)),
-            Outcome::ElsewhereOwned(found) => {
+            Outcome::OwnersMissing(found) => {
                 let elsewhere = |owner: &&act::Missing| {
                     let at = self.graph.namespace_of(&owner.uid);
                     at.is_some_and(|namespace| {
@@ -153,7 +155,7 @@ impl Collector {
                 let owners = found.owners.iter().filter(elsewhere).cloned().collect::<Vec<_>>();
                 if !owners.is_empty() {
                     let actor = Arc::clone(&self.actor);
-                    self.under_way.insert(task.clone());
+                    self.in_flight.insert(task.clone());
                     self.running.push(Box::pin(async move {
                         actor.report(&found, &owners).await;
                         (task, Outcome::Done)

@@ -1,12 +1,12 @@
-//! The collector's decisions against a model of a cluster, in which everything happens at once.
+//! Tests the collector's decisions against a model cluster in which writes take effect at once.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use proptest::prelude::*;
 
-use super::graph::{Graph, Job, Node, Owner, Phase, Place, Task, Uid};
-use super::verdict::{Defendant, OwnerState, Verdict, judge};
+use super::graph::{Graph, Job, Node, ObjectRef, Owner, Phase, Task, Uid};
+use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use registry::options::Propagation;
 
 /// More steps than any of these clusters needs.
@@ -24,11 +24,11 @@ fn uid(name: &str) -> Uid {
 
 impl Cluster {
     fn add(&mut self, name: &str, owners: &[(&str, bool)]) {
-        let place =
-            Place { prefix: "/k/".into(), namespace: "n".to_owned(), name: name.to_owned() };
+        let object_ref =
+            ObjectRef { prefix: "/k/".into(), namespace: "n".to_owned(), name: name.to_owned() };
         let owners =
             owners.iter().map(|(owner, blocks)| Owner { uid: uid(owner), blocks: *blocks });
-        let node = Node { place, owners: owners.collect(), phase: Phase::Live };
+        let node = Node { object_ref, owners: owners.collect(), phase: Phase::Live };
         self.put(&uid(name), node);
     }
 
@@ -61,7 +61,7 @@ impl Cluster {
         }
     }
 
-    /// Does all there is to do; how many steps it took.
+    /// Runs jobs until none is left; returns their number.
     fn settle(&mut self) -> usize {
         let mut steps = 0;
         while let Some((task, job)) = self.graph.next(&BTreeSet::new()) {
@@ -89,15 +89,15 @@ impl Cluster {
                     .iter()
                     .map(|owner| (Arc::clone(&owner.uid), self.state(&owner.uid)))
                     .collect();
-                let is_going = node.phase != Phase::Live;
-                let says = Propagation::Background;
-                match judge(Defendant { is_going, says, dependents }, &owners) {
-                    Verdict::Keep | Verdict::LookAgain => {}
+                let is_terminating = node.phase != Phase::Live;
+                let propagation = Propagation::Background;
+                match judge(Candidate { is_terminating, propagation, dependents }, &owners) {
+                    Verdict::Keep | Verdict::Recheck => {}
                     Verdict::Release(gone) => {
                         self.change_owners(uid, |owners| owners.retain(|o| !gone.contains(&o.uid)));
                     }
                     Verdict::Delete(propagation) => self.delete(uid, propagation),
-                    Verdict::BreakCircle => {
+                    Verdict::BreakCycle => {
                         self.change_owners(uid, |owners| {
                             owners.iter_mut().for_each(|owner| owner.blocks = false);
                         });
@@ -122,7 +122,7 @@ impl Cluster {
 }
 
 #[test]
-fn dependents_go_after_an_owner_that_went() {
+fn background_deletion_cascades() {
     let mut cluster = Cluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", false)]);
@@ -136,14 +136,14 @@ fn dependents_go_after_an_owner_that_went() {
 }
 
 #[test]
-fn in_the_foreground_the_owner_goes_last() {
+fn foreground_deletion_removes_the_owner_last() {
     let mut cluster = Cluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", true)]);
     cluster.settle();
-    cluster.objects.get_mut(&uid("child")).unwrap().phase = Phase::Going;
-    let going = cluster.objects[&uid("child")].clone();
-    cluster.put(&uid("child"), going);
+    cluster.objects.get_mut(&uid("child")).unwrap().phase = Phase::Terminating;
+    let terminating = cluster.objects[&uid("child")].clone();
+    cluster.put(&uid("child"), terminating);
     cluster.delete(&uid("owner"), Propagation::Foreground);
     cluster.settle();
     assert_eq!(cluster.names(), ["child", "owner"], "it waits for the child to end");
@@ -153,7 +153,7 @@ fn in_the_foreground_the_owner_goes_last() {
 }
 
 #[test]
-fn orphans_stay_and_lose_kube_apiserver() {
+fn orphans_stay_and_lose_the_owner_reference() {
     let mut cluster = Cluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", true)]);
@@ -164,7 +164,7 @@ fn orphans_stay_and_lose_kube_apiserver() {
 }
 
 #[test]
-fn a_circle_does_not_hold_itself() {
+fn foreground_deletion_breaks_a_cycle() {
     let mut cluster = Cluster::default();
     cluster.add("a", &[("c", true)]);
     cluster.add("b", &[("a", true)]);
@@ -177,7 +177,7 @@ fn a_circle_does_not_hold_itself() {
 }
 
 #[test]
-fn a_circle_that_was_all_deleted_at_once_does_not_hold_itself_either() {
+fn cycle_deleted_all_at_once_does_not_deadlock() {
     let mut cluster = Cluster::default();
     cluster.add("a", &[("b", true), ("a", true)]);
     cluster.add("b", &[("a", true)]);
@@ -189,7 +189,7 @@ fn a_circle_that_was_all_deleted_at_once_does_not_hold_itself_either() {
 }
 
 #[test]
-fn who_has_another_owner_loses_only_kube_apiserver() {
+fn dependent_with_another_owner_loses_only_the_reference() {
     let mut cluster = Cluster::default();
     cluster.add("waits", &[]);
     cluster.add("stays", &[]);
@@ -201,7 +201,7 @@ fn who_has_another_owner_loses_only_kube_apiserver() {
 }
 
 #[test]
-fn what_was_missed_while_a_watch_was_down_is_made_up_for() {
+fn relist_catches_missed_deletions() {
     let mut cluster = Cluster::default();
     cluster.add("owner", &[]);
     cluster.add("child", &[("owner", false)]);
@@ -214,7 +214,7 @@ fn what_was_missed_while_a_watch_was_down_is_made_up_for() {
 }
 
 #[test]
-fn owners_that_were_never_seen_are_known_to_be_so() {
+fn unobserved_owners_are_detected() {
     let mut cluster = Cluster::default();
     cluster.add("child", &[("owner", false)]);
     assert!(cluster.graph.has_unseen_owner(&uid("child")));
@@ -224,11 +224,11 @@ fn owners_that_were_never_seen_are_known_to_be_so() {
 }
 
 #[test]
-fn a_task_under_way_is_not_begun_again() {
+fn task_in_flight_is_not_started_again() {
     let mut cluster = Cluster::default();
     cluster.add("child", &[("owner", false)]);
     let (task, _) = cluster.graph.next(&BTreeSet::new()).unwrap();
-    cluster.graph.put_back(task.clone());
+    cluster.graph.requeue(task.clone());
     assert_eq!(cluster.graph.next(&BTreeSet::from([task.clone()])), None);
     assert!(cluster.graph.next(&BTreeSet::new()).is_some());
 }
@@ -243,7 +243,7 @@ fn propagation() -> impl Strategy<Value = Propagation> {
 
 proptest! {
     #[test]
-    fn it_ends_and_nothing_is_left_that_waits_or_lost_its_owners(
+    fn collection_terminates_without_stuck_or_dangling_objects(
         references in prop::collection::vec((0..12_u8, 0..14_u8, any::<bool>()), 0..30),
         deletions in prop::collection::vec((0..12_u8, propagation(), any::<bool>()), 0..8),
     ) {
@@ -270,14 +270,14 @@ proptest! {
     }
 
     #[test]
-    fn nothing_goes_whose_owners_all_stay(
+    fn only_objects_that_lost_all_owners_are_collected(
         references in prop::collection::vec((0..10_u8, 0..10_u8), 0..20),
         deleted in 0..10_u8,
         propagation in propagation(),
     ) {
         let mut cluster = Cluster::default();
         for object in 0..10_u8 {
-            // Owners are older, so that there are no circles.
+            // Owners are older, so that there are no cycles.
             let owners = references.iter().filter(|(of, to)| *of == object && to < of);
             let owners: Vec<_> = owners.map(|(_, to)| to.to_string()).collect();
             let owners: Vec<_> = owners.iter().map(|to| (to.as_str(), true)).collect();
@@ -290,8 +290,8 @@ proptest! {
             let gone = !cluster.objects.contains_key(&name);
             let lost_all = !node.owners.is_empty()
                 && node.owners.iter().all(|owner| !cluster.objects.contains_key(&owner.uid));
-            let asked = *name == *deleted.to_string();
-            let expected = asked || (lost_all && propagation != Propagation::Orphan);
+            let requested = *name == *deleted.to_string();
+            let expected = requested || (lost_all && propagation != Propagation::Orphan);
             prop_assert_eq!(gone, expected, "{}", name);
         }
     }

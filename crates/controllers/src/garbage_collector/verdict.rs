@@ -1,82 +1,83 @@
-//! What becomes of an object whose owners were looked up. Pure.
+//! Decides what to do with an object, given the state of its owners. Pure.
 
 use super::graph::{Dependents, Uid};
 use registry::options::Propagation;
 
-/// What a look at an owner found.
+/// The result of looking up an owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum OwnerState {
-    /// It is there.
+    /// It exists and is not in foreground deletion.
     Solid,
-    /// It is there, and waits for its dependents to go.
+    /// It is in foreground deletion.
     Waiting,
-    /// There is none of that name, or it is another object.
+    /// No object has that name and uid.
     Absent,
-    /// It lives in a namespace and the dependent does not, so it cannot be looked up.
-    OutOfReach,
-    /// Its kind is not served, so nobody knows.
+    /// It is namespaced and the dependent is cluster-scoped, so it cannot be looked up.
+    Unresolvable,
+    /// Its kind is not served.
     Unknown,
 }
 
-/// The object that is judged.
+/// The object being checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Defendant {
-    /// Somebody asked for its deletion already.
-    pub(super) is_going: bool,
-    /// What its own finalizers say about its dependents.
-    pub(super) says: Propagation,
+pub(super) struct Candidate {
+    /// Whether it has a `deletionTimestamp`.
+    pub(super) is_terminating: bool,
+    /// The propagation policy that its finalizers imply.
+    pub(super) propagation: Propagation,
     pub(super) dependents: Dependents,
 }
 
-/// What is to be done with it.
+/// What to do with the object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Verdict {
     /// Nothing.
     Keep,
-    /// Nothing for now.
-    LookAgain,
-    /// It belongs to others still: these references go.
+    /// Check again later.
+    Recheck,
+    /// Another owner remains: remove the references to these.
     Release(Vec<Uid>),
-    /// It goes.
+    /// Delete it.
     Delete(Propagation),
-    /// It goes before its dependents, of which one waits for it: nobody waits for it any longer.
-    BreakCircle,
+    /// There may be a cycle: unblock its owners, then delete it in the foreground.
+    BreakCycle,
 }
 
-/// Judges an object by its owners.
-pub(super) fn judge(defendant: Defendant, owners: &[(Uid, OwnerState)]) -> Verdict {
+/// Decides by the state of the object's owners.
+pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdict {
     let any = |state| owners.iter().any(|(_, found)| *found == state);
-    if defendant.is_going || owners.is_empty() || any(OwnerState::OutOfReach) {
+    if candidate.is_terminating || owners.is_empty() || any(OwnerState::Unresolvable) {
         return Verdict::Keep;
     }
     if any(OwnerState::Unknown) {
-        return Verdict::LookAgain;
+        return Verdict::Recheck;
     }
     if any(OwnerState::Solid) {
         let others = owners.iter().filter(|(_, state)| *state != OwnerState::Solid);
         let others: Vec<Uid> = others.map(|(uid, _)| uid.clone()).collect();
         return if others.is_empty() { Verdict::Keep } else { Verdict::Release(others) };
     }
-    match (any(OwnerState::Waiting), defendant.dependents) {
-        (true, Dependents::Waiting) => Verdict::BreakCircle,
+    match (any(OwnerState::Waiting), candidate.dependents) {
+        (true, Dependents::Waiting) => Verdict::BreakCycle,
         (true, Dependents::Some) => Verdict::Delete(Propagation::Foreground),
-        (true, Dependents::None) | (false, _) => Verdict::Delete(defendant.says),
+        (true, Dependents::None) | (false, _) => Verdict::Delete(candidate.propagation),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::OwnerState::{Absent, OutOfReach, Solid, Unknown, Waiting};
+    use super::OwnerState::{Absent, Solid, Unknown, Unresolvable, Waiting};
     use super::*;
 
     fn judged(dependents: Dependents, owners: &[OwnerState]) -> Verdict {
-        let defendant = Defendant { is_going: false, says: Propagation::Background, dependents };
+        let candidate =
+            Candidate { is_terminating: false, propagation: Propagation::Background, dependents };
         let named = owners.iter().enumerate().map(|(at, state)| (at.to_string().into(), *state));
-        judge(defendant, &named.collect::<Vec<_>>())
+        judge(candidate, &named.collect::<Vec<_>>())
     }
 
     #[test]
-    fn an_object_goes_when_no_owner_is_left() {
+    fn object_without_remaining_owners_is_deleted() {
         let background = Verdict::Delete(Propagation::Background);
         assert_eq!(judged(Dependents::None, &[Absent]), background);
         assert_eq!(judged(Dependents::Some, &[Absent, Absent]), background);
@@ -85,31 +86,34 @@ mod tests {
     }
 
     #[test]
-    fn one_owner_that_stays_is_enough() {
+    fn one_remaining_owner_keeps_the_object() {
         assert_eq!(judged(Dependents::None, &[Solid]), Verdict::Keep);
         let released = Verdict::Release(vec!["1".into(), "2".into()]);
         assert_eq!(judged(Dependents::Some, &[Solid, Absent, Waiting]), released);
     }
 
     #[test]
-    fn what_has_dependents_goes_in_the_foreground_of_an_owner_that_waits() {
+    fn foreground_deletion_propagates_to_objects_with_dependents() {
         let foreground = Verdict::Delete(Propagation::Foreground);
         assert_eq!(judged(Dependents::Some, &[Waiting, Absent]), foreground);
-        assert_eq!(judged(Dependents::Waiting, &[Waiting]), Verdict::BreakCircle);
+        assert_eq!(judged(Dependents::Waiting, &[Waiting]), Verdict::BreakCycle);
     }
 
     #[test]
-    fn where_an_owner_cannot_be_found_out_about_nothing_is_done() {
-        assert_eq!(judged(Dependents::None, &[Absent, Unknown]), Verdict::LookAgain);
-        assert_eq!(judged(Dependents::None, &[Absent, OutOfReach]), Verdict::Keep);
+    fn unresolvable_owner_prevents_deletion() {
+        assert_eq!(judged(Dependents::None, &[Absent, Unknown]), Verdict::Recheck);
+        assert_eq!(judged(Dependents::None, &[Absent, Unresolvable]), Verdict::Keep);
     }
 
     #[test]
-    fn an_objects_own_finalizers_say_what_becomes_of_its_dependents() {
-        let defendant =
-            Defendant { is_going: false, says: Propagation::Orphan, dependents: Dependents::Some };
+    fn finalizers_select_the_propagation_policy() {
+        let candidate = Candidate {
+            is_terminating: false,
+            propagation: Propagation::Orphan,
+            dependents: Dependents::Some,
+        };
         let owners = [("o".into(), Absent)];
-        assert_eq!(judge(defendant, &owners), Verdict::Delete(Propagation::Orphan));
-        assert_eq!(judge(Defendant { is_going: true, ..defendant }, &owners), Verdict::Keep);
+        assert_eq!(judge(candidate, &owners), Verdict::Delete(Propagation::Orphan));
+        assert_eq!(judge(Candidate { is_terminating: true, ..candidate }, &owners), Verdict::Keep);
     }
 }

@@ -1,4 +1,4 @@
-//! Empties namespaces that are being deleted, and lets them go.
+//! The namespace controller: empties terminating namespaces and finalizes them.
 
 mod remains;
 
@@ -21,19 +21,19 @@ use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-controller-manager";
 
-/// Stands for what is in a namespace; other finalizers are for others to take off.
+/// The finalizer for a namespace's content. Other finalizers are left to their controllers.
 const FINALIZER: &str = "kubernetes";
 
-/// How often a namespace is looked at again that something is left in.
+/// The retry interval while content remains.
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Looks after namespaces until the server stops.
+/// Runs the controller until the server stops.
 pub(super) fn start(client: &Client) -> Result<(), String> {
-    let kind = ResourceClient::find(client, "", "v1", "namespaces")?;
-    let mut watch = kind.store.cache.subscribe_with_state();
+    let namespaces = ResourceClient::find(client, "", "v1", "namespaces")?;
+    let mut watch = namespaces.store.cache.subscribe_with_state();
     client.spawn(async move {
         loop {
-            let left = match pass(&kind).await {
+            let left = match pass(&namespaces).await {
                 Ok(left) => left,
                 Err(error) => {
                     tracing::error!(%error, "namespaces could not be emptied");
@@ -45,7 +45,7 @@ pub(super) fn start(client: &Client) -> Result<(), String> {
             };
             tokio::select! {
                 event = watch.events.recv() => if event.is_none() {
-                    watch = kind.store.cache.subscribe_with_state();
+                    watch = namespaces.store.cache.subscribe_with_state();
                 },
                 () = again => {}
             }
@@ -54,14 +54,15 @@ pub(super) fn start(client: &Client) -> Result<(), String> {
     Ok(())
 }
 
-/// Empties every namespace that is to go; whether something is left in one.
-async fn pass(kind: &ResourceClient) -> Result<bool, String> {
-    let list = kind.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+/// Empties every terminating namespace; returns whether to retry.
+async fn pass(namespaces: &ResourceClient) -> Result<bool, String> {
+    let list =
+        namespaces.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     let mut left = false;
     for entry in list.entries.iter().filter(|e| e.object.metadata.deletion_timestamp.is_some()) {
         let name = &entry.object.metadata.name;
-        // One that cannot be emptied is no reason to keep the others.
-        left |= !empty_and_let_go(kind, name).await.unwrap_or_else(|error| {
+        // A failure in one namespace must not block the others.
+        left |= !empty_and_finalize(namespaces, name).await.unwrap_or_else(|error| {
             tracing::error!(%error, name, "a namespace could not be emptied");
             false
         });
@@ -69,19 +70,19 @@ async fn pass(kind: &ResourceClient) -> Result<bool, String> {
     Ok(left)
 }
 
-/// Whether the namespace is gone.
-async fn empty_and_let_go(kind: &ResourceClient, name: &str) -> Result<bool, String> {
-    let remains = empty(&kind.client, name).await?;
+/// Returns whether the namespace was empty and is finalized.
+async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<bool, String> {
+    let remains = empty(&namespaces.client, name).await?;
     if remains.is_empty() {
-        finalize(kind, name).await?;
+        finalize(namespaces, name).await?;
         return Ok(true);
     }
-    tell(kind, name, &remains).await?;
+    update_status(namespaces, name, &remains).await?;
     Ok(false)
 }
 
-/// Deletes what is in a namespace; gives what is left. Pods go before everything else, for they
-/// may need the rest to end well.
+/// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
+/// need the other objects to shut down cleanly.
 async fn empty(client: &Client, namespace: &str) -> Result<Remains, String> {
     let is_pods =
         |store: &&Arc<ObjectStore>| store.resource.is_typed() && store.resource.kind.kind == "Pod";
@@ -110,7 +111,7 @@ async fn delete_all(
     let list = store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     let deletion = Deletion { registry: client, resource: &store.resource, store };
     for entry in list.below(&prefix) {
-        // What a kind would leave behind goes as well.
+        // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
         let options = DeleteOptions { propagation, ..DeleteOptions::default() };
         let name = &entry.object.metadata.name;
@@ -128,12 +129,16 @@ async fn delete_all(
     Ok(())
 }
 
-/// Has the namespace tell what is left in it.
-async fn tell(kind: &ResourceClient, name: &str, remains: &Remains) -> Result<(), String> {
-    let context = kind.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    let now = kind.client.clock.timestamp().to_string();
+/// Reports the remaining content in the namespace's conditions.
+async fn update_status(
+    namespaces: &ResourceClient,
+    name: &str,
+    remains: &Remains,
+) -> Result<(), String> {
+    let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let now = namespaces.client.clock.timestamp().to_string();
     let propose = |live: &Value| {
-        let object = remains.told(live, &now).unwrap_or_else(|| live.clone());
+        let object = remains.reported(live, &now).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     match context.update(propose).await {
@@ -143,9 +148,9 @@ async fn tell(kind: &ResourceClient, name: &str, remains: &Remains) -> Result<()
     }
 }
 
-/// Takes off what holds an empty namespace. The last finalizer takes the object with it.
-async fn finalize(kind: &ResourceClient, name: &str) -> Result<(), String> {
-    let context = kind.context(FIELD_MANAGER, "", name, Subresource::FINALIZE);
+/// Removes the `kubernetes` finalizer. Removing the last finalizer deletes the namespace.
+async fn finalize(namespaces: &ResourceClient, name: &str) -> Result<(), String> {
+    let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::FINALIZE);
     let propose = |live: &Value| {
         let mut object = live.clone();
         if let Some(finalizers) = object["spec"]["finalizers"].as_array_mut() {

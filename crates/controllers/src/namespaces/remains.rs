@@ -1,20 +1,20 @@
-//! What is left in a namespace that goes, and how the namespace tells of it. Pure.
+//! The content remaining in a terminating namespace, and the conditions that report it. Pure.
 
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-/// What is left.
+/// The remaining content.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub(super) struct Remains {
-    /// How many objects of each resource and group.
+    /// Object counts by resource and group.
     resources: BTreeMap<(String, String), usize>,
-    /// How many objects each finalizer holds.
+    /// Object counts by finalizer.
     finalizers: BTreeMap<String, usize>,
 }
 
 impl Remains {
-    /// An object is left.
+    /// Counts a remaining object.
     pub(super) fn add(&mut self, plural: &str, group: &str, finalizers: &[String]) {
         *self.resources.entry((plural.to_owned(), group.to_owned())).or_default() += 1;
         for finalizer in finalizers {
@@ -26,8 +26,8 @@ impl Remains {
         self.resources.is_empty()
     }
 
-    /// The namespace with conditions that tell what is left; `None` if they do so already.
-    pub(super) fn told(&self, namespace: &Value, now: &str) -> Option<Value> {
+    /// The namespace with updated conditions; `None` if they are up to date.
+    pub(super) fn reported(&self, namespace: &Value, now: &str) -> Option<Value> {
         let resources = self.resources.iter().map(|((plural, group), count)| {
             format!("{plural}.{group} has {count} resource instances")
         });
@@ -86,7 +86,7 @@ fn on(kind: &str, reason: &str, message: &str) -> Value {
     json!({ "type": kind, "status": "True", "reason": reason, "message": message })
 }
 
-/// Conditions that are as they were keep their time.
+/// Sets conditions. Unchanged ones keep their `lastTransitionTime`.
 fn with_conditions(namespace: &Value, wanted: &[Value], now: &str) -> Option<Value> {
     let stored = namespace["status"]["conditions"].as_array().cloned().unwrap_or_default();
     let mut conditions = stored.clone();
@@ -119,14 +119,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_left_is_told_in_kube_apiservers_words_and_once() {
+    fn conditions_have_upstream_messages_and_are_written_once() {
         let mut remains = Remains::default();
         assert!(remains.is_empty());
         remains.add("persistentvolumeclaims", "", &["kubernetes.io/pvc-protection".to_owned()]);
         remains.add("deployments", "apps", &[]);
         let namespace = json!({ "status": { "phase": "Terminating" } });
-        let told = remains.told(&namespace, "t1").unwrap();
-        let conditions = told["status"]["conditions"].as_array().unwrap();
+        let reported = remains.reported(&namespace, "t1").unwrap();
+        let conditions = reported["status"]["conditions"].as_array().unwrap();
         assert_eq!(
             conditions[3]["message"],
             "Some resources are remaining: deployments.apps has 1 resource instances, \
@@ -137,9 +137,9 @@ mod tests {
             "Some content in the namespace has finalizers remaining: kubernetes.io/pvc-protection \
              in 1 resource instances"
         );
-        assert_eq!(remains.told(&told, "t2"), None);
+        assert_eq!(remains.reported(&reported, "t2"), None);
         remains.add("deployments", "apps", &[]);
-        let again = remains.told(&told, "t2").unwrap();
+        let again = remains.reported(&reported, "t2").unwrap();
         assert_eq!(again["status"]["conditions"][3]["lastTransitionTime"], "t2");
         assert_eq!(again["status"]["conditions"][4]["lastTransitionTime"], "t1");
     }

@@ -1,11 +1,11 @@
-//! Each version of a group that this server serves itself is an APIService without a service.
+//! Local APIServices: one without a Service for each built-in group version.
 
 use serde_json::{Value, json};
 
-/// Who keeps the object, and when.
+/// The label that marks an APIService as managed by the server, and says when it is synced.
 const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
-/// Groups and versions with their priorities among all groups, and of the version in its group.
+/// Group, version, `groupPriorityMinimum` and `versionPriority`.
 const PRIORITIES: [(&str, &str, i64, i64); 25] = [
     ("", "v1", 18_000, 1),
     ("admissionregistration.k8s.io", "v1", 16_700, 15),
@@ -34,7 +34,7 @@ const PRIORITIES: [(&str, &str, i64, i64); 25] = [
     ("flowcontrol.apiserver.k8s.io", "v1beta1", 16_100, 12),
 ];
 
-/// The APIService of a version that is served here; `None` if its priority is not known.
+/// The APIService of a built-in group version; `None` if its priority is unknown.
 pub(super) fn local(group: &str, version: &str) -> Option<Value> {
     let known = PRIORITIES.iter().find(|known| (known.0, known.1) == (group, version));
     let (_, _, among_groups, in_group) = known?;
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_oldest_group_has_no_name() {
+    fn core_group_api_service_has_no_group() {
         let object = local("", "v1").unwrap();
         assert_eq!(object["metadata"]["name"], "v1.");
         assert!(object["spec"].get("group").is_none());
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn every_version_that_is_served_from_the_start_has_its_priority() {
+    fn default_versions_have_a_priority() {
         let resources = registry::resources::Resources::built_in(&Default::default());
         for resource in resources.iter().filter(|resource| resource.kind.version != "v1") {
             let kind = &resource.kind;

@@ -1,4 +1,4 @@
-//! Keeps the objects that a cluster has from its first moment, besides flow control and RBAC.
+//! Maintains the cluster's bootstrap objects, except those of flow control and RBAC.
 
 mod api_services;
 mod objects;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use api::status::Status;
 use serde_json::Value;
 
-use self::objects::{Cluster, Needed, needed};
+use self::objects::{Cluster, SystemObject, required};
 pub use self::objects::{ClusterInfo, advertised_address};
 use crate::Client;
 use crate::client::ResourceClient;
@@ -20,18 +20,18 @@ use registry::write::WriteContext;
 const FIELD_MANAGER: &str = "kube-apiserver";
 const PERIOD: Duration = Duration::from_secs(60);
 
-/// Makes what is missing and puts right what is wrong, and from then on once a minute.
+/// Creates and reconciles the objects, now and then once a minute.
 pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String> {
-    let (needed, services) = (needed(&Cluster::new(client, info)), info.services.clone());
-    // First: a crash may have left an address behind whose service is made below.
+    let (required, services) = (required(&Cluster::new(client, info)), info.services.clone());
+    // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
     repair_addresses(client, &services).await;
-    pass(client, &needed).await?;
+    pass(client, &required).await?;
     let kept = client.clone();
     client.spawn(async move {
         loop {
             tokio::time::sleep(PERIOD).await;
             repair_addresses(&kept, &services).await;
-            if let Err(error) = pass(&kept, &needed).await {
+            if let Err(error) = pass(&kept, &required).await {
                 tracing::error!(%error, "the system's objects could not be kept");
             }
         }
@@ -45,43 +45,53 @@ async fn repair_addresses(client: &Client, services: &ServiceNetwork) {
     }
 }
 
-async fn pass(client: &Client, needed: &[Needed]) -> Result<(), String> {
-    // What is in namespaces comes after them.
+async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), String> {
+    // Namespaces must exist before the objects in them.
     let (inside, outside): (Vec<_>, Vec<_>) =
-        needed.iter().partition(|needed| !needed.namespace.is_empty());
+        required.iter().partition(|required| !required.namespace.is_empty());
     for together in [outside, inside] {
-        let ensured = together.into_iter().map(|needed| ensure(client, needed));
+        let ensured = together.into_iter().map(|required| ensure(client, required));
         futures_util::future::try_join_all(ensured).await?;
     }
     Ok(())
 }
 
-async fn ensure(client: &Client, needed: &Needed) -> Result<(), String> {
-    // Groups can be switched off.
-    let Ok(kind) = ResourceClient::find(client, needed.group, "v1", needed.plural) else {
+async fn ensure(client: &Client, required: &SystemObject) -> Result<(), String> {
+    // The API group may be disabled.
+    let Ok(resource_client) = ResourceClient::find(client, required.group, "v1", required.plural)
+    else {
         return Ok(());
     };
     let made = async {
-        let context =
-            kind.context(FIELD_MANAGER, needed.namespace, &needed.name, Subresource::NONE);
+        let context = resource_client.context(
+            FIELD_MANAGER,
+            required.namespace,
+            &required.name,
+            Subresource::NONE,
+        );
         if context.live().await?.is_none() {
-            kind.create_missing(&context, &needed.object).await?;
-        } else if !needed.kept.is_empty() {
-            let wanted = kind.canonical(&needed.object)?;
-            write(&context, |live| put_right(live, &wanted, needed.kept)).await?;
+            resource_client.create_missing(&context, &required.object).await?;
+        } else if !required.kept.is_empty() {
+            let wanted = resource_client.canonical(&required.object)?;
+            write(&context, |live| reconcile(live, &wanted, required.kept)).await?;
         }
-        if needed.object["status"].is_null() {
+        if required.object["status"].is_null() {
             return Ok(());
         }
-        let context =
-            kind.context(FIELD_MANAGER, needed.namespace, &needed.name, Subresource::STATUS);
-        write(&context, |live| with_first_status(live, &needed.object["status"])).await
+        let context = resource_client.context(
+            FIELD_MANAGER,
+            required.namespace,
+            &required.name,
+            Subresource::STATUS,
+        );
+        write(&context, |live| with_first_status(live, &required.object["status"])).await
     };
-    let failed = |status: Status| format!("{} {}: {}", needed.plural, needed.name, status.message);
+    let failed =
+        |status: Status| format!("{} {}: {}", required.plural, required.name, status.message);
     made.await.map_err(failed)
 }
 
-/// Writes what `change` makes of the stored object, if that is another one.
+/// Updates the stored object if `change` returns a new one.
 async fn write(
     context: &WriteContext<'_>,
     change: impl Fn(&Value) -> Option<Value>,
@@ -92,13 +102,13 @@ async fn write(
     };
     match context.update(propose).await {
         Ok(_) => Ok(()),
-        // It was deleted meanwhile; the next pass makes it again.
+        // Deleted meanwhile; the next pass recreates it.
         Err(status) if status.code == 404 => Ok(()),
         Err(status) => Err(status),
     }
 }
 
-/// The stored object with a status, if it has none yet.
+/// The stored object with `status`; `None` if it already has conditions.
 fn with_first_status(live: &Value, status: &Value) -> Option<Value> {
     if live["status"]["conditions"].as_array().is_some_and(|list| !list.is_empty()) {
         return None;
@@ -108,18 +118,17 @@ fn with_first_status(live: &Value, status: &Value) -> Option<Value> {
     Some(object)
 }
 
-/// The stored object with the members that we keep; `None` if it has them. Members are named by
-/// JSON pointers.
-fn put_right(live: &Value, wanted: &Value, kept: &[&str]) -> Option<Value> {
+/// The stored object with the fields at the JSON pointers `kept` restored; `None` if they match.
+fn reconcile(live: &Value, wanted: &Value, kept: &[&str]) -> Option<Value> {
     let mut right = live.clone();
     for pointer in kept {
-        let Some((parent, member)) = pointer.rsplit_once('/') else { continue };
-        if let (Some(Value::Object(members)), Some(value)) =
+        let Some((parent, field)) = pointer.rsplit_once('/') else { continue };
+        if let (Some(Value::Object(fields)), Some(value)) =
             (right.pointer_mut(parent), wanted.pointer(pointer))
         {
-            let is_new = members.insert(member.to_owned(), value.clone()).is_none();
+            let is_new = fields.insert(field.to_owned(), value.clone()).is_none();
             if is_new {
-                members.sort_keys();
+                fields.sort_keys();
             }
         }
     }
@@ -133,14 +142,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_ours_is_put_right_and_nothing_else() {
+    fn only_reconciled_fields_are_restored() {
         let live = json!({ "spec": { "ports": [1], "selector": { "a": "b" } } });
         let wanted = json!({ "spec": { "ports": [2], "selector": {} } });
-        let right = put_right(&live, &wanted, &["/spec/ports"]).unwrap();
+        let right = reconcile(&live, &wanted, &["/spec/ports"]).unwrap();
         assert_eq!(right, json!({ "spec": { "ports": [2], "selector": { "a": "b" } } }));
-        assert_eq!(put_right(&right, &wanted, &["/spec/ports"]), None);
+        assert_eq!(reconcile(&right, &wanted, &["/spec/ports"]), None);
         let added =
-            put_right(&json!({ "data": {} }), &json!({ "data": { "a": "b" } }), &["/data/a"]);
+            reconcile(&json!({ "data": {} }), &json!({ "data": { "a": "b" } }), &["/data/a"]);
         assert_eq!(added, Some(json!({ "data": { "a": "b" } })));
     }
 }

@@ -1,4 +1,4 @@
-//! What a cluster has from its first moment.
+//! The cluster's bootstrap objects.
 
 use std::net::{IpAddr, Ipv4Addr, UdpSocket};
 
@@ -11,10 +11,10 @@ use auth::authenticate::FrontProxy;
 use registry::catalog::REVIEW_GROUPS;
 use registry::hooks::services::ServiceNetwork;
 
-/// The first address of the range that services have where no flag gives another.
+/// The first address of the default Service CIDR.
 const DEFAULT_ADDRESS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 
-/// What every cluster needs to run, and what every node needs.
+/// The system PriorityClasses: name, value and description.
 const PRIORITY_CLASSES: [(&str, i64, &str); 2] = [
     (
         "system-cluster-critical",
@@ -24,7 +24,7 @@ const PRIORITY_CLASSES: [(&str, i64, &str); 2] = [
     ("system-node-critical", 2_000_001_000, "For pods without which their node does not work."),
 ];
 
-/// What extension servers read, as JSON pointers.
+/// The keys of `extension-apiserver-authentication`, as JSON pointers.
 const AUTHENTICATION_KEYS: [&str; 7] = [
     "/data/client-ca-file",
     "/data/requestheader-username-headers",
@@ -35,18 +35,18 @@ const AUTHENTICATION_KEYS: [&str; 7] = [
     "/data/requestheader-allowed-names",
 ];
 
-/// An object that has to be there.
-pub(super) struct Needed {
+/// An object that must exist.
+pub(super) struct SystemObject {
     pub(super) group: &'static str,
     pub(super) plural: &'static str,
     pub(super) namespace: &'static str,
     pub(super) name: String,
     pub(super) object: Value,
-    /// The members that are kept as they are here, as JSON pointers.
+    /// The fields that are reconciled, as JSON pointers.
     pub(super) kept: &'static [&'static str],
 }
 
-impl Needed {
+impl SystemObject {
     fn new(group: &'static str, plural: &'static str, object: Value) -> Self {
         let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         Self { group, plural, namespace: "", name, object, kept: &[] }
@@ -81,13 +81,13 @@ pub struct ClusterInfo<'a> {
 
 /// What the objects depend on.
 pub(super) struct Cluster {
-    /// The server's address among services.
+    /// The ClusterIP of the `kubernetes` Service.
     service_address: IpAddr,
     networks: Vec<Network>,
-    /// Where the server is reached from elsewhere, if that is known.
+    /// The advertised address, if it is known and valid for an endpoint.
     address: Option<IpAddr>,
     port: u16,
-    /// What extension servers need to know our clients: keys and values of a ConfigMap.
+    /// The data of the `extension-apiserver-authentication` ConfigMap.
     authentication: Value,
     /// `2026-01-31`
     today: String,
@@ -121,14 +121,14 @@ impl Cluster {
     }
 }
 
-/// Where others reach the server, if that is known.
+/// The address to advertise, if it is known.
 #[must_use]
 pub fn advertised_address(given: Option<IpAddr>, bound: IpAddr) -> Option<IpAddr> {
     given.or_else(|| address_of(bound))
 }
 
-/// Whether endpoints may have the address. Of one that only this machine or its link knows there are
-/// none: kube-apiserver fails to make them then, says so in its log, and goes on.
+/// Whether an address is valid in Endpoints. For a loopback or link-local one there are no
+/// Endpoints: kube-apiserver fails to create them, logs that and continues.
 fn may_be_endpoint(address: &IpAddr) -> bool {
     let is_link_local = match address {
         IpAddr::V4(address) => address.is_link_local(),
@@ -137,51 +137,51 @@ fn may_be_endpoint(address: &IpAddr) -> bool {
     !address.is_loopback() && !address.is_unspecified() && !is_link_local
 }
 
-/// The address that others reach us at: the one that we listen on or, if only we can reach that,
-/// the one that we send from. Nothing is sent to find it out.
+/// The bind address or, if that is loopback or unspecified, the source address of the default
+/// route. No packet is sent.
 fn address_of(listening: IpAddr) -> Option<IpAddr> {
     if !listening.is_loopback() && !listening.is_unspecified() {
         return Some(listening);
     }
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
-    // An address for documentation, which nobody has.
+    // TEST-NET-1, which is reserved for documentation.
     socket.connect((Ipv4Addr::new(192, 0, 2, 1), 9)).ok()?;
     let own = socket.local_addr().ok()?.ip();
     (!own.is_loopback() && !own.is_unspecified()).then_some(own)
 }
 
-pub(super) fn needed(cluster: &Cluster) -> Vec<Needed> {
+pub(super) fn required(cluster: &Cluster) -> Vec<SystemObject> {
     let namespace =
-        |name: &str| Needed::new("", "namespaces", json!({ "metadata": { "name": name } }));
-    let mut needed: Vec<Needed> =
+        |name: &str| SystemObject::new("", "namespaces", json!({ "metadata": { "name": name } }));
+    let mut required: Vec<SystemObject> =
         ["default", "kube-node-lease", "kube-public", "kube-system"].map(namespace).into();
-    needed.extend(PRIORITY_CLASSES.map(priority_class));
-    needed.extend(service_networks(cluster));
+    required.extend(PRIORITY_CLASSES.map(priority_class));
+    required.extend(service_networks(cluster));
     let account = json!({ "metadata": { "name": "default" } });
-    needed.push(Needed::new("", "serviceaccounts", account).within("default"));
-    needed.push(service(cluster));
-    needed.extend(endpoints(cluster));
-    needed.extend(config_maps(cluster));
+    required.push(SystemObject::new("", "serviceaccounts", account).within("default"));
+    required.push(service(cluster));
+    required.extend(endpoints(cluster));
+    required.extend(config_maps(cluster));
     let groups = cluster.group_versions.iter();
     let services = groups.filter_map(|(group, version)| api_services::local(group, version));
-    needed.extend(
-        services.map(|object| Needed::new("apiregistration.k8s.io", "apiservices", object)),
+    required.extend(
+        services.map(|object| SystemObject::new("apiregistration.k8s.io", "apiservices", object)),
     );
-    needed
+    required
 }
 
-fn priority_class((name, value, description): (&str, i64, &str)) -> Needed {
+fn priority_class((name, value, description): (&str, i64, &str)) -> SystemObject {
     let object = json!({
         "metadata": { "name": name },
         "value": value,
         "preemptionPolicy": "PreemptLowerPriority",
         "description": description,
     });
-    Needed::new("scheduling.k8s.io", "priorityclasses", object)
+    SystemObject::new("scheduling.k8s.io", "priorityclasses", object)
 }
 
-/// The networks of services as an object. That it is ready is told by whoever made it.
-fn service_networks(cluster: &Cluster) -> Option<Needed> {
+/// The default ServiceCIDR. Its creator sets the Ready condition.
+fn service_networks(cluster: &Cluster) -> Option<SystemObject> {
     let networks: Vec<String> = cluster.networks.iter().map(ToString::to_string).collect();
     let object = json!({
         "metadata": { "name": "kubernetes" },
@@ -194,11 +194,11 @@ fn service_networks(cluster: &Cluster) -> Option<Needed> {
             "message": "Kubernetes default Service CIDR is ready",
         }] },
     });
-    (!networks.is_empty()).then(|| Needed::new("networking.k8s.io", "servicecidrs", object))
+    (!networks.is_empty()).then(|| SystemObject::new("networking.k8s.io", "servicecidrs", object))
 }
 
-/// The service of the API itself has the first address of the range.
-fn service(cluster: &Cluster) -> Needed {
+/// The `kubernetes` Service, which has the first address of the range.
+fn service(cluster: &Cluster) -> SystemObject {
     let family = family(cluster.service_address);
     let address = cluster.service_address.to_string();
     let object = json!({
@@ -222,11 +222,11 @@ fn service(cluster: &Cluster) -> Needed {
             }],
         },
     });
-    Needed::new("", "services", object).within("default").keeping(&["/spec/ports"])
+    SystemObject::new("", "services", object).within("default").keeping(&["/spec/ports"])
 }
 
-/// Where the service leads, in the old form and in the new one.
-fn endpoints(cluster: &Cluster) -> Vec<Needed> {
+/// The Endpoints and EndpointSlice of the `kubernetes` Service.
+fn endpoints(cluster: &Cluster) -> Vec<SystemObject> {
     let Some(address) = cluster.address else { return Vec::new() };
     let port = json!({ "name": "https", "port": cluster.port, "protocol": "TCP" });
     let old = json!({
@@ -249,15 +249,15 @@ fn endpoints(cluster: &Cluster) -> Vec<Needed> {
         "ports": [port],
     });
     vec![
-        Needed::new("", "endpoints", old).within("default").keeping(&["/subsets"]),
-        Needed::new("discovery.k8s.io", "endpointslices", slice)
+        SystemObject::new("", "endpoints", old).within("default").keeping(&["/subsets"]),
+        SystemObject::new("discovery.k8s.io", "endpointslices", slice)
             .within("default")
             .keeping(&["/endpoints", "/ports"]),
     ]
 }
 
-/// What extension servers need to know our clients, and since when the use of old tokens is noted.
-fn config_maps(cluster: &Cluster) -> [Needed; 2] {
+/// The ConfigMaps for extension API server authentication and legacy token tracking.
+fn config_maps(cluster: &Cluster) -> [SystemObject; 2] {
     let authentication = json!({
         "metadata": { "name": "extension-apiserver-authentication" },
         "data": cluster.authentication,
@@ -267,14 +267,14 @@ fn config_maps(cluster: &Cluster) -> [Needed; 2] {
         "data": { "since": cluster.today },
     });
     [
-        Needed::new("", "configmaps", authentication)
+        SystemObject::new("", "configmaps", authentication)
             .within("kube-system")
             .keeping(&AUTHENTICATION_KEYS),
-        Needed::new("", "configmaps", tracking).within("kube-system"),
+        SystemObject::new("", "configmaps", tracking).within("kube-system"),
     ]
 }
 
-/// How others know our clients: who signs their certificates, and which proxies name users how.
+/// The client CA and front proxy settings, for extension API servers.
 fn authentication(info: &ClusterInfo<'_>) -> Value {
     let mut data = json!({ "client-ca-file": info.client_ca });
     if let Some((proxy, authorities)) = info.front_proxy {

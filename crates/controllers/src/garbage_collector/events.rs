@@ -1,20 +1,20 @@
-//! From what is seen of objects to what the graph knows of them.
+//! Applies informer events to the graph.
 
 use std::sync::Arc;
 
 use openapi::resource::Verb;
 
-use super::graph::{Graph, Node, Owner, Phase, Place, Uid};
+use super::graph::{Graph, Node, ObjectRef, Owner, Phase, Uid};
 use crate::informer::InformerEvent;
 use registry::objects::{ObjectEntry, ObjectStore};
 
-/// The finalizers by which the collector remembers what it has to do.
+/// The finalizers that record the collector's pending work.
 pub(super) const ORPHAN: &str = "orphan";
 pub(super) const FOREGROUND: &str = "foregroundDeletion";
 
-/// Tells the graph.
-pub(super) fn see(graph: &mut Graph, seen: InformerEvent) {
-    match seen {
+/// Applies one event.
+pub(super) fn apply(graph: &mut Graph, event: InformerEvent) {
+    match event {
         InformerEvent::All(store, list) => {
             let prefix: Arc<str> = store.resource.key_prefix().into();
             let nodes = list.entries.iter().map(|entry| node(&prefix, entry)).collect();
@@ -33,7 +33,7 @@ pub(super) fn see(graph: &mut Graph, seen: InformerEvent) {
     }
 }
 
-/// Events are about objects and belong to none; what clients cannot delete is not deleted.
+/// Excludes Events, which have no owners, and resources without list, watch and delete.
 pub(super) fn is_collectable(store: &ObjectStore) -> bool {
     let described = &store.resource.described;
     let is_event = store.resource.is_typed() && store.resource.kind.kind == "Event";
@@ -49,7 +49,7 @@ fn node(prefix: &Arc<str>, entry: &ObjectEntry) -> (Uid, Node) {
     });
     let has = |name: &str| metadata.finalizers.iter().any(|finalizer| finalizer == name);
     let node = Node {
-        place: Place {
+        object_ref: ObjectRef {
             prefix: Arc::clone(prefix),
             namespace: metadata.namespace.clone(),
             name: metadata.name.clone(),
@@ -59,7 +59,7 @@ fn node(prefix: &Arc<str>, entry: &ObjectEntry) -> (Uid, Node) {
             None => Phase::Live,
             Some(_) if has(ORPHAN) => Phase::Orphaning,
             Some(_) if has(FOREGROUND) => Phase::Foreground,
-            Some(_) => Phase::Going,
+            Some(_) => Phase::Terminating,
         },
     };
     (metadata.uid.as_str().into(), node)
