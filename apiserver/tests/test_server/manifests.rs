@@ -138,6 +138,10 @@ fn a_bad_manifest_ends_the_start_with_its_line_and_cause() {
         ),
         (
             "{apiVersion: v1, kind: List, items: [{kind: Widget}]}",
+            "3: item 0: apiVersion is missing",
+        ),
+        (
+            "{apiVersion: v1, kind: List, items: [{apiVersion: v1, kind: Widget}]}",
             "3: item 0: no matches for kind \"Widget\" in version \"v1\"",
         ),
         (

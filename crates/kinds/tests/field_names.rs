@@ -18,7 +18,7 @@ use openapi::recorded;
 use scan::{Reads, Source};
 use serde_json::Value;
 
-/// The directories that are scanned, below `crates/`. Those that do not exist are skipped.
+/// The directories that are scanned, below `crates/`.
 const DIRECTORIES: [&str; 4] =
     ["kinds/src", "admission/src", "registry/src/hooks", "controllers/src"];
 
@@ -149,8 +149,7 @@ fn parse_directory(directory: &Path, sources: &mut Vec<Source>) {
 /// The sources of [`DIRECTORIES`], without the files of `#[cfg(test)]` modules.
 fn sources() -> Vec<Source> {
     let mut sources = Vec::new();
-    for directory in DIRECTORIES.map(|each| crates().join(each)).iter().filter(|each| each.is_dir())
-    {
+    for directory in DIRECTORIES.map(|each| crates().join(each)).iter() {
         parse_directory(directory, &mut sources);
     }
     let mut skipped = vec![PathBuf::from(INTERNAL_TYPES)];

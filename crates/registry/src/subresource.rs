@@ -23,7 +23,7 @@ impl Subresource {
     /// `finalize`: a Namespace's `spec.finalizers`.
     pub const FINALIZE: Self = Self { name: "finalize", path: &["spec", "finalizers"] };
     /// `approval`: the conditions of a CertificateSigningRequest.
-    pub(crate) const APPROVAL: Self = Self { name: "approval", path: &["status", "conditions"] };
+    pub const APPROVAL: Self = Self { name: "approval", path: &["status", "conditions"] };
     /// `ephemeralcontainers`: the debug containers of a running pod.
     pub(crate) const EPHEMERAL_CONTAINERS: Self =
         Self { name: "ephemeralcontainers", path: &["spec", "ephemeralContainers"] };

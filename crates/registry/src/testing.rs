@@ -1,1 +1,139 @@
-//! Tests.
+//! A registry in memory, for tests that need no socket.
+
+#![allow(clippy::unwrap_used, reason = "only tests enable this module")]
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use api::status::Status;
+use api::time::Clock;
+use auth::User;
+use auth::authorize::AlwaysDeny;
+use parking_lot::Mutex;
+use serde_json::Value;
+use storage::Backend;
+use storage::memory::Memory;
+use validation::flowcontrol::Gates;
+use validation::lifecycle::Silent;
+
+use crate::admission::{Chain, Recorder};
+use crate::catalog::Catalog;
+use crate::documents::AboutServer;
+use crate::hooks::Hooks;
+use crate::objects::{ObjectStore, metadata};
+use crate::options::DeleteOptions;
+use crate::resources::Resources;
+use crate::write::{Deleted, Deleter, Deletion, UpdatedObject, WriteContext};
+use crate::{Registry, RuntimeConfig, Subresource};
+
+/// The time in every [`TestCluster`].
+pub const NOW: &str = "2027-01-15T08:00:00Z";
+
+struct FixedClock;
+
+impl Clock for FixedClock {
+    fn now(&self) -> SystemTime {
+        SystemTime::UNIX_EPOCH + Duration::from_secs(1_800_000_000)
+    }
+}
+
+/// The warnings that writes gave.
+#[derive(Debug, Default)]
+pub struct Warnings(pub Mutex<Vec<String>>);
+
+impl Recorder for Warnings {
+    fn warn(&self, text: String) {
+        self.0.lock().push(text);
+    }
+
+    fn annotate(&self, _key: String, _value: String) {}
+}
+
+/// An empty registry of the built-in resources, and a client of it. Objects name their resource by
+/// `apiVersion` and `kind`.
+pub struct TestCluster {
+    /// The registry. Its authorizer grants no permission that a plugin or hook asks for.
+    pub registry: Registry,
+    /// Who writes; `None` for the server itself.
+    pub user: Option<Arc<User>>,
+    /// Whether writes are dry runs.
+    pub dry_run: bool,
+    /// The warnings so far.
+    pub warnings: Arc<Warnings>,
+}
+
+impl TestCluster {
+    /// Starts without plugins and hooks.
+    pub async fn start() -> Self {
+        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        let resources = Resources::built_in(&RuntimeConfig::default());
+        let catalog = Catalog::open(&backend, resources, AboutServer::default()).await.unwrap();
+        let registry = Registry {
+            catalog: Arc::new(catalog),
+            clock: Arc::new(FixedClock),
+            authorizer: Arc::new(AlwaysDeny),
+            gates: Gates::default(),
+            validation_observer: Arc::new(Silent),
+            admission: Chain::default(),
+            hooks: Hooks::default(),
+        };
+        let user = Some(Arc::new(User::new("user")));
+        Self { registry, user, dry_run: false, warnings: Arc::default() }
+    }
+
+    fn store(&self, object: &Value) -> Arc<ObjectStore> {
+        let (served, text) = (self.registry.served(), |field| object[field].as_str().unwrap());
+        let resource = served.resources.of_kind(text("apiVersion"), text("kind")).unwrap();
+        Arc::clone(served.stores.of(resource).unwrap())
+    }
+
+    fn context<'a>(
+        &'a self,
+        store: &'a Arc<ObjectStore>,
+        object: &'a Value,
+        subresource: Subresource,
+    ) -> WriteContext<'a> {
+        let path = (metadata::text(object, "namespace"), metadata::text(object, "name"));
+        let mut write = WriteContext::internal(&self.registry, store, "test", path, subresource);
+        write.options.user.clone_from(&self.user);
+        write.options.dry_run = self.dry_run;
+        write.options.recorder = Some(Arc::clone(&self.warnings) as _);
+        write
+    }
+
+    /// The stored object with the kind, namespace and name of this one.
+    pub async fn get(&self, object: &Value) -> Option<Value> {
+        let store = self.store(object);
+        let live = self.context(&store, object, Subresource::NONE).live().await.unwrap();
+        live.map(|entry| entry.object.value(&store.resource))
+    }
+
+    /// Creates an object.
+    pub async fn create(&self, object: &Value) -> Result<Value, Status> {
+        let store = self.store(object);
+        let write = WriteContext { name: "", ..self.context(&store, object, Subresource::NONE) };
+        let (decoded, unknown_fields) = write.decode(object.clone()).unwrap();
+        assert_eq!(unknown_fields, [""; 0]);
+        Ok(Box::pin(write.create(decoded)).await?.value(&store.resource))
+    }
+
+    /// Replaces an object or one of its subresources.
+    pub async fn update(&self, object: &Value, subresource: Subresource) -> Result<Value, Status> {
+        let store = self.store(object);
+        let write = self.context(&store, object, subresource);
+        let (decoded, _) = write.decode(object.clone()).unwrap();
+        let put =
+            |_: &Value| Ok(UpdatedObject { object: decoded.clone(), applied: false, uid: None });
+        Ok(Box::pin(write.update(put)).await?.value(&store.resource))
+    }
+
+    /// Deletes an object.
+    pub async fn delete(&self, object: &Value, options: &DeleteOptions) -> Result<Deleted, Status> {
+        let (store, name) = (self.store(object), metadata::text(object, "name"));
+        let key = store.resource.key(metadata::text(object, "namespace"), name);
+        let deleter = self.user.as_deref().map(|user| Deleter { user, recorder: &*self.warnings });
+        let deletion =
+            Deletion { registry: &self.registry, resource: &store.resource, store: &store };
+        deletion.delete_for(&key, name, options, deleter).await
+    }
+}

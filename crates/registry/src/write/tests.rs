@@ -1,1 +1,143 @@
-//! Tests.
+//! Create, update and delete against a store in memory.
+
+mod admission_order;
+
+use kinds::services::NodePorts;
+use serde_json::{Value, json};
+
+use super::Deleted;
+use crate::Subresource;
+use crate::hooks::Hooks;
+use crate::hooks::services::ServiceNetwork;
+use crate::options::{DeleteOptions, Propagation};
+use crate::testing::{NOW, TestCluster};
+
+fn config_map(name: &str) -> Value {
+    json!({ "apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": { "name": name, "namespace": "ns" }, "data": { "k": "1" } })
+}
+
+#[tokio::test]
+async fn create_sets_the_server_owned_fields_and_a_name_is_taken_once() {
+    let cluster = TestCluster::start().await;
+    let mut sent = config_map("a");
+    sent["metadata"]["uid"] = json!("forged");
+    let created = cluster.create(&sent).await.unwrap();
+    assert_eq!(created["metadata"]["creationTimestamp"], NOW);
+    assert_ne!(created["metadata"]["uid"], "forged");
+    assert_eq!(created["metadata"]["managedFields"][0]["manager"], "test");
+    assert_eq!(cluster.get(&sent).await, Some(created));
+    let again = cluster.create(&sent).await.unwrap_err();
+    assert_eq!((again.code, &*again.message), (409, "configmaps \"a\" already exists"));
+}
+
+#[tokio::test]
+async fn create_generates_a_name() {
+    let mut sent = config_map("");
+    sent["metadata"]["generateName"] = json!("job-");
+    let created = TestCluster::start().await.create(&sent).await.unwrap();
+    let name = created["metadata"]["name"].as_str().unwrap();
+    assert_eq!(name.strip_prefix("job-").map(str::len), Some(5), "{name}");
+}
+
+#[tokio::test]
+async fn invalid_objects_and_dry_runs_are_not_stored() {
+    let mut cluster = TestCluster::start().await;
+    assert_eq!(cluster.create(&config_map("A")).await.unwrap_err().code, 422);
+    assert_eq!(cluster.get(&config_map("A")).await, None);
+    cluster.dry_run = true;
+    assert_eq!(cluster.create(&config_map("a")).await.unwrap()["data"]["k"], "1");
+    assert_eq!(cluster.get(&config_map("a")).await, None);
+}
+
+#[tokio::test]
+async fn update_checks_the_resource_version_and_skips_a_write_that_changes_nothing() {
+    let cluster = TestCluster::start().await;
+    let missing = cluster.update(&config_map("a"), Subresource::NONE).await;
+    assert_eq!(missing.unwrap_err().code, 404);
+    let mut stale = cluster.create(&config_map("a")).await.unwrap();
+    assert_eq!(cluster.update(&stale, Subresource::NONE).await.unwrap(), stale);
+    stale["data"]["k"] = json!("2");
+    let updated = cluster.update(&stale, Subresource::NONE).await.unwrap();
+    assert_eq!(updated["data"]["k"], "2");
+    assert_eq!(cluster.update(&stale, Subresource::NONE).await.unwrap_err().code, 409);
+    assert_eq!(cluster.get(&stale).await, Some(updated));
+}
+
+#[tokio::test]
+async fn spec_and_status_are_written_apart() {
+    let cluster = TestCluster::start().await;
+    let mut budget = json!({ "apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+        "metadata": { "name": "a", "namespace": "ns" }, "spec": { "minAvailable": 1 } });
+    budget = cluster.create(&budget).await.unwrap();
+    for (subresource, sent, expected) in
+        [(Subresource::STATUS, 2, [1, 2, 1]), (Subresource::NONE, 3, [3, 2, 2])]
+    {
+        budget["spec"]["minAvailable"] = json!(sent);
+        budget["status"]["currentHealthy"] = json!(sent);
+        budget = cluster.update(&budget, subresource).await.unwrap();
+        let fields = ["/spec/minAvailable", "/status/currentHealthy", "/metadata/generation"];
+        assert_eq!(fields.map(|field| budget.pointer(field).unwrap().as_i64().unwrap()), expected);
+    }
+}
+
+#[tokio::test]
+async fn delete_checks_preconditions_and_removes_the_object() {
+    let cluster = TestCluster::start().await;
+    let object = cluster.create(&config_map("a")).await.unwrap();
+    let other = DeleteOptions { uid: Some("other".to_owned()), ..DeleteOptions::default() };
+    assert_eq!(cluster.delete(&object, &other).await.err().unwrap().code, 409);
+    let deleted = cluster.delete(&object, &DeleteOptions::default()).await;
+    assert!(matches!(deleted, Ok(Deleted::Gone(_))));
+    let again = cluster.delete(&object, &DeleteOptions::default()).await;
+    assert_eq!(again.err().unwrap().code, 404);
+}
+
+#[tokio::test]
+async fn a_finalizer_holds_the_object_until_an_update_removes_it() {
+    let cluster = TestCluster::start().await;
+    let object = cluster.create(&config_map("a")).await.unwrap();
+    let orphan =
+        DeleteOptions { propagation: Some(Propagation::Orphan), ..DeleteOptions::default() };
+    assert!(matches!(cluster.delete(&object, &orphan).await, Ok(Deleted::Waiting(_))));
+    let mut held = cluster.get(&object).await.unwrap();
+    assert_eq!(held["metadata"]["finalizers"], json!(["orphan"]));
+    assert_eq!(held["metadata"]["deletionTimestamp"], NOW);
+    held["metadata"]["finalizers"] = json!([]);
+    cluster.update(&held, Subresource::NONE).await.unwrap();
+    assert_eq!(cluster.get(&object).await, None);
+}
+
+#[tokio::test]
+async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_is_deleted() {
+    let mut cluster = TestCluster::start().await;
+    let network = ServiceNetwork::new(vec!["10.0.0.0/24".parse().unwrap()], NodePorts::default());
+    cluster.registry.hooks = Hooks::built_in(network, false);
+    let addresses = || cluster.registry.served().objects("networking.k8s.io", "ipaddresses", "");
+    let service = json!({ "apiVersion": "v1", "kind": "Service",
+        "metadata": { "name": "a", "namespace": "ns" }, "spec": { "ports": [{ "port": 80 }] } });
+    let created = cluster.create(&service).await.unwrap();
+    assert_eq!(cluster.create(&service).await.unwrap_err().code, 409);
+    let [address] = &addresses()[..] else { panic!("{:?}", addresses()) };
+    assert_eq!(address["metadata"]["name"], created["spec"]["clusterIP"]);
+    assert!(cluster.delete(&service, &DeleteOptions::default()).await.is_ok());
+    assert_eq!(addresses().len(), 0);
+}
+
+/// Kinds and plugins reach this module only through `Strategy`, `Hook` and `Plugin`.
+#[tokio::test]
+async fn the_write_path_names_no_kind() {
+    let served = TestCluster::start().await.registry.served();
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/src/write");
+    let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let files: Vec<_> = files.filter(|path| path.file_stem().unwrap() != "tests").collect();
+    assert!(files.iter().any(|path| path.ends_with("create.rs")));
+    for path in files {
+        let source = std::fs::read_to_string(&path).unwrap();
+        for resource in served.resources.iter() {
+            for name in [&resource.kind.kind, &resource.described.plural] {
+                assert!(!source.contains(&format!("\"{name}\"")), "{name} in {}", path.display());
+            }
+        }
+    }
+}
