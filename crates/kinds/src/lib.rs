@@ -24,3 +24,5 @@ pub mod rules;
 pub mod services;
 pub mod table;
 pub mod warnings;
+
+pub use registry::selectable_fields;

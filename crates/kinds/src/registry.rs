@@ -6,17 +6,32 @@ mod list;
 use serde_json::Value;
 use validation::field::ErrorList;
 
-pub(crate) use list::find;
 #[cfg(test)]
 pub(crate) use list::kinds;
+pub(crate) use list::{find, find_resource};
 
 use crate::raw::RawMember;
 use crate::rules::Names;
+use crate::table::{GENERIC, Table};
+use crate::warnings::Warnings;
+
+/// The fields of a resource that field selectors may name, besides name and namespace.
+#[must_use]
+pub fn selectable_fields(group: &str, plural: &str) -> Option<&'static [&'static str]> {
+    find_resource(group, plural)?.selectable
+}
 
 /// What is particular about a kind.
 pub(crate) struct Kind {
     pub(crate) group: &'static str,
     pub(crate) kind: &'static str,
+    pub(crate) plural: &'static str,
+    /// The columns that kubectl prints.
+    pub(crate) table: &'static Table,
+    /// What field selectors may name, besides name and namespace.
+    selectable: Option<&'static [&'static str]>,
+    /// Adds the warnings about a valid object; the second argument is the old one.
+    pub(crate) warnings: fn(&Value, Option<&Value>, &mut Warnings),
     /// What its names look like.
     pub(crate) names: Names,
     /// Fills in defaults.
@@ -42,10 +57,14 @@ pub(crate) struct Kind {
 }
 
 impl Kind {
-    const fn new(group: &'static str, kind: &'static str) -> Self {
+    const fn new(group: &'static str, kind: &'static str, plural: &'static str) -> Self {
         Self {
             group,
             kind,
+            plural,
+            table: &GENERIC,
+            selectable: None,
+            warnings: |_, _, _| {},
             names: Names::Subdomain,
             fill: |_| {},
             prepare_create: |_| {},
@@ -58,6 +77,21 @@ impl Kind {
             create_on_update: false,
             raw: &[],
         }
+    }
+
+    const fn table(mut self, table: &'static Table) -> Self {
+        self.table = table;
+        self
+    }
+
+    const fn selectable(mut self, fields: &'static [&'static str]) -> Self {
+        self.selectable = Some(fields);
+        self
+    }
+
+    const fn warnings(mut self, warnings: fn(&Value, Option<&Value>, &mut Warnings)) -> Self {
+        self.warnings = warnings;
+        self
     }
 
     const fn names(mut self, names: Names) -> Self {

@@ -4,34 +4,33 @@
 //! the one list of them. Cells are made from objects in canonical JSON, in which anything may be
 //! absent or null: a cell then shows what kube-apiserver shows for the zero value of its type.
 
-mod admission;
-mod apps;
-mod autoscaling;
-mod batch;
-mod certificates;
-mod coordination;
-mod core_config;
-mod core_event;
-mod core_node;
-mod core_pod;
-mod core_service;
-mod core_volume;
-mod core_workload;
-mod discovery;
-mod extension;
+pub(crate) mod admission;
+pub(crate) mod apps;
+pub(crate) mod autoscaling;
+pub(crate) mod batch;
+pub(crate) mod certificates;
+pub(crate) mod coordination;
+pub(crate) mod core_config;
+pub(crate) mod core_event;
+pub(crate) mod core_node;
+pub(crate) mod core_pod;
+pub(crate) mod core_service;
+pub(crate) mod core_volume;
+pub(crate) mod core_workload;
+pub(crate) mod discovery;
+pub(crate) mod extension;
 mod fields;
-mod flowcontrol;
+pub(crate) mod flowcontrol;
 mod format;
-mod migration;
-mod networking;
-mod node;
-mod policy;
-mod rbac;
-mod registry;
-mod resource;
-mod scheduling;
+pub(crate) mod migration;
+pub(crate) mod networking;
+pub(crate) mod node;
+pub(crate) mod policy;
+pub(crate) mod rbac;
+pub(crate) mod resource;
+pub(crate) mod scheduling;
 mod selector;
-mod storage;
+pub(crate) mod storage;
 #[cfg(test)]
 mod testing;
 
@@ -125,7 +124,7 @@ pub static GENERIC: Table = Table::new(&[Column::NAME, Column::CREATED_AT], |obj
 /// known looks as kube-apiserver's resources without a printer do.
 #[must_use]
 pub fn of(group: &str, plural: &str) -> &'static Table {
-    registry::find(group, plural).unwrap_or(&GENERIC)
+    crate::registry::find_resource(group, plural).map_or(&GENERIC, |kind| kind.table)
 }
 
 impl Table {

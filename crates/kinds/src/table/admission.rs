@@ -14,7 +14,7 @@ const PARAM_KIND: Column = Column::text(
 );
 
 /// The Table of both kinds of webhook configurations.
-pub(super) static WEBHOOKS: Table = Table::new(
+pub(crate) static WEBHOOKS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Webhooks", "How many webhooks the configuration registers.")
@@ -24,7 +24,7 @@ pub(super) static WEBHOOKS: Table = Table::new(
     |object, now| vec![name(object), count(object, "/webhooks").into(), age_of(object, now)],
 );
 
-pub(super) static VALIDATING_POLICY: Table = Table::new(
+pub(crate) static VALIDATING_POLICY: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Validations", "How many rules the policy has that a request must keep.")
@@ -38,7 +38,7 @@ pub(super) static VALIDATING_POLICY: Table = Table::new(
     },
 );
 
-pub(super) static MUTATING_POLICY: Table = Table::new(
+pub(crate) static MUTATING_POLICY: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Mutations", "How many changes the policy makes to an object, in order.")
@@ -60,7 +60,7 @@ fn param_kind(policy: &Value) -> Value {
 }
 
 /// The Table of the bindings of both kinds of policies.
-pub(super) static POLICY_BINDING: Table = Table::new(
+pub(crate) static POLICY_BINDING: Table = Table::new(
     &[
         Column::NAME,
         Column::text("PolicyName", "The name of the policy that the binding puts in force."),

@@ -17,7 +17,7 @@ fn ready(object: &Value) -> Value {
     format!("{ready}/{desired}").into()
 }
 
-pub(super) static DEPLOYMENT: Table = Table::new(
+pub(crate) static DEPLOYMENT: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Ready", "Number of the pod with ready state"),
@@ -51,11 +51,11 @@ fn deployment_selector(deployment: &Value) -> Value {
         .map_or_else(|selector::InvalidSelector| "<invalid>".into(), Value::from)
 }
 
-pub(super) static REPLICA_SET: Table = Table::new(REPLICAS_COLUMNS, |object, now| {
+pub(crate) static REPLICA_SET: Table = Table::new(REPLICAS_COLUMNS, |object, now| {
     replicas_cells(object, now, selector::cell(object.pointer("/spec/selector")))
 });
 
-pub(super) static STATEFUL_SET: Table = Table::new(
+pub(crate) static STATEFUL_SET: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Ready", "Number of the pod with ready state"),
@@ -69,7 +69,7 @@ pub(super) static STATEFUL_SET: Table = Table::new(
     },
 );
 
-pub(super) static DAEMON_SET: Table = Table::new(
+pub(crate) static DAEMON_SET: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Desired", "On how many nodes a pod of the DaemonSet should run.")
@@ -114,7 +114,7 @@ fn daemon_set(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-pub(super) static CONTROLLER_REVISION: Table = Table::new(
+pub(crate) static CONTROLLER_REVISION: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Controller", "Controller of the object"),

@@ -10,7 +10,7 @@ use super::{Column, NONE, Table, age_of};
 /// How many metrics are shown.
 const SHOWN: usize = 2;
 
-pub(super) static HORIZONTAL_POD_AUTOSCALER: Table = Table::new(
+pub(crate) static HORIZONTAL_POD_AUTOSCALER: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Reference", "The kind and the name of the object that is scaled."),

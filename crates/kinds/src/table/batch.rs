@@ -9,7 +9,7 @@ use super::fields::{
 use super::format::{CONTAINERS, IMAGES, SELECTOR, containers};
 use super::{Column, NONE, Table, age, age_of, selector};
 
-pub(super) static JOB: Table = Table::new(
+pub(crate) static JOB: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Status", "Status of the job."),
@@ -70,7 +70,7 @@ fn duration(job: &Value, now: Timestamp) -> String {
     age(end.unix_seconds().saturating_sub(start.unix_seconds()))
 }
 
-pub(super) static CRON_JOB: Table = Table::new(
+pub(crate) static CRON_JOB: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Schedule", "When the CronJob starts Jobs, in the notation of cron."),

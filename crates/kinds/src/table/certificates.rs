@@ -10,7 +10,7 @@ use super::{Column, NONE, Table, age, age_of};
 const SIGNER: Column =
     Column::text("SignerName", "The signer that issues, or stands behind, the certificates.");
 
-pub(super) static CERTIFICATE_SIGNING_REQUEST: Table = Table::new(
+pub(crate) static CERTIFICATE_SIGNING_REQUEST: Table = Table::new(
     &[
         Column::NAME,
         Column::AGE,
@@ -50,11 +50,11 @@ fn progress(request: &Value) -> String {
     format!("{decision}{failed}{issued}")
 }
 
-pub(super) static CLUSTER_TRUST_BUNDLE: Table = Table::new(&[Column::NAME, SIGNER], |object, _| {
+pub(crate) static CLUSTER_TRUST_BUNDLE: Table = Table::new(&[Column::NAME, SIGNER], |object, _| {
     vec![name(object), text_or(object, "/spec/signerName", NONE)]
 });
 
-pub(super) static POD_CERTIFICATE_REQUEST: Table = Table::new(
+pub(crate) static POD_CERTIFICATE_REQUEST: Table = Table::new(
     &[
         Column::NAME,
         Column::text("PodName", "The name of the pod that the certificate is for."),

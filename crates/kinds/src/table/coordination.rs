@@ -3,7 +3,7 @@
 use super::fields::{name, text};
 use super::{Column, Table, age_of};
 
-pub(super) static LEASE: Table = Table::new(
+pub(crate) static LEASE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Holder", "The identity of whoever holds the lease at this moment."),

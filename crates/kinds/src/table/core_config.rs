@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::fields::{condition, count, map, name, quantity, string, text};
 use super::{Column, Table, age_of};
 
-pub(super) static CONFIG_MAP: Table = Table::new(
+pub(crate) static CONFIG_MAP: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Data", "How many entries the ConfigMap has, texts and bytes together."),
@@ -18,7 +18,7 @@ pub(super) static CONFIG_MAP: Table = Table::new(
     },
 );
 
-pub(super) static SECRET: Table = Table::new(
+pub(crate) static SECRET: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Type", "What the Secret is for, which tells programs how to read it."),
@@ -31,12 +31,12 @@ pub(super) static SECRET: Table = Table::new(
     },
 );
 
-pub(super) static NAMESPACE: Table = Table::new(
+pub(crate) static NAMESPACE: Table = Table::new(
     &[Column::NAME, Column::text("Status", "The status of the namespace"), Column::AGE],
     |object, now| vec![name(object), text(object, "/status/phase"), age_of(object, now)],
 );
 
-pub(super) static RESOURCE_QUOTA: Table = Table::new(
+pub(crate) static RESOURCE_QUOTA: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Request", "What is used of what may be requested, and of what is counted."),
@@ -59,7 +59,7 @@ fn resource_quota(object: &Value, now: Timestamp) -> Vec<Value> {
     vec![name(object), usage(requests).into(), usage(limits).into(), age_of(object, now)]
 }
 
-pub(super) static COMPONENT_STATUS: Table = Table::new(
+pub(crate) static COMPONENT_STATUS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Status", "Whether the component is healthy, as far as is known."),

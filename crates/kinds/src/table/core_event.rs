@@ -20,7 +20,7 @@ const COLUMNS: &[Column] = &[
 ];
 
 /// The Table of events in the core group.
-pub(super) static CORE: Table = Table::new(COLUMNS, |object, now| {
+pub(crate) static CORE: Table = Table::new(COLUMNS, |object, now| {
     Fields {
         object: "/involvedObject",
         source: "/source",
@@ -34,7 +34,7 @@ pub(super) static CORE: Table = Table::new(COLUMNS, |object, now| {
 });
 
 /// The Table of events in group `events.k8s.io`.
-pub(super) static EVENTS: Table = Table::new(COLUMNS, |object, now| {
+pub(crate) static EVENTS: Table = Table::new(COLUMNS, |object, now| {
     Fields {
         object: "/regarding",
         source: "/deprecatedSource",

@@ -15,7 +15,7 @@ const UNKNOWN: &str = "<unknown>";
 const ROLE_PREFIX: &str = "node-role.kubernetes.io/";
 const ROLE_LABEL: &str = "kubernetes.io/role";
 
-pub(super) static NODE: Table = Table::new(
+pub(crate) static NODE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Status", "The status of the node"),

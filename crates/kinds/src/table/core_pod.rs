@@ -11,7 +11,7 @@ use super::fields::{list, name, string, text_or};
 use super::{Column, NONE, Table, age_of};
 use summary::Summary;
 
-pub(super) static POD: Table = Table::new(
+pub(crate) static POD: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Ready", "How many of the pod's containers are ready, out of all."),

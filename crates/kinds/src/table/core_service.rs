@@ -7,7 +7,7 @@ use super::fields::{count, integer, list, map, name, optional_or, string, string
 use super::format::{SHOWN, labels, load_balancer, with_more};
 use super::{Column, NONE, Table, age_of};
 
-pub(super) static SERVICE: Table = Table::new(
+pub(crate) static SERVICE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Type", "How the Service is exposed, and so from where it can be reached."),
@@ -55,7 +55,7 @@ fn port(port: &Value) -> String {
     }
 }
 
-pub(super) static ENDPOINTS: Table = Table::new(
+pub(crate) static ENDPOINTS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Endpoints", "The addresses and ports that take the Service's traffic."),

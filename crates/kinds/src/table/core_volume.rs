@@ -29,7 +29,7 @@ const MODES: Column =
 const VOLUME_MODE: Column =
     Column::text("VolumeMode", "Whether it is used as a file system or as a bare device.").wide();
 
-pub(super) static PERSISTENT_VOLUME: Table = Table::new(
+pub(crate) static PERSISTENT_VOLUME: Table = Table::new(
     &[
         Column::NAME,
         CAPACITY,
@@ -68,7 +68,7 @@ fn claim(volume: &Value) -> String {
     })
 }
 
-pub(super) static PERSISTENT_VOLUME_CLAIM: Table = Table::new(
+pub(crate) static PERSISTENT_VOLUME_CLAIM: Table = Table::new(
     &[
         Column::NAME,
         Column::text(

@@ -37,11 +37,11 @@ pub(super) fn replicas_cells(object: &Value, now: Timestamp, selector: Value) ->
     ]
 }
 
-pub(super) static REPLICATION_CONTROLLER: Table = Table::new(REPLICAS_COLUMNS, |object, now| {
+pub(crate) static REPLICATION_CONTROLLER: Table = Table::new(REPLICAS_COLUMNS, |object, now| {
     replicas_cells(object, now, labels(map(object, "/spec/selector")).into())
 });
 
-pub(super) static POD_TEMPLATE: Table = Table::new(
+pub(crate) static POD_TEMPLATE: Table = Table::new(
     &[
         Column::NAME,
         CONTAINERS,

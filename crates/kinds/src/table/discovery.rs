@@ -6,7 +6,7 @@ use super::fields::{list, name, optional, present, scalar, strings, text};
 use super::format::shortened;
 use super::{Column, Table, age_of};
 
-pub(super) static ENDPOINT_SLICE: Table = Table::new(
+pub(crate) static ENDPOINT_SLICE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("AddressType", "Whether the addresses in the slice are IPv4, IPv6 or names."),

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::fields::{condition, holds, list, name, present, string, strings, text};
 use super::{Column, Table, age_of};
 
-pub(super) static API_SERVICE: Table = Table::new(
+pub(crate) static API_SERVICE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Service", "The Service that serves the version, if not this server."),
@@ -34,7 +34,7 @@ fn available(api_service: &Value) -> String {
     }
 }
 
-pub(super) static CUSTOM_RESOURCE_DEFINITION: Table = Table::new(
+pub(crate) static CUSTOM_RESOURCE_DEFINITION: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Scope", "Whether the objects belong to namespaces or to the cluster."),

@@ -7,7 +7,7 @@ use super::fields::{condition, integer, name, number, optional_or, string, text}
 use super::{Column, NONE, Table, age_of, cell};
 
 /// Rows are sorted by precedence.
-pub(super) static FLOW_SCHEMA: Table = Table {
+pub(crate) static FLOW_SCHEMA: Table = Table {
     columns: &[
         Column::NAME,
         Column::text(
@@ -44,7 +44,7 @@ fn flow_schema(object: &Value, now: Timestamp) -> Vec<Value> {
     ]
 }
 
-pub(super) static PRIORITY_LEVEL_CONFIGURATION: Table = Table::new(
+pub(crate) static PRIORITY_LEVEL_CONFIGURATION: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Type", "Whether the level is Limited or Exempt from limits."),

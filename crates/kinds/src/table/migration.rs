@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::fields::{holds, name, string};
 use super::{Column, Table};
 
-pub(super) static STORAGE_VERSION_MIGRATION: Table = Table::new(
+pub(crate) static STORAGE_VERSION_MIGRATION: Table = Table::new(
     &[
         Column { format: "", ..Column::NAME },
         Column::text("Resource", "The resource whose stored objects are written anew."),

@@ -10,7 +10,7 @@ use super::{Column, NONE, Table, age_of, selector};
 /// How many hosts of an Ingress are shown.
 const HOSTS_SHOWN: usize = 3;
 
-pub(super) static INGRESS: Table = Table::new(
+pub(crate) static INGRESS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Class", "The IngressClass that says who serves the Ingress."),
@@ -50,7 +50,7 @@ fn hosts(rules: &[Value]) -> String {
     if hosts.is_empty() { "*".to_owned() } else { hosts.join(",") }
 }
 
-pub(super) static INGRESS_CLASS: Table = Table::new(
+pub(crate) static INGRESS_CLASS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Controller", "The controller that serves the Ingresses of the class."),
@@ -72,7 +72,7 @@ fn parameters(class: &Value) -> String {
     }
 }
 
-pub(super) static NETWORK_POLICY: Table = Table::new(
+pub(crate) static NETWORK_POLICY: Table = Table::new(
     &[
         Column::NAME,
         Column::text(
@@ -88,7 +88,7 @@ pub(super) static NETWORK_POLICY: Table = Table::new(
 );
 
 /// kube-apiserver's rows have an age, for which there is no column.
-pub(super) static IP_ADDRESS: Table = Table::new(
+pub(crate) static IP_ADDRESS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("ParentRef", "The object, most often a Service, that the address belongs to."),
@@ -105,7 +105,7 @@ fn parent(address: &Value) -> String {
     }
 }
 
-pub(super) static SERVICE_CIDR: Table = Table::new(
+pub(crate) static SERVICE_CIDR: Table = Table::new(
     &[
         Column::NAME,
         Column::text("CIDRs", "The ranges from which Services get their addresses."),

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::fields::{name, number, present, scalar};
 use super::{Column, Table, age_of};
 
-pub(super) static POD_DISRUPTION_BUDGET: Table = Table::new(
+pub(crate) static POD_DISRUPTION_BUDGET: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Min Available", "How many pods, or what share of them, must stay available."),

@@ -9,7 +9,7 @@ use super::{Column, Table, age_of};
 const ROLE: Column =
     Column::text("Role", "The kind and the name of the role that the binding gives.");
 
-pub(super) static CLUSTER_ROLE_BINDING: Table = Table::new(
+pub(crate) static CLUSTER_ROLE_BINDING: Table = Table::new(
     &[
         Column::NAME,
         ROLE,
@@ -22,7 +22,7 @@ pub(super) static CLUSTER_ROLE_BINDING: Table = Table::new(
     binding,
 );
 
-pub(super) static ROLE_BINDING: Table = Table::new(
+pub(crate) static ROLE_BINDING: Table = Table::new(
     &[
         Column::NAME,
         ROLE,

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::fields::{count, is_terminating, name, present, since, text};
 use super::{Column, Table, age_of};
 
-pub(super) static RESOURCE_CLAIM: Table = Table::new(
+pub(crate) static RESOURCE_CLAIM: Table = Table::new(
     &[
         Column::NAME,
         Column::text("State", "Whether devices are allocated, and pods have a place on them."),
@@ -27,7 +27,7 @@ fn state(claim: &Value) -> &'static str {
     }
 }
 
-pub(super) static RESOURCE_SLICE: Table = Table::new(
+pub(crate) static RESOURCE_SLICE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Node", "The node that the devices belong to, if it is a single one."),
@@ -46,7 +46,7 @@ pub(super) static RESOURCE_SLICE: Table = Table::new(
     },
 );
 
-pub(super) static DEVICE_TAINT_RULE: Table = Table::new(
+pub(crate) static DEVICE_TAINT_RULE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Key", "The name of what the taint says about the devices."),

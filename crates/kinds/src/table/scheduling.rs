@@ -3,7 +3,7 @@
 use super::fields::{flag, name, number, text};
 use super::{Column, Table, age_of};
 
-pub(super) static PRIORITY_CLASS: Table = Table::new(
+pub(crate) static PRIORITY_CLASS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Value", "The priority of the class's pods: the higher, the sooner.")

@@ -22,7 +22,7 @@ fn class_name(object: &Value, annotations: &[&str]) -> Value {
     if is_default { format!("{name} (default)").into() } else { name.into() }
 }
 
-pub(super) static STORAGE_CLASS: Table = Table::new(
+pub(crate) static STORAGE_CLASS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Provisioner", "The driver or plugin that makes the volumes of the class."),
@@ -46,7 +46,7 @@ pub(super) static STORAGE_CLASS: Table = Table::new(
     },
 );
 
-pub(super) static VOLUME_ATTRIBUTES_CLASS: Table = Table::new(
+pub(crate) static VOLUME_ATTRIBUTES_CLASS: Table = Table::new(
     &[
         Column::NAME,
         Column::text("DriverName", "The CSI driver that understands the attributes of the class."),
@@ -58,7 +58,7 @@ pub(super) static VOLUME_ATTRIBUTES_CLASS: Table = Table::new(
     },
 );
 
-pub(super) static VOLUME_ATTACHMENT: Table = Table::new(
+pub(crate) static VOLUME_ATTACHMENT: Table = Table::new(
     &[
         Column::NAME,
         Column {
@@ -83,7 +83,7 @@ pub(super) static VOLUME_ATTACHMENT: Table = Table::new(
     },
 );
 
-pub(super) static CSI_NODE: Table = Table::new(
+pub(crate) static CSI_NODE: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Drivers", "How many CSI drivers are registered on the node.")
@@ -93,7 +93,7 @@ pub(super) static CSI_NODE: Table = Table::new(
     |object, now| vec![name(object), count(object, "/spec/drivers").into(), age_of(object, now)],
 );
 
-pub(super) static CSI_DRIVER: Table = Table::new(
+pub(crate) static CSI_DRIVER: Table = Table::new(
     &[
         Column::NAME,
         Column::text("AttachRequired", "Whether volumes must be attached before they are mounted.")

@@ -2,6 +2,7 @@
 //! nothing any more, and such as hardly mean what they say. Texts and order are kube-apiserver's.
 
 mod address;
+pub(crate) mod by_kind;
 mod certificate;
 mod container;
 mod networking;
@@ -12,79 +13,16 @@ mod service;
 mod storage;
 
 use api::json::Fields;
-use custom::definition::unrecognized_formats;
 use serde_json::Value;
 use validation::field::Path;
 use validation::format::{Unit, dns_label};
-use validation::text::go_quote;
 
 /// What the maker of a new object is told; with an old one, whoever changed that.
 #[must_use]
 pub fn of(group: &str, kind: &str, object: &Value, old: Option<&Value>) -> Vec<String> {
     let mut warnings = Warnings::default();
-    let is_new = old.is_none();
-    let spec = Path::new("spec");
-    match (group, kind) {
-        // Pods change too often, and people seldom change them.
-        ("", "Pod") if is_new => {
-            warnings.name(object, "the Pod's hostname");
-            pod::of_pod(object, &mut warnings);
-        }
-        ("", "PodTemplate") if is_changed(object, old) => {
-            pod::of_template(object.member("template"), &Path::new("template"), &mut warnings);
-        }
-        ("", "ReplicationController") | ("apps", "Deployment" | "ReplicaSet") => {
-            if is_new {
-                warnings.name(object, POD_NAMES);
-            }
-            of_spec_template(object, old, &mut warnings);
-        }
-        ("apps", "DaemonSet") => of_spec_template(object, old, &mut warnings),
-        ("apps", "StatefulSet") => {
-            of_spec_template(object, old, &mut warnings);
-            storage::of_claim_templates(object.member("spec"), is_new, &mut warnings);
-        }
-        ("batch", "Job") => {
-            if is_new {
-                warnings.name(object, POD_NAMES);
-            }
-            if is_changed(object, old) {
-                of_job(object.member("spec"), &spec, &mut warnings);
-            }
-        }
-        ("batch", "CronJob") => of_cron_job(object, old, &mut warnings),
-        ("", "Secret") => certificate::of_secret(object, &mut warnings),
-        ("", "Service") => service::of(object, &mut warnings),
-        ("", "PersistentVolume") => storage::of_volume(object, &mut warnings),
-        ("", "PersistentVolumeClaim") => storage::of_claim(object, &mut warnings),
-        ("networking.k8s.io", "Ingress") if is_new => {
-            networking::of_ingress(object, &mut warnings);
-        }
-        ("networking.k8s.io", "NetworkPolicy") => networking::of_policy(object, &mut warnings),
-        ("discovery.k8s.io", "EndpointSlice") if is_new => {
-            networking::of_slice(object, &mut warnings);
-        }
-        ("storage.k8s.io", "CSIDriver") if is_new => storage::of_driver(object, &mut warnings),
-        ("storage.k8s.io", "StorageClass") => storage::of_class(object, &mut warnings),
-        ("storage.k8s.io", "CSIStorageCapacity") => {
-            let topology = object.member("nodeTopology");
-            node_label::of_selector(topology, &Path::new("nodeTopology"), &mut warnings);
-        }
-        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
-            let before = old.map(unrecognized_formats).unwrap_or_default();
-            for format in unrecognized_formats(object).difference(&before) {
-                warnings.say(format!("unrecognized format {}", go_quote(format)));
-            }
-        }
-        ("node.k8s.io", "RuntimeClass") => {
-            let path = Path::new("scheduling").child("nodeSelector");
-            for (key, _) in object.member("scheduling").entries("nodeSelector") {
-                if let Some(why) = node_label::deprecated(key) {
-                    warnings.at(&path, why);
-                }
-            }
-        }
-        _ => {}
+    if let Some(kind) = crate::registry::find(group, kind) {
+        (kind.warnings)(object, old, &mut warnings);
     }
     warnings.0
 }
@@ -110,7 +48,7 @@ const WARNINGS_MAX: usize = 100;
 
 /// The warnings so far.
 #[derive(Debug, Default)]
-struct Warnings(Vec<String>);
+pub(crate) struct Warnings(Vec<String>);
 
 impl Warnings {
     /// Something about a field.

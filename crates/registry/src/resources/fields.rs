@@ -31,74 +31,12 @@ enum ErrorWording {
     OfResourceSlice,
 }
 
-/// The resources with more selectable fields: group, plural, fields.
-const TABLE: &[(&str, &str, &[&str])] = &[
-    (
-        "",
-        "pods",
-        &[
-            "spec.hostNetwork",
-            "spec.nodeName",
-            "spec.restartPolicy",
-            "spec.schedulerName",
-            "spec.serviceAccountName",
-            "status.nominatedNodeName",
-            "status.phase",
-            "status.podIP",
-            "status.podIPs",
-        ],
-    ),
-    (
-        "",
-        "events",
-        &[
-            "involvedObject.apiVersion",
-            "involvedObject.fieldPath",
-            "involvedObject.kind",
-            "involvedObject.name",
-            "involvedObject.namespace",
-            "involvedObject.resourceVersion",
-            "involvedObject.uid",
-            "reason",
-            "reportingComponent",
-            "source",
-            "type",
-        ],
-    ),
-    (
-        "events.k8s.io",
-        "events",
-        &[
-            "reason",
-            "regarding.apiVersion",
-            "regarding.fieldPath",
-            "regarding.kind",
-            "regarding.name",
-            "regarding.namespace",
-            "regarding.resourceVersion",
-            "regarding.uid",
-            "reportingController",
-            "type",
-        ],
-    ),
-    ("", "namespaces", &["status.phase"]),
-    ("", "nodes", &["spec.unschedulable"]),
-    ("", "replicationcontrollers", &["status.replicas"]),
-    ("", "secrets", &["type"]),
-    ("", "services", &["spec.clusterIP", "spec.type"]),
-    ("batch", "jobs", &["status.successful"]),
-    ("certificates.k8s.io", "certificatesigningrequests", &["spec.signerName"]),
-    ("certificates.k8s.io", "clustertrustbundles", &["spec.signerName"]),
-    ("certificates.k8s.io", "podcertificaterequests", &["spec.nodeName", "spec.signerName"]),
-    ("resource.k8s.io", "resourceslices", &["spec.driver", "spec.nodeName"]),
-];
-
 impl SelectableFields {
     /// The selectable fields of a built-in resource.
     #[must_use]
     pub fn of(group: &str, plural: &str) -> Self {
-        let found = TABLE.iter().find(|(of, name, _)| *of == group && *name == plural);
-        let own = found.map(|(_, _, fields)| fields.iter().map(|field| Cow::Borrowed(*field)));
+        let own = kinds::selectable_fields(group, plural)
+            .map(|fields| fields.iter().map(|field| Cow::Borrowed(*field)));
         let wording = match (group, plural) {
             ("batch", "jobs") => ErrorWording::OfJob,
             ("resource.k8s.io", "resourceslices") => ErrorWording::OfResourceSlice,
