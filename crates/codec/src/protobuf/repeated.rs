@@ -77,7 +77,7 @@ impl Reader<'_> {
         }
         let value = match (shape, value) {
             (Shape::List(_), Some(Payload::Bytes(bytes))) => self.list_message(shape, bytes)?,
-            (Shape::List(_), _) => Value::Null,
+            (Shape::List(_), _) => self.list_message(shape, &[])?,
             (shape, Some(payload)) => self.value(shape, payload)?,
             (shape, None) if wire_type(shape) == BYTES => self.single(shape, &[])?,
             (shape, None) => shape.zero(),

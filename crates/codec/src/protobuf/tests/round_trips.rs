@@ -96,3 +96,14 @@ fn object_from_kube_apiserver_round_trips() {
     let (_, read) = decode_as(type_def, &encode(type_def, &kind, &recorded)).unwrap();
     assert_eq!(read.to_string(), recorded.to_string());
 }
+
+#[test]
+fn a_map_entry_without_a_value_is_an_empty_list_before_and_after_a_round_trip() {
+    // `spec.attestations` with one entry that has neither key nor value.
+    let body = b"k8s\0\x0a\x28\x0a\x18authentication.k8s.io/v1\x12\x0cTokenRequest\
+        \x12\x04\x12\x02\x2a\x00";
+    let (_, object) = known::read(body, None).unwrap();
+    assert_eq!(object["spec"]["attestations"], serde_json::json!({ "": [] }));
+    let written = known::write(&object).unwrap();
+    assert_eq!(known::read(&written, None).unwrap().1, object);
+}
