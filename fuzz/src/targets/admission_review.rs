@@ -26,7 +26,8 @@ pub(super) fn run(data: &[u8]) {
             assert!(answer.patch.is_none() || said["patchType"] == "JSONPatch");
         }
         let refusal = refusal("w.example.com", &answer.result);
-        assert!((400..600).contains(&refusal.code), "{refusal:?}");
+        // kube-apiserver relays any code from 400 on that HTTP can carry.
+        assert!((400..1000).contains(&refusal.code), "{refusal:?}");
         assert!(refusal.message.starts_with("admission webhook \"w.example.com\" denied"));
     });
 }

@@ -246,6 +246,7 @@ mod tests {
             let status = refusal("w", &result);
             assert_eq!((status.code, status.message.as_str()), (code, message));
         }
+        assert_eq!(refusal("w", &json!({ "code": 700 })).code, 700);
         let forbidden = refusal("w", &json!({ "code": 403, "reason": "Forbidden" }));
         assert_eq!(forbidden.reason, Some(Reason::Forbidden));
     }
