@@ -23,7 +23,9 @@ pub(super) fn run(data: &[u8]) {
         assert!(mutating || answer.patch.is_none());
         if version == Version::V1 {
             assert_eq!(said["uid"], UID);
-            assert!(answer.patch.is_none() || said["patchType"] == "JSONPatch");
+            // Which type it is matters only once the patch is applied, as in kube-apiserver.
+            let has_type = said["patchType"].as_str().is_some_and(|name| !name.is_empty());
+            assert!(answer.patch.is_none() || has_type);
         }
         let refusal = refusal("w.example.com", &answer.result);
         // kube-apiserver relays any code from 400 on that HTTP can carry.
