@@ -2,6 +2,7 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 pub(crate) use rustix::event::{PollFd, PollFlags, Timespec, poll};
 pub use rustix::process::Signal;
@@ -57,6 +58,26 @@ pub(crate) fn process_status(process: u32) -> Option<String> {
     let output = ps.args(["-o", "rss=", "-p", &process.to_string()]).output().ok()?;
     let kilobytes: u64 = std::str::from_utf8(&output.stdout).ok()?.trim().parse().ok()?;
     Some(format!("VmRSS: {kilobytes} kB\nVmHWM: {kilobytes} kB\n"))
+}
+
+/// The user and system time of a process, in steps of 10 ms; `None` without such a process.
+#[cfg(target_os = "linux")]
+pub(crate) fn processor_time(process: u32) -> Option<Duration> {
+    let stat = std::fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
+    // `utime` and `stime` are fields 14 and 15; the name before them may contain spaces.
+    let ticks = stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2);
+    let ticks: u64 = ticks.map(|ticks| ticks.parse::<u64>().ok()).sum::<Option<_>>()?;
+    Some(Duration::from_millis(ticks * 10))
+}
+
+/// The user and system time of a process, which `ps` prints as `minutes:seconds`.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn processor_time(process: u32) -> Option<Duration> {
+    let mut ps = std::process::Command::new("ps");
+    let output = ps.args(["-o", "time=", "-p", &process.to_string()]).output().ok()?;
+    let mut parts = std::str::from_utf8(&output.stdout).ok()?.trim().split(':');
+    let seconds = parts.try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?;
+    Duration::try_from_secs_f64(seconds).ok()
 }
 
 /// How many files a process has open. Linux only.

@@ -50,11 +50,17 @@ impl Program {
 
     /// Starts it; it may not answer yet.
     pub(super) fn start(&self, folder: &Path) -> Result<Running, Error> {
+        self.start_with(folder, &[])
+    }
+
+    /// The same with more flags for the API server.
+    pub(super) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
         match self {
             Self::Ours(binary) => {
-                Ok(Running::Ours(Launch::new(binary, folder, Backend::Sled).start()?))
+                let launch = Launch::new(binary, folder, Backend::Sled);
+                Ok(Running::Ours(flags.iter().fold(launch, Launch::flag).start()?))
             }
-            Self::Reference(baseline) => reference(baseline, folder),
+            Self::Reference(baseline) => reference(baseline, folder, flags),
         }
     }
 }
@@ -98,6 +104,12 @@ impl Running {
         self.kilobytes("VmHWM")
     }
 
+    /// The processor time that all its processes have used.
+    pub(super) fn processor_time(&self) -> Result<Duration, Error> {
+        let times = self.pids().into_iter().map(os::processor_time);
+        times.sum::<Option<_>>().ok_or_else(|| Error::program("the server", "it has ended"))
+    }
+
     /// Has its processes stand still.
     pub(super) fn pause(&self) -> Result<(), Error> {
         self.signal(Signal::STOP)
@@ -108,6 +120,16 @@ impl Running {
         self.signal(Signal::CONT)?;
         let outcome = work()?;
         self.pause().map(|()| outcome)
+    }
+
+    /// Pauses it for some work.
+    pub(super) fn while_paused<T>(
+        &self,
+        work: impl FnOnce() -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        self.pause()?;
+        let outcome = work()?;
+        self.signal(Signal::CONT).map(|()| outcome)
     }
 
     fn signal(&self, signal: Signal) -> Result<(), Error> {
@@ -159,11 +181,13 @@ fn free_port() -> Result<u16, Error> {
     Ok(listener.local_addr().map_err(&failed)?.port())
 }
 
-fn reference(baseline: &Baseline, folder: &Path) -> Result<Running, Error> {
+fn reference(baseline: &Baseline, folder: &Path, flags: &[String]) -> Result<Running, Error> {
     let (client, peer, secure) = (free_port()?, free_port()?, free_port()?);
     let at = |name: &str| folder.join(name).display().to_string();
     let key = folder.join("sa.key");
-    make_key(&key)?;
+    if !key.exists() {
+        make_key(&key)?;
+    }
     let etcd = [
         format!("--data-dir={}", at("etcd")),
         format!("--listen-client-urls=http://127.0.0.1:{client}"),
@@ -186,7 +210,11 @@ fn reference(baseline: &Baseline, folder: &Path) -> Result<Running, Error> {
     ];
     let processes = vec![
         Process::start(&baseline.etcd, &folder.join("etcd.log"), &etcd)?,
-        Process::start(&baseline.apiserver, &folder.join("apiserver.log"), &apiserver)?,
+        Process::start(
+            &baseline.apiserver,
+            &folder.join("apiserver.log"),
+            &[&apiserver, flags].concat(),
+        )?,
     ];
     let address = Address::parse(&format!("https://127.0.0.1:{secure}"))?;
     Ok(Running::Reference { processes, target: Target::new(address, TOKENS) })

@@ -1,5 +1,6 @@
 //! Measuring servers from outside: start-up, memory, requests per second, latencies.
 
+pub mod cluster;
 mod common;
 mod contender;
 mod cost;

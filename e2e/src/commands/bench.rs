@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use clap::ValueEnum as _;
+use e2e::bench::cluster::{self, Encoding, Size};
 use e2e::bench::{self, Baseline, Plan};
 use e2e::{Error, binary};
 
@@ -12,7 +12,7 @@ use super::say;
 
 /// Starts the server with its objects on disk and measures start-up, memory, and GETs, LISTs, applies,
 /// 429s, durable PATCHes and CREATEs over TLS by an ordinary user; what Priority and Fairness costs a
-/// GET; lists of many objects; and events to many watchers.
+/// GET; lists of many objects; events to many watchers; and the work of a cluster.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Bench {
     /// The server's program; built where left out.
@@ -42,9 +42,35 @@ pub(crate) struct Bench {
     /// Events for each watch.
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     events: u32,
+    #[command(flatten)]
+    cluster: Cluster,
     /// Measure only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
+    #[arg(default_value = "load,flow-control,lists,fan-out,cluster")]
     only: Vec<Part>,
+}
+
+/// The flags of the parts `cluster` and `scale`.
+#[derive(Debug, clap::Args)]
+struct Cluster {
+    /// Pods of the cluster, and the size that `scale` compares with.
+    #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u32).range(1..))]
+    pods: u32,
+    /// Nodes of the cluster.
+    #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
+    nodes: u32,
+    /// Seconds between the deletion of all pods and the last measurement of memory.
+    #[arg(long, default_value_t = 120)]
+    rest_seconds: u64,
+    /// Pods of the large cluster.
+    #[arg(long, default_value_t = 150_000, value_parser = clap::value_parser!(u32).range(1..))]
+    scale_pods: u32,
+    /// Nodes of the large cluster.
+    #[arg(long, default_value_t = 5_000, value_parser = clap::value_parser!(u32).range(1..))]
+    scale_nodes: u32,
+    /// What the cluster's clients send and accept; each is a run of its own.
+    #[arg(long, value_enum, value_delimiter = ',', default_value = "json,protobuf")]
+    encodings: Vec<Encoding>,
 }
 
 /// What can be measured by itself.
@@ -58,6 +84,10 @@ enum Part {
     Lists,
     /// Events to many watchers.
     FanOut,
+    /// Processor time and memory under the work of a cluster.
+    Cluster,
+    /// Memory and the cost of a write in a large cluster.
+    Scale,
 }
 
 impl Bench {
@@ -78,14 +108,13 @@ impl Bench {
             "{cores} cores, {} connections, client and server together",
             plan.connections
         ));
-        let parts = if self.only.is_empty() { Part::value_variants() } else { &self.only };
-        parts.iter().try_for_each(|part| part.measure(&plan))?;
+        self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster))?;
         Ok(ExitCode::SUCCESS)
     }
 }
 
 impl Part {
-    fn measure(self, plan: &Plan) -> Result<(), Error> {
+    fn measure(self, plan: &Plan, flags: &Cluster) -> Result<(), Error> {
         match self {
             Self::Load => {
                 let reports = bench::run(plan)?;
@@ -101,6 +130,19 @@ impl Part {
             Self::FanOut => {
                 for fan_out in bench::fan_out(plan)? {
                     say(&fan_out.to_string());
+                }
+            }
+            Self::Cluster => {
+                let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
+                let rest = Duration::from_secs(flags.rest_seconds);
+                for &encoding in &flags.encodings {
+                    say(&cluster::workload(plan, small, encoding, rest)?.to_string());
+                }
+            }
+            Self::Scale => {
+                let large = Size { pods: size(flags.scale_pods), nodes: size(flags.scale_nodes) };
+                for &encoding in &flags.encodings {
+                    say(&cluster::scale(plan, large, size(flags.pods), encoding)?.to_string());
                 }
             }
         }

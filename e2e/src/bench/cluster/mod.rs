@@ -1,0 +1,95 @@
+//! The work of a cluster, and what it costs a server in processor time and memory.
+
+mod objects;
+mod protobuf;
+mod scale;
+mod session;
+mod table;
+mod watchers;
+mod workload;
+
+use std::time::Duration;
+
+use super::Plan;
+use super::common::raise_descriptor_limit;
+use super::contender::Program;
+use crate::error::Error;
+
+pub use table::{Figure, Table, Unit};
+
+/// The size of a cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct Size {
+    /// How many pods are created.
+    pub pods: usize,
+    /// How many nodes they are spread over. Each watches its own pods.
+    pub nodes: usize,
+}
+
+/// What clients send and accept.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Encoding {
+    /// As kubectl and most client libraries do.
+    Json,
+    /// As the kubelet, the scheduler and the controller manager do.
+    Protobuf,
+}
+
+impl Encoding {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Json => "JSON",
+            Self::Protobuf => "protobuf",
+        }
+    }
+
+    fn media_type(self) -> &'static str {
+        match self {
+            Self::Json => "application/json",
+            Self::Protobuf => "application/vnd.kubernetes.protobuf",
+        }
+    }
+}
+
+/// Runs the workload on each server of the plan, one after the other. The last figure is the memory
+/// at `rest` after all pods were deleted.
+///
+/// # Errors
+///
+/// If a server does not start, or a response or an event is not the expected one.
+pub fn workload(
+    plan: &Plan,
+    size: Size,
+    encoding: Encoding,
+    rest: Duration,
+) -> Result<Table, Error> {
+    raise_descriptor_limit()?;
+    // One server rests while the next one works.
+    let columns = std::thread::scope(|scope| {
+        let mut resting = Vec::new();
+        for program in Program::all(plan) {
+            let emptied = workload::run(&program, size, encoding)?;
+            resting.push(scope.spawn(move || (program.name(), emptied.rest(rest))));
+        }
+        let panicked = |_| Error::program("the benchmark", "a thread panicked");
+        resting.into_iter().map(|thread| thread.join().map_err(panicked)).collect::<Result<_, _>>()
+    })?;
+    Ok(Table { title: title(size, encoding), columns })
+}
+
+/// Measures writes on each server of the plan at `base` pods, and again at the full size.
+///
+/// # Errors
+///
+/// As those of [`workload`].
+pub fn scale(plan: &Plan, size: Size, base: usize, encoding: Encoding) -> Result<Table, Error> {
+    raise_descriptor_limit()?;
+    let column =
+        |program: Program| Ok((program.name(), scale::run(&program, size, base, encoding)?));
+    let columns = Program::all(plan).map(column).collect::<Result<_, Error>>()?;
+    Ok(Table { title: title(size, encoding), columns })
+}
+
+fn title(Size { pods, nodes }: Size, encoding: Encoding) -> String {
+    format!("{pods} pods on {nodes} nodes, {} clients", encoding.name())
+}

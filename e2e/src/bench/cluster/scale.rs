@@ -1,0 +1,67 @@
+//! The same writes in a small and in a large cluster.
+
+use super::session::{self, Session};
+use super::table::{Figure, Unit};
+use super::{Encoding, Size};
+use crate::bench::common::folder;
+use crate::bench::contender::Program;
+use crate::error::Error;
+
+/// The most creates and patches that are measured at each size.
+const WRITES: usize = 2_000;
+
+/// What was measured at one size.
+struct Stage {
+    create: f64,
+    patch: f64,
+    /// Resident memory with all nodes watching.
+    kilobytes: u64,
+}
+
+pub(super) fn run(
+    program: &Program,
+    size: Size,
+    base: usize,
+    encoding: Encoding,
+) -> Result<Vec<Figure>, Error> {
+    let pods = size.pods;
+    if base >= pods {
+        return Err(Error::program(
+            "the benchmark",
+            format!("{pods} pods are no more than {base}"),
+        ));
+    }
+    let folder = folder()?;
+    let mut session = Session::new(session::start(program, folder.path(), size)?, size, encoding)?;
+    let writes = WRITES.min(base).min(pods - base);
+    let small = grow(&mut session, 0, base, writes)?;
+    let large = grow(&mut session, base, pods, writes)?;
+    let compared = |name: &str, small: f64, large: f64| {
+        let growth = if small > 0.0 { large / small } else { f64::NAN };
+        [
+            Figure::new(format!("{name} at {base} pods"), small, Unit::ProcessorMilliseconds),
+            Figure::new(format!("{name} at {pods} pods"), large, Unit::ProcessorMilliseconds),
+            Figure::new(format!("{name}, large over small"), growth, Unit::Ratio),
+        ]
+    };
+    let for_a_pod = large.kilobytes.saturating_sub(small.kilobytes) as f64 / (pods - base) as f64;
+    let mut figures = Vec::from(compared("create", small.create, large.create));
+    figures.extend(compared("watched patch", small.patch, large.patch));
+    figures.extend([
+        Figure::memory(format!("memory at {base} pods"), small.kilobytes),
+        Figure::memory(format!("memory at {pods} pods"), large.kilobytes),
+        Figure::new("memory for a pod", for_a_pod, Unit::Kilobytes),
+        Figure::memory("memory, peak", session.running.peak_kilobytes()),
+    ]);
+    Ok(figures)
+}
+
+/// Creates pods until there are `to`, measures the last creates, and then patches while all nodes
+/// watch.
+fn grow(session: &mut Session, from: usize, to: usize, writes: usize) -> Result<Stage, Error> {
+    session.create_pods(from..to - writes)?;
+    let create = session.create_pods(to - writes..to)?;
+    let mut watchers = session.watch_nodes(writes)?;
+    let patch = session.patch_pods(writes, &mut watchers)?;
+    Ok(Stage { create, patch, kilobytes: session.running.resident_kilobytes() })
+}

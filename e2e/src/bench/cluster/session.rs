@@ -1,0 +1,207 @@
+//! One server under the workload: sends requests and measures its processor time.
+
+use std::ops::Range;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use serde_json::{Value, json};
+
+use super::objects::{self, NAMESPACES, POD_MARK, Pod};
+use super::watchers::{Watcher, receive_during};
+use super::{Encoding, Size};
+use crate::bench::common::{call, version};
+use crate::bench::contender::{Program, Running};
+use crate::bench::lanes::{self, Source};
+use crate::case::{Body, Call};
+use crate::error::Error;
+use crate::target::Target;
+
+/// Requests that are under way at the same time.
+const CONNECTIONS: usize = 16;
+
+/// Reads are repeated until they have cost this much, because processor time is counted in 10 ms.
+const READ_TIME: Duration = Duration::from_millis(500);
+
+/// No controller manager creates the service accounts that the plugin requires.
+const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
+
+/// Starts a server for the workload; it may not respond yet.
+pub(super) fn start(program: &Program, folder: &Path, size: Size) -> Result<Running, Error> {
+    let mut flags = FLAGS.map(str::to_owned).to_vec();
+    if let Program::Ours(_) = program {
+        // All nodes connect from one address.
+        let connections = size.nodes + 1_000;
+        flags.push(format!("--max-connections={}", 2 * connections));
+        flags.push(format!("--max-connections-per-address={connections}"));
+    }
+    program.start_with(folder, &flags)
+}
+
+/// A ready server with the namespaces of the workload. Measurements return the milliseconds of
+/// processor time for one request.
+pub(super) struct Session {
+    pub(super) running: Running,
+    pub(super) size: Size,
+    pub(super) encoding: Encoding,
+    /// How many times pods were patched so far.
+    rounds: usize,
+}
+
+impl Session {
+    pub(super) fn new(running: Running, size: Size, encoding: Encoding) -> Result<Self, Error> {
+        running.wait_until_ready()?;
+        let session = Self { running, size, encoding, rounds: 0 };
+        session.send(0..NAMESPACES, 201, |number| {
+            let namespace = json!({ "metadata": { "name": format!("team-{number}") } });
+            Call::of("POST", "/api/v1/namespaces").with_body(Body::Json(namespace))
+        })?;
+        Ok(session)
+    }
+
+    pub(super) fn target(&self) -> &Target {
+        self.running.target()
+    }
+
+    pub(super) fn pod(&self, number: usize) -> Pod {
+        Pod::new(number, self.size)
+    }
+
+    /// A request that accepts only the session's encoding.
+    pub(super) fn request(&self, method: &str, path: String) -> Call {
+        Call::of(method, path).with_header("Accept", self.encoding.media_type())
+    }
+
+    /// Measures one request for each number.
+    pub(super) fn write(
+        &self,
+        numbers: Range<usize>,
+        status: u16,
+        request: impl Fn(usize) -> Call,
+    ) -> Result<f64, Error> {
+        let count = numbers.len();
+        Ok(each(self.send(numbers, status, request)?, count))
+    }
+
+    /// Measures GETs of the paths for `0..count`.
+    pub(super) fn read(&self, count: usize, path: impl Fn(usize) -> String) -> Result<f64, Error> {
+        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let request = |number| self.request("GET", path(number));
+        let before = self.running.processor_time()?;
+        let mut sent = 0;
+        loop {
+            let mut requests = Requests { target: self.target(), calls: (0..count).map(request) };
+            sent += lanes::run(&mut lanes, 200, &mut requests)?.len();
+            let used = self.running.processor_time()?.saturating_sub(before);
+            if used >= READ_TIME {
+                return Ok(each(used, sent));
+            }
+        }
+    }
+
+    pub(super) fn create_pods(&self, numbers: Range<usize>) -> Result<f64, Error> {
+        self.write(numbers, 201, |number| {
+            let pod = self.pod(number);
+            self.request("POST", pod.collection())
+                .with_header("Content-Type", self.encoding.media_type())
+                .with_body(Body::Bytes(pod.body(self.encoding)))
+        })
+    }
+
+    /// Measures status patches of the first `count` pods, until the watchers have all events.
+    pub(super) fn patch_pods(
+        &mut self,
+        count: usize,
+        watchers: &mut [Watcher],
+    ) -> Result<f64, Error> {
+        self.rounds += 1;
+        let message = format!("round {}", self.rounds);
+        let calls = (0..count).map(|number| {
+            self.request("PATCH", format!("{}/status", self.pod(number).path()))
+                .with_header("Content-Type", "application/strategic-merge-patch+json")
+                .with_body(Body::Json(objects::status_patch(&message)))
+        });
+        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let mut requests = Requests { target: self.target(), calls };
+        let before = self.running.processor_time()?;
+        receive_during(watchers, &message, || {
+            lanes::run(&mut lanes, 200, &mut requests).map(drop)
+        })?;
+        Ok(each(self.running.processor_time()?.saturating_sub(before), count))
+    }
+
+    /// A watch for each node that expects the patches of the first `patched` pods.
+    pub(super) fn watch_nodes(&self, patched: usize) -> Result<Vec<Watcher>, Error> {
+        let mut events = vec![0; self.size.nodes];
+        (0..patched).for_each(|number| events[self.pod(number).node] += 1);
+        self.watch((0..).map(objects::pods_of_node).zip(events))
+    }
+
+    /// Opens a watch from now on for each path with its query, and its number of events.
+    pub(super) fn watch(
+        &self,
+        watches: impl Iterator<Item = (String, usize)>,
+    ) -> Result<Vec<Watcher>, Error> {
+        let list = call(self.target(), &Call::of("GET", "/api/v1/pods?limit=1"))?;
+        let now = version(&list).unwrap_or_default();
+        let open = |(path, events)| {
+            let path = format!("{path}&watch=1&resourceVersion={now}");
+            Watcher::open(self.target(), &path, self.encoding, events)
+        };
+        watches.map(open).collect()
+    }
+
+    /// Fails unless a list has so many pods.
+    pub(super) fn expect_pods(&self, path: String, expected: usize) -> Result<(), Error> {
+        let request = self.request("GET", path);
+        match count_pods(self.target(), &request)? {
+            found if found == expected => Ok(()),
+            found => Err(Error::Http(format!("{found} pods, not {expected}: {}", request.path))),
+        }
+    }
+
+    /// The first pod as it is stored.
+    pub(super) fn first_pod(&self) -> Result<Value, Error> {
+        call(self.target(), &Call::of("GET", self.pod(0).path()))
+    }
+
+    fn send(
+        &self,
+        numbers: Range<usize>,
+        status: u16,
+        request: impl Fn(usize) -> Call,
+    ) -> Result<Duration, Error> {
+        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let mut requests = Requests { target: self.target(), calls: numbers.map(request) };
+        let before = self.running.processor_time()?;
+        lanes::run(&mut lanes, status, &mut requests)?;
+        Ok(self.running.processor_time()?.saturating_sub(before))
+    }
+}
+
+/// How many pods the response to a list has.
+pub(super) fn count_pods(target: &Target, list: &Call) -> Result<usize, Error> {
+    let response = target.call(list)?;
+    let body = String::from_utf8_lossy(&response.body);
+    match response.head.status {
+        200 => Ok(body.matches(POD_MARK).count()),
+        status => Err(Error::Http(format!("{status} for {}: {body}", list.path))),
+    }
+}
+
+fn each(time: Duration, requests: usize) -> f64 {
+    time.as_secs_f64() * 1_000.0 / requests.max(1) as f64
+}
+
+/// Requests that are made as they are sent.
+struct Requests<'a, I> {
+    target: &'a Target,
+    calls: I,
+}
+
+impl<I: Iterator<Item = Call>> Source for Requests<'_, I> {
+    fn next(&mut self, bytes: &mut Vec<u8>, _: Instant) -> Result<bool, Error> {
+        let Some(call) = self.calls.next() else { return Ok(false) };
+        *bytes = self.target.message(&call)?.to_bytes(&self.target.address);
+        Ok(true)
+    }
+}

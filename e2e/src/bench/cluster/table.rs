@@ -1,0 +1,101 @@
+//! The figures of one or two servers, side by side.
+
+use std::fmt;
+
+/// What a figure counts. Less is better in each.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unit {
+    /// Milliseconds of the server's processor time for one operation.
+    ProcessorMilliseconds,
+    /// Seconds on the clock.
+    Seconds,
+    /// Kilobytes.
+    Kilobytes,
+    /// Megabytes of resident memory.
+    Megabytes,
+    /// One figure divided by another.
+    Ratio,
+}
+
+/// One measurement of one server.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Figure {
+    /// What was measured.
+    pub name: String,
+    /// The result.
+    pub value: f64,
+    /// Its unit.
+    pub unit: Unit,
+}
+
+impl Figure {
+    pub(super) fn new(name: impl Into<String>, value: f64, unit: Unit) -> Self {
+        Self { name: name.into(), value, unit }
+    }
+
+    pub(super) fn memory(name: impl Into<String>, kilobytes: u64) -> Self {
+        Self::new(name, kilobytes as f64 / 1_024.0, Unit::Megabytes)
+    }
+
+    fn text(&self) -> String {
+        let value = self.value;
+        match self.unit {
+            Unit::ProcessorMilliseconds => format!("{value:.3} ms"),
+            Unit::Seconds => format!("{value:.2} s"),
+            Unit::Kilobytes => format!("{value:.1} kB"),
+            Unit::Megabytes => format!("{value:.0} MB"),
+            Unit::Ratio => format!("{value:.2}"),
+        }
+    }
+}
+
+/// The results of a run.
+#[derive(Debug, Clone)]
+pub struct Table {
+    /// The size of the cluster and the encoding.
+    pub title: String,
+    /// The name and the figures of each server, this one first. All have the same rows.
+    pub columns: Vec<(&'static str, Vec<Figure>)>,
+}
+
+impl fmt::Display for Table {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Some(((_, ours), others)) = self.columns.split_first() else { return Ok(()) };
+        let width = ours.iter().map(|figure| figure.name.len()).max().unwrap_or_default();
+        writeln!(f, "{}; ms are the server's processor time for one operation", self.title)?;
+        write!(f, "  {:width$}", "")?;
+        self.columns.iter().try_for_each(|(server, _)| write!(f, "{server:>25}"))?;
+        writeln!(f, "{}", if others.is_empty() { "" } else { "  times better" })?;
+        for (row, own) in ours.iter().enumerate() {
+            write!(f, "  {:width$}{:>25}", own.name, own.text())?;
+            for other in others.iter().filter_map(|(_, figures)| figures.get(row)) {
+                write!(f, "{:>25}", other.text())?;
+                if own.value > 0.0 && own.unit != Unit::Ratio {
+                    write!(f, "{:>14.1}", other.value / own.value)?;
+                }
+            }
+            writeln!(f)?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_ratio_is_the_baseline_divided_by_this_server() {
+        let column = |time, kilobytes| {
+            let time = Figure::new("get", time, Unit::ProcessorMilliseconds);
+            vec![time, Figure::memory("memory", kilobytes)]
+        };
+        let columns = vec![("ours", column(0.25, 0)), ("theirs", column(2.0, 2_048))];
+        let text = Table { title: "a run".to_owned(), columns }.to_string();
+        let words = |line: &str| line.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert_eq!(
+            text.lines().skip(1).map(words).collect::<Vec<_>>(),
+            ["ours theirs times better", "get 0.250 ms 2.000 ms 8.0", "memory 0 MB 2 MB"]
+        );
+    }
+}

@@ -1,0 +1,69 @@
+//! The cluster benchmarks at a tiny size. They check every response and event themselves.
+
+use std::time::Duration;
+
+use e2e::bench::Plan;
+use e2e::bench::cluster::{self, Encoding, Size, Table, Unit};
+
+const SIZE: Size = Size { pods: 24, nodes: 5 };
+
+#[cfg(test)]
+fn plan() -> Plan {
+    Plan {
+        server: e2e::binary::server().unwrap(),
+        baseline: None,
+        connections: 1,
+        each: Duration::ZERO,
+        starts: 0,
+        objects: 0,
+        watchers: 0,
+        events: 0,
+    }
+}
+
+#[cfg(test)]
+fn names(table: &Table, unit: Unit) -> Vec<&str> {
+    let [(_, figures)] = &table.columns[..] else { panic!("not one server: {table}") };
+    let figures = figures.iter().filter(|figure| figure.unit == unit);
+    figures.map(|figure| figure.name.as_str()).collect()
+}
+
+#[test]
+fn the_workload_runs_in_both_encodings() {
+    for encoding in [Encoding::Json, Encoding::Protobuf] {
+        let table = cluster::workload(&plan(), SIZE, encoding, Duration::ZERO).unwrap();
+        assert_eq!(
+            names(&table, Unit::ProcessorMilliseconds),
+            [
+                "create a pod",
+                "get a pod",
+                "list the pods of one node",
+                "list pods by label",
+                "patch a pod's status",
+                "a patch under 5 watches by node",
+                "a patch under 100 watches of all pods",
+                "apply a custom resource",
+                "delete a pod",
+            ]
+        );
+        assert_eq!(names(&table, Unit::Seconds), ["restart until pods are listed"]);
+        let last = table.columns[0].1.last().unwrap();
+        assert_eq!(last.name, "memory 0 s after deleting all pods");
+        assert!(last.value > 1.0, "{table}");
+    }
+}
+
+#[test]
+fn writes_are_measured_at_two_sizes() {
+    let table = cluster::scale(&plan(), SIZE, 8, Encoding::Protobuf).unwrap();
+    assert_eq!(
+        names(&table, Unit::ProcessorMilliseconds),
+        [
+            "create at 8 pods",
+            "create at 24 pods",
+            "watched patch at 8 pods",
+            "watched patch at 24 pods"
+        ]
+    );
+    assert!(cluster::scale(&plan(), SIZE, SIZE.pods, Encoding::Json).is_err());
+}
