@@ -3,6 +3,7 @@
 //! Both run in linear time. They differ in the Perl classes (ASCII only in RE2) and in the syntax
 //! inside brackets, so patterns are rewritten before they are compiled.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -17,6 +18,34 @@ const TOO_LARGE: &str = "expression too large";
 
 /// The large patterns in use in this process.
 static LARGE: Large = Large(Mutex::new(Vec::new()));
+
+/// All patterns in use in this process. CRDs repeat a few of them in thousands of places.
+static SHARED: Mutex<Shared> = Mutex::new(Shared { by_source: BTreeMap::new(), sweep_at: 0 });
+
+struct Shared {
+    by_source: BTreeMap<String, Weak<Regex>>,
+    /// The size at which the entries of dropped patterns are removed.
+    sweep_at: usize,
+}
+
+impl Shared {
+    fn find(&self, text: &str) -> Option<Pattern> {
+        Some(Pattern { regex: self.by_source.get(text)?.upgrade()?, text: text.to_owned() })
+    }
+
+    /// Returns the equal pattern that another thread added meanwhile, if there is one.
+    fn add(&mut self, pattern: Pattern) -> Pattern {
+        if let Some(known) = self.find(&pattern.text) {
+            return known;
+        }
+        if self.by_source.len() >= self.sweep_at {
+            self.by_source.retain(|_, regex| regex.strong_count() > 0);
+            self.sweep_at = 2 * self.by_source.len();
+        }
+        self.by_source.insert(pattern.text.clone(), Arc::downgrade(&pattern.regex));
+        pattern
+    }
+}
 
 /// Large patterns by source. They are shared and limited in number, to bound memory.
 struct Large(Mutex<Vec<(String, Weak<Regex>)>>);
@@ -62,16 +91,20 @@ impl PatternError {
 }
 
 impl Pattern {
-    /// Compiles an RE2 expression.
+    /// Compiles an RE2 expression, or shares an equal one that is in use.
     ///
     /// # Errors
     ///
     /// [`PatternError`] if it is malformed or too large.
     pub fn compile(text: &str) -> Result<Self, PatternError> {
-        match Self::compile_within(text, COMPILED_BYTES_MAX) {
+        if let Some(known) = SHARED.lock().find(text) {
+            return Ok(known);
+        }
+        let compiled = match Self::compile_within(text, COMPILED_BYTES_MAX) {
             Err(error) if error.is_of_size() => LARGE.compile(text).ok_or(error),
             compiled => compiled,
-        }
+        }?;
+        Ok(SHARED.lock().add(compiled))
     }
 
     pub(crate) fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
@@ -367,5 +400,17 @@ mod tests {
     #[test]
     fn a_bracket_and_a_colon_that_begin_no_name_stand_for_themselves() {
         assert!(Pattern::compile("^[a[:]+[[:digit:]]$").unwrap().is_match("a[:1"));
+    }
+
+    #[test]
+    fn equal_patterns_are_compiled_once_and_dropped_ones_are_forgotten() {
+        let [one, other] = ["^shared$"; 2].map(|text| Pattern::compile(text).unwrap());
+        assert!(Arc::ptr_eq(&one.regex, &other.regex));
+        let mut shared = Shared { by_source: BTreeMap::new(), sweep_at: 0 };
+        shared.add(one);
+        for number in 0..20 {
+            shared.add(Pattern::compile(&format!("^dropped{number}$")).unwrap());
+        }
+        assert!(shared.by_source.len() <= 3 && shared.find("^shared$").is_some());
     }
 }

@@ -1,6 +1,6 @@
 //! Schemas of types, from their tables.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::meta::status::Status;
@@ -46,13 +46,16 @@ impl Dialect {
 pub(crate) struct Kinds {
     /// Which kinds are of which type: `x-kubernetes-group-version-kind`.
     of_types: BTreeMap<String, Vec<Value>>,
+    /// The entries of `of_types`, to find repetitions.
+    added: BTreeSet<(String, GroupVersion, String)>,
     /// The schemas of custom resources, by the names of their types.
     published: BTreeMap<String, Arc<dyn Published>>,
 }
 
 impl Kinds {
-    /// The kinds of everything that is served. `options_of` are the group versions that the
-    /// document says take DeleteOptions and send WatchEvents.
+    /// The kinds that a document can refer to. `options_of` are the group versions that it
+    /// describes: they take DeleteOptions and send WatchEvents. Nothing refers to the custom
+    /// resources of others.
     pub(crate) fn new(groups: &[Group], options_of: &[GroupVersion]) -> Self {
         let mut kinds = Self::default();
         let core = GroupVersion::new("", "v1");
@@ -65,19 +68,26 @@ impl Kinds {
             kinds.add_described::<DeleteOptions>(group_version);
             kinds.add_described::<WatchEvent>(group_version);
         }
-        for (group_version, version) in groups.iter().flat_map(Group::group_versions) {
-            for resource in &version.resources {
-                kinds.add_resource(&group_version, resource);
+        let described: BTreeSet<_> =
+            options_of.iter().map(|key| (&key.group, &key.version)).collect();
+        for group in groups {
+            for version in &group.versions {
+                let is_described = described.contains(&(&group.name, &version.name));
+                for resource in &version.resources {
+                    if is_described || resource.published.is_none() {
+                        kinds
+                            .add_resource(&GroupVersion::new(&group.name, &version.name), resource);
+                    }
+                }
             }
         }
         kinds
     }
 
     fn add(&mut self, openapi_name: &str, group_version: &GroupVersion, kind: &str) {
-        let value = group_version_kind(group_version, kind);
-        let values = self.of_types.entry(openapi_name.to_owned()).or_default();
-        if !values.contains(&value) {
-            values.push(value);
+        if self.added.insert((openapi_name.to_owned(), group_version.clone(), kind.to_owned())) {
+            let values = self.of_types.entry(openapi_name.to_owned()).or_default();
+            values.push(group_version_kind(group_version, kind));
         }
     }
 
@@ -160,8 +170,8 @@ impl<'a> Definitions<'a> {
             }
         }
         match self.dialect {
-            Dialect::V2 => published.v2().clone(),
-            Dialect::V3 => published.v3().clone(),
+            Dialect::V2 => published.to_v2(),
+            Dialect::V3 => published.to_v3(),
         }
     }
 

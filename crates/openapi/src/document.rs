@@ -21,3 +21,8 @@ pub(crate) fn security_schemes() -> Value {
         }
     })
 }
+
+/// An object of these fields. `json!` would copy them, and they can be very large.
+pub(crate) fn object<const N: usize>(fields: [(&str, Value); N]) -> Value {
+    Value::Object(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
+}

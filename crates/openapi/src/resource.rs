@@ -168,6 +168,16 @@ pub trait Published: fmt::Debug + Send + Sync {
 
     /// For OpenAPI v3.
     fn v3(&self) -> &Value;
+
+    /// [`Self::v2`] for a document to keep. Override it if the schema need not be kept twice.
+    fn to_v2(&self) -> Value {
+        self.v2().clone()
+    }
+
+    /// The same of [`Self::v3`].
+    fn to_v3(&self) -> Value {
+        self.v3().clone()
+    }
 }
 
 impl Resource {

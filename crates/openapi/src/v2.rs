@@ -26,15 +26,16 @@ pub fn document(groups: &[Group]) -> Value {
     let items = fixed_paths::all(groups);
     let paths: BTreeMap<&str, Value> =
         items.iter().map(|item| (item.path.as_str(), writer.path_item(item))).collect();
-    json!({
-        "swagger": "2.0",
-        "info": document::info(),
-        "paths": paths,
-        "definitions": writer.definitions.into_value(),
-        "parameters": writer.parameters,
-        "securityDefinitions": document::security_schemes(),
-        "security": [{ document::SECURITY_SCHEME: [] }],
-    })
+    let paths = paths.into_iter().map(|(path, item)| (path.to_owned(), item));
+    document::object([
+        ("swagger", json!("2.0")),
+        ("info", document::info()),
+        ("paths", Value::Object(paths.collect())),
+        ("definitions", writer.definitions.into_value().unwrap_or_default()),
+        ("parameters", json!(writer.parameters)),
+        ("securityDefinitions", document::security_schemes()),
+        ("security", json!([{ document::SECURITY_SCHEME: [] }])),
+    ])
 }
 
 /// Writes paths and remembers what they refer to.

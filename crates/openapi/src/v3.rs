@@ -120,12 +120,13 @@ fn render(paths: &[PathItem], kinds: &Kinds) -> Value {
         components.insert("schemas".to_owned(), schemas);
     }
     components.insert("securitySchemes".to_owned(), document::security_schemes());
-    json!({
-        "openapi": "3.0.0",
-        "info": document::info(),
-        "paths": paths,
-        "components": components,
-    })
+    let paths = paths.into_iter().map(|(path, item)| (path.to_owned(), item));
+    document::object([
+        ("openapi", json!("3.0.0")),
+        ("info", document::info()),
+        ("paths", Value::Object(paths.collect())),
+        ("components", Value::Object(components)),
+    ])
 }
 
 fn path_item(item: &PathItem, definitions: &mut Definitions<'_>) -> Value {

@@ -39,7 +39,7 @@ impl Cleanup {
         let stored = known.compiled().map(|compiled| compiled.stored());
         let served = crds.client.served();
         let store = stored.and_then(|stored| served.stores.of(stored)).map(Arc::clone);
-        let nothing = if definition::is_true(&known.value, ESTABLISHED) {
+        let nothing = if definition::is_true(&known.summary, ESTABLISHED) {
             Progress::Overlapping
         } else {
             Progress::NeverEstablished

@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use kinds::definition::{self, TakenNames};
 use kinds::deletion::CLEANUP;
-use serde_json::Value;
+use openapi::digest::sha512_hex;
+use serde_json::{Value, json};
 use storage::Revision;
 
+use super::names::NameIndex;
 use registry::catalog::{Catalog, CustomResource};
 use registry::objects::{ObjectEntry, metadata};
 use registry::resources::Resource;
@@ -15,22 +17,25 @@ use registry::resources::custom::Compiled;
 
 /// A cached CRD.
 pub(super) struct CachedCrd {
-    pub(super) value: Value,
+    /// The CRD without its versions and managedFields, which are nearly all of its size.
+    pub(super) summary: Value,
     modified: Revision,
+    /// `None` inside if it cannot be served.
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
     served: Option<Serving>,
-    /// Whether it changed since the last [`CrdCache::compile`].
-    changed: bool,
     /// Whether its objects are deleted and no new ones can be created.
     pub(super) is_empty: bool,
 }
 
-/// The inputs of compilation: a CRD is recompiled only when they change.
-#[derive(Debug, Clone, PartialEq)]
-struct Basis {
-    uid: String,
-    spec: Value,
-    accepted_names: Value,
+/// A digest of the inputs of compilation: a CRD is recompiled only when they change.
+#[derive(Debug, PartialEq)]
+struct Basis(String);
+
+impl Basis {
+    fn of(crd: &Value) -> Self {
+        let inputs = (metadata::text(crd, "uid"), &crd["spec"], definition::accepted_names(crd));
+        Self(sha512_hex(&serde_json::to_vec(&inputs).unwrap_or_default()))
+    }
 }
 
 struct Serving {
@@ -38,59 +43,64 @@ struct Serving {
     resource: CustomResource,
 }
 
+/// The fields that decide a CRD's names and conditions.
+fn summary(crd: &Value) -> Value {
+    const APPROVAL: &str = "api-approved.kubernetes.io";
+    let (metadata, spec) = (&crd["metadata"], &crd["spec"]);
+    json!({
+        "metadata": {
+            "uid": metadata["uid"],
+            "deletionTimestamp": metadata["deletionTimestamp"],
+            "finalizers": metadata["finalizers"],
+            "annotations": { APPROVAL: metadata["annotations"][APPROVAL] },
+        },
+        "spec": { "group": spec["group"], "names": spec["names"] },
+        "status": crd["status"],
+    })
+}
+
+fn group(crd: &Value) -> &str {
+    crd["spec"]["group"].as_str().unwrap_or_default()
+}
+
 impl CachedCrd {
-    fn new(value: Value, modified: Revision) -> Self {
-        Self { value, modified, compiled: None, served: None, changed: true, is_empty: false }
-    }
-
     pub(super) fn uid(&self) -> &str {
-        metadata::text(&self.value, "uid")
-    }
-
-    pub(super) fn group(&self) -> &str {
-        self.value["spec"]["group"].as_str().unwrap_or_default()
+        metadata::text(&self.summary, "uid")
     }
 
     /// Whether it is terminating and still has the cleanup finalizer.
     pub(super) fn awaits_cleanup(&self) -> bool {
-        metadata::is_being_deleted(&self.value)
-            && metadata::finalizers(&self.value).iter().any(|finalizer| finalizer == CLEANUP)
+        metadata::is_being_deleted(&self.summary)
+            && metadata::finalizers(&self.summary).iter().any(|finalizer| finalizer == CLEANUP)
     }
 
     pub(super) fn compiled(&self) -> Option<&Arc<Compiled>> {
         self.compiled.as_ref().and_then(|(_, compiled)| compiled.as_ref())
     }
 
-    fn basis(&self) -> Basis {
-        Basis {
-            uid: self.uid().to_owned(),
-            spec: self.value["spec"].clone(),
-            accepted_names: definition::accepted_names(&self.value).clone(),
-        }
-    }
-
-    fn is_compiled(&self) -> bool {
-        self.compiled.as_ref().is_some_and(|(basis, _)| {
-            basis.uid == self.uid()
-                && basis.spec == self.value["spec"]
-                && basis.accepted_names == *definition::accepted_names(&self.value)
-        })
-    }
-
     /// Whether to serve it: not once it is empty and only the cleanup finalizer remains.
     fn is_wanted(&self) -> bool {
-        let alone = metadata::finalizers(&self.value).len() <= 1;
-        definition::is_served(&self.value) && !(self.is_empty && alone)
+        let alone = metadata::finalizers(&self.summary).len() <= 1;
+        definition::is_served(&self.summary) && !(self.is_empty && alone)
     }
 }
 
-/// All CRDs by name.
+/// All CRDs by name. The work for a change does not depend on how many there are, but for the two
+/// lists in [`Self::refresh`] and [`Self::served`].
 #[derive(Default)]
 pub(super) struct CrdCache {
     all: BTreeMap<String, CachedCrd>,
+    /// The CRDs by their accepted names.
+    owners: NameIndex,
+    /// The CRDs by the names in their spec.
+    applicants: NameIndex,
     /// The CRDs queued for a name check, ordered by last modification.
     unsettled: BTreeSet<(Revision, String)>,
-    /// Whether a served CRD was deleted.
+    /// The CRDs that changed since the last [`Self::update_served`].
+    changed: BTreeSet<String>,
+    /// The CRDs that wait to be established or cleaned up.
+    unfinished: BTreeSet<String>,
+    /// Whether a served CRD was deleted or recompiled.
     gone: bool,
 }
 
@@ -103,103 +113,137 @@ impl CrdCache {
     pub(super) fn set_empty(&mut self, name: &str) {
         if let Some(known) = self.all.get_mut(name) {
             known.is_empty = true;
-            known.changed = true;
+            self.changed.insert(name.to_owned());
         }
     }
 
-    /// The names of the CRDs that match a predicate.
-    pub(super) fn names(&self, predicate: impl Fn(&CachedCrd) -> bool) -> Vec<String> {
-        let chosen = self.all.iter().filter(|(_, known)| predicate(known));
-        chosen.map(|(name, _)| name.clone()).collect()
+    /// The CRDs that match a predicate, among those that wait to be established or cleaned up.
+    pub(super) fn unfinished(&self, predicate: impl Fn(&CachedCrd) -> bool) -> Vec<String> {
+        let chosen = self.unfinished.iter().filter(|name| self.get(name).is_some_and(&predicate));
+        chosen.cloned().collect()
     }
 
-    /// Syncs the cache with the stored CRDs.
-    pub(super) fn refresh(&mut self, stored: &[ObjectEntry], resource: &Resource) {
-        let mut freed = BTreeSet::new();
-        let names: BTreeSet<&str> =
-            stored.iter().map(|entry| entry.object.metadata.name.as_str()).collect();
-        self.all.retain(|name, known| {
-            let stays = names.contains(name.as_str());
-            if !stays {
-                freed.insert(known.group().to_owned());
-                self.gone |= known.served.is_some();
-            }
-            stays
-        });
+    /// Syncs the cache with the stored CRDs. Only one of them is decoded at a time.
+    pub(super) async fn refresh(
+        &mut self,
+        stored: &[ObjectEntry],
+        resource: &Resource,
+        catalog: &Catalog,
+    ) {
         for entry in stored {
             let name = &entry.object.metadata.name;
-            if self.all.get(name).is_some_and(|known| known.modified == entry.modified) {
-                continue;
-            }
-            let value = entry.object.value(resource);
-            self.unsettled.insert((entry.modified, name.clone()));
-            match self.all.get_mut(name) {
-                Some(known) => {
-                    known.modified = entry.modified;
-                    self.replace(name, value);
-                }
-                None => drop(self.all.insert(name.clone(), CachedCrd::new(value, entry.modified))),
+            if self.get(name).is_none_or(|known| known.modified != entry.modified) {
+                self.observe(name, entry.object.value(resource), entry.modified, catalog).await;
             }
         }
-        freed.iter().for_each(|group| self.unsettle(group));
-    }
-
-    /// Updates a CRD. If that may free a name, requeues the group's CRDs with name conflicts.
-    pub(super) fn replace(&mut self, name: &str, value: Value) {
-        let Some(known) = self.all.get_mut(name) else { return };
-        let before = std::mem::replace(&mut known.value, value);
-        known.changed = true;
-        let same_object = metadata::uid(&before) == metadata::uid(&known.value);
-        known.is_empty &= same_object;
-        let changed =
-            definition::accepted_names(&before) != definition::accepted_names(&known.value);
-        if changed || !same_object {
-            let group = known.group().to_owned();
-            self.unsettle(&group);
+        if self.all.len() > stored.len() {
+            let names: BTreeSet<&String> =
+                stored.iter().map(|entry| &entry.object.metadata.name).collect();
+            let deleted: Vec<String> =
+                self.all.keys().filter(|name| !names.contains(name)).cloned().collect();
+            for name in deleted {
+                let Some(known) = self.take(&name) else { continue };
+                self.gone |= known.served.is_some();
+                self.requeue_applicants(&known.summary);
+            }
         }
     }
 
-    /// Requeues the CRDs of a group whose names are not accepted.
-    fn unsettle(&mut self, group: &str) {
-        let waiting = self.all.iter().filter(|(_, known)| {
-            known.group() == group && !definition::is_true(&known.value, "NamesAccepted")
-        });
-        self.unsettled.extend(waiting.map(|(name, known)| (known.modified, name.clone())));
+    /// Adds or updates a CRD, and compiles it if it is to be served.
+    pub(super) async fn observe(
+        &mut self,
+        name: &str,
+        crd: Value,
+        modified: Revision,
+        catalog: &Catalog,
+    ) {
+        if self.get(name).is_some_and(|known| known.modified == modified) {
+            return;
+        }
+        let mut known = CachedCrd {
+            summary: summary(&crd),
+            modified,
+            compiled: None,
+            served: None,
+            is_empty: false,
+        };
+        if let Some(before) = self.take(name) {
+            let same_object = before.uid() == known.uid();
+            if !same_object
+                || definition::accepted_names(&before.summary) != definition::accepted_names(&crd)
+            {
+                self.requeue_applicants(&before.summary);
+            }
+            known.is_empty = before.is_empty && same_object;
+            (known.compiled, known.served) = (before.compiled, before.served);
+        }
+        if known.is_wanted() {
+            let basis = Basis::of(&crd);
+            if known.compiled.as_ref().is_none_or(|(before, _)| *before != basis) {
+                known.compiled = Some((basis, compile(name, crd, catalog).await));
+                self.gone |= known.served.take().is_some();
+            }
+        }
+        self.insert(name, known);
     }
 
-    /// The next CRD whose names need checking.
+    fn insert(&mut self, name: &str, known: CachedCrd) {
+        let crd = &known.summary;
+        self.owners.insert(group(crd), definition::accepted_names(crd), name);
+        self.applicants.insert(group(crd), &crd["spec"]["names"], name);
+        self.unsettled.insert((known.modified, name.to_owned()));
+        self.changed.insert(name.to_owned());
+        if known.awaits_cleanup() || !definition::is_true(crd, definition::ESTABLISHED) {
+            self.unfinished.insert(name.to_owned());
+        }
+        self.all.insert(name.to_owned(), known);
+    }
+
+    fn take(&mut self, name: &str) -> Option<CachedCrd> {
+        let known = self.all.remove(name)?;
+        let crd = &known.summary;
+        self.owners.remove(group(crd), definition::accepted_names(crd), name);
+        self.applicants.remove(group(crd), &crd["spec"]["names"], name);
+        self.unfinished.remove(name);
+        Some(known)
+    }
+
+    /// Requeues the CRDs that ask for a name which `owner` may have freed.
+    fn requeue_applicants(&mut self, owner: &Value) {
+        for name in self.applicants.find(group(owner), definition::accepted_names(owner)) {
+            self.unsettled
+                .extend(self.all.get(name).map(|known| (known.modified, name.to_owned())));
+        }
+    }
+
+    /// The next CRD whose accepted names or their conditions are out of date.
     pub(super) fn next_unsettled(&mut self) -> Option<String> {
         loop {
             let (_, name) = self.unsettled.pop_first()?;
-            let is_terminating = |known: &CachedCrd| metadata::is_being_deleted(&known.value);
-            if self.all.get(&name).is_some_and(|known| !is_terminating(known)) {
+            let Some(CachedCrd { summary, .. }) = self.get(&name) else { continue };
+            if !metadata::is_being_deleted(summary) && self.with_names(summary, "").is_some() {
                 return Some(name);
             }
         }
     }
 
-    /// The names that are accepted in a group.
-    pub(super) fn taken_names(&self, group: &str) -> TakenNames {
-        let crds = self.all.values().filter(|known| known.group() == group);
-        TakenNames::of(crds.map(|known| &known.value))
+    /// A CRD with the names that it can get; `None` if it has them already.
+    pub(super) fn with_names(&self, crd: &Value, now: &str) -> Option<Value> {
+        let owners = self.owners.find(group(crd), &crd["spec"]["names"]);
+        let owners = owners.into_iter().filter_map(|name| self.get(name));
+        definition::with_names(crd, &TakenNames::of(owners.map(|known| &known.summary)), now)
     }
 
-    /// Compiles the changed CRDs; returns whether the served resources changed.
-    pub(super) async fn compile(&mut self, catalog: &Catalog) -> bool {
+    /// Starts or stops serving the changed CRDs; returns whether the served resources changed.
+    pub(super) fn update_served(&mut self) -> bool {
         let mut changed = std::mem::take(&mut self.gone);
-        // With many CRDs, visiting all of them on every change would dominate the cost.
-        for (name, known) in self.all.iter_mut().filter(|(_, known)| known.changed) {
-            known.changed = false;
+        for name in std::mem::take(&mut self.changed) {
+            let Some(known) = self.all.get_mut(&name) else { continue };
             if !known.is_wanted() {
                 changed |= known.served.take().is_some();
                 continue;
             }
-            if !known.is_compiled() {
-                let compiled = compile(name, &known.value, catalog).await;
-                known.compiled = Some((known.basis(), compiled));
-                changed |= known.served.take().is_some();
-            }
-            let terminating = definition::is_terminating(&known.value);
+            let terminating = definition::is_terminating(&known.summary);
             let Some(compiled) = known.compiled() else { continue };
             if known.served.as_ref().is_none_or(|served| served.terminating != terminating) {
                 let resource = compiled.serve(terminating);
@@ -218,17 +262,17 @@ impl CrdCache {
 
     /// Makes the next pass retry after serving failed.
     pub(super) fn forget_served(&mut self) {
-        for known in self.all.values_mut() {
-            known.served = None;
-            known.changed = true;
-        }
         self.gone = true;
+    }
+
+    /// Queues a name check again after its write failed.
+    pub(super) fn requeue(&mut self, name: String) {
+        self.unsettled.extend(self.all.get(&name).map(|known| (known.modified, name)));
     }
 }
 
 /// Compiles a CRD on a blocking thread; `None` if it cannot be served.
-async fn compile(name: &str, value: &Value, catalog: &Catalog) -> Option<Arc<Compiled>> {
-    let value = value.clone();
+async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Compiled>> {
     let compiled = tokio::task::spawn_blocking(move || Compiled::new(&value)).await;
     let compiled = match compiled {
         Ok(Ok(compiled)) => compiled,
@@ -250,7 +294,6 @@ async fn compile(name: &str, value: &Value, catalog: &Catalog) -> Option<Arc<Com
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
     use storage::Backend;
     use storage::memory::Memory;
 
@@ -267,12 +310,12 @@ mod tests {
     }
 
     /// A cache that has just read these CRDs.
-    fn known(crds: &[Value]) -> CrdCache {
+    async fn known(crds: &[Value], catalog: &Catalog) -> CrdCache {
         let mut known = CrdCache::default();
-        for (revision, value) in (1..).zip(crds) {
-            let name = metadata::text(value, "name").to_owned();
-            known.unsettled.insert((Revision(revision), name.clone()));
-            known.all.insert(name, CachedCrd::new(value.clone(), Revision(revision)));
+        for (revision, crd) in (1..).zip(crds) {
+            known
+                .observe(metadata::text(crd, "name"), crd.clone(), Revision(revision), catalog)
+                .await;
         }
         known
     }
@@ -282,22 +325,22 @@ mod tests {
     #[tokio::test]
     async fn crd_is_recompiled_only_when_its_spec_changes() {
         let catalog = catalog().await;
-        let mut known = known(&[definition()]);
-        assert!(known.compile(&catalog).await);
+        let mut known = known(&[definition()], &catalog).await;
+        assert!(known.update_served());
         let first = known.served();
-        assert!(!known.compile(&catalog).await, "nothing has changed");
+        assert!(!known.update_served(), "nothing has changed");
 
         let mut terminating = definition();
         let condition = json!({ "type": "Terminating", "status": "True" });
         terminating["status"]["conditions"].as_array_mut().unwrap().push(condition);
-        known.replace(NAME, terminating);
-        assert!(known.compile(&catalog).await);
+        known.observe(NAME, terminating, Revision(11), &catalog).await;
+        assert!(known.update_served());
         assert!(Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
 
         let mut other = definition();
         other["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = json!("New.");
-        known.replace(NAME, other);
-        assert!(known.compile(&catalog).await);
+        known.observe(NAME, other, Revision(12), &catalog).await;
+        assert!(known.update_served());
         assert!(!Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
     }
 
@@ -307,14 +350,14 @@ mod tests {
         let mut terminating = definition();
         terminating["metadata"]["deletionTimestamp"] = json!("2026-01-01T00:00:00Z");
         terminating["metadata"]["finalizers"] = json!([CLEANUP, "example.com/mine"]);
-        let mut known = known(&[terminating.clone()]);
-        known.compile(&catalog).await;
+        let mut known = known(&[terminating.clone()], &catalog).await;
+        known.update_served();
         known.set_empty(NAME);
-        assert!(!known.compile(&catalog).await, "somebody else holds it");
+        assert!(!known.update_served(), "somebody else holds it");
         terminating["metadata"]["finalizers"] = json!([CLEANUP]);
-        known.replace(NAME, terminating);
+        known.observe(NAME, terminating, Revision(13), &catalog).await;
         assert!(known.get(NAME).unwrap().awaits_cleanup());
-        assert!(known.compile(&catalog).await);
+        assert!(known.update_served());
         assert_eq!(known.served().len(), 0);
     }
 
@@ -324,24 +367,51 @@ mod tests {
         let mut definition = definition();
         definition["spec"]["group"] = json!("events.k8s.io");
         definition["spec"]["names"]["plural"] = json!("events");
-        let mut known = known(&[definition]);
-        known.compile(&catalog).await;
+        let mut known = known(&[definition], &catalog).await;
+        known.update_served();
         assert_eq!(known.served().len(), 0);
     }
 
-    #[test]
-    fn conflicting_crd_is_requeued_when_a_name_is_freed() {
-        let mut waiting = definition();
-        waiting["metadata"]["name"] = json!("gadgets.example.com");
-        waiting["status"] = json!({ "acceptedNames": { "plural": "", "kind": "" } });
-        let mut known = known(&[definition(), waiting]);
-        assert_eq!(known.next_unsettled().as_deref(), Some(NAME));
-        assert_eq!(known.next_unsettled().as_deref(), Some("gadgets.example.com"));
+    /// A CRD of the group of [`definition`] that asks for a kind, and has the names that it can get.
+    fn settled(known: &CrdCache, plural: &str, kind: &str) -> Value {
+        let mut crd = definition();
+        crd["metadata"]["name"] = json!(format!("{plural}.example.com"));
+        crd["spec"]["names"] = json!({ "plural": plural, "kind": kind });
+        crd["status"] = json!({ "acceptedNames": { "plural": "", "kind": "" } });
+        known.with_names(&crd, "now").unwrap()
+    }
+
+    #[tokio::test]
+    async fn conflicting_crd_is_requeued_when_a_name_is_freed() {
+        const GADGETS: &str = "gadgets.example.com";
+        let (catalog, mut known) = (catalog().await, CrdCache::default());
+        let mut widgets = settled(&known, "widgets", "Widget");
+        known.observe(NAME, widgets.clone(), Revision(1), &catalog).await;
+        let waiting = settled(&known, "gadgets", "Widget");
+        assert!(!definition::is_served(&waiting));
+        known.observe(GADGETS, waiting, Revision(2), &catalog).await;
         assert_eq!(known.next_unsettled(), None);
-        let mut renamed = definition();
-        renamed["status"]["acceptedNames"]["kind"] = json!("Thing");
-        known.replace(NAME, renamed);
-        assert_eq!(known.next_unsettled().as_deref(), Some("gadgets.example.com"));
+        widgets["spec"]["names"]["kind"] = json!("Thing");
+        let renamed = known.with_names(&widgets, "now").unwrap();
+        known.observe(NAME, renamed, Revision(3), &catalog).await;
+        assert_eq!(known.next_unsettled().as_deref(), Some(GADGETS));
         assert_eq!(known.next_unsettled(), None);
+    }
+
+    #[tokio::test]
+    async fn a_change_visits_no_other_crd_and_no_schema_is_kept() {
+        let (catalog, mut known) = (catalog().await, CrdCache::default());
+        for number in 1..=20 {
+            let crd = settled(&known, &format!("things{number}"), &format!("Thing{number}"));
+            let crd = definition::established(&crd, "now").unwrap();
+            let name = metadata::text(&crd, "name").to_owned();
+            known.observe(&name, crd.clone(), Revision(number), &catalog).await;
+            assert_eq!((known.unsettled.len(), known.changed.len()), (1, 1));
+            assert_eq!(known.owners.find("example.com", &crd["spec"]["names"]).len(), 1);
+            assert_eq!(known.next_unsettled(), None, "a restart writes and reads nothing more");
+            assert!(known.update_served() && known.unfinished.is_empty());
+            assert!(known.get(&name).unwrap().summary["spec"].get("versions").is_none());
+        }
+        assert_eq!(known.served().len(), 20);
     }
 }

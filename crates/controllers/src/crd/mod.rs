@@ -2,6 +2,7 @@
 
 mod cleanup;
 mod known;
+mod names;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,13 +13,14 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::FuturesUnordered;
 use kinds::definition;
 use serde_json::Value;
+use storage::Revision;
 use storage::cache::{Freshness, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
 use known::{CachedCrd, CrdCache};
 use registry::Subresource;
-use registry::objects::Object;
+use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
 
 const GROUP: &str = "apiextensions.k8s.io";
@@ -82,7 +84,7 @@ impl Controller {
             }
             Some(uid) = self.cleanups.next() => {
                 self.cleaning.remove(&uid);
-                for name in self.known.names(|known| known.uid() == uid) {
+                for name in self.known.unfinished(|known| known.uid() == uid) {
                     self.known.set_empty(&name);
                 }
             }
@@ -93,7 +95,9 @@ impl Controller {
     async fn pass(&mut self) -> Result<(), String> {
         let list = self.crds.store.cache.list(Freshness::Consistent).await;
         let list = list.map_err(|error| error.to_string())?;
-        self.known.refresh(&list.entries, &self.crds.store.resource);
+        self.known
+            .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
+            .await;
         self.accept_names().await?;
         self.serve().await?;
         self.establish().await?;
@@ -103,21 +107,24 @@ impl Controller {
     /// Accepts or rejects the names of CRDs, first come, first served.
     async fn accept_names(&mut self) -> Result<(), String> {
         while let Some(name) = self.known.next_unsettled() {
-            let Some(known) = self.known.get(&name) else { continue };
-            let group = known.group().to_owned();
-            let taken = self.known.taken_names(&group);
-            let named = |live: &Value, now: &str| definition::with_names(live, &taken, now);
-            let written = write_status(&self.crds, &name, named).await?;
-            if let Some(written) = written {
-                self.known.replace(&name, written);
-            }
+            let named = |live: &Value, now: &str| self.known.with_names(live, now);
+            let written = write_status(&self.crds, &name, named).await;
+            let written = written.inspect_err(|_| self.known.requeue(name.clone()))?;
+            self.observe(&name, written).await;
         }
         Ok(())
     }
 
+    /// Takes in the result of a write, so that the next step does not wait for its event.
+    async fn observe(&mut self, name: &str, written: Option<Value>) {
+        let Some(crd) = written else { return };
+        let Ok(modified) = metadata::text(&crd, "resourceVersion").parse() else { return };
+        self.known.observe(name, crd, Revision(modified), &self.crds.client.catalog).await;
+    }
+
     async fn serve(&mut self) -> Result<(), String> {
         let catalog = &self.crds.client.catalog;
-        if self.known.compile(catalog).await {
+        if self.known.update_served() {
             let served = self.known.served();
             let swapped = catalog.serve(&served).await;
             if swapped.is_err() {
@@ -131,19 +138,17 @@ impl Controller {
     /// Sets the Established condition of CRDs that are now served.
     async fn establish(&mut self) -> Result<(), String> {
         let now = self.now();
-        let ready = |known: &CachedCrd| definition::established(&known.value, &now).is_some();
-        for name in self.known.names(ready) {
+        let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
+        for name in self.known.unfinished(ready) {
             let written = write_status(&self.crds, &name, definition::established).await?;
-            if let Some(written) = written {
-                self.known.replace(&name, written);
-            }
+            self.observe(&name, written).await;
         }
         Ok(())
     }
 
     /// Starts the cleanup of terminating CRDs, and removes the finalizer of empty ones.
     async fn clean_up(&mut self) -> Result<(), String> {
-        for name in self.known.names(CachedCrd::awaits_cleanup) {
+        for name in self.known.unfinished(CachedCrd::awaits_cleanup) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
                 cleanup::remove_finalizer(&self.crds, &name).await?;

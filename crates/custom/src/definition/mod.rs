@@ -253,6 +253,21 @@ impl Definition {
     ///
     /// If it would not pass [`validate_create`].
     pub fn parse(definition: &Value) -> Result<Self, DefinitionError> {
+        let definition = Self::parse_valid(definition)?;
+        for Version { name, schema, .. } in &definition.versions {
+            let failed = |source| DefinitionError::Schema { version: name.clone(), source };
+            schema.compile_rules().map_err(failed)?;
+        }
+        Ok(definition)
+    }
+
+    /// The same for a CRD that has passed validation. Its CEL rules are compiled when the first
+    /// object is validated.
+    ///
+    /// # Errors
+    ///
+    /// If it has no spec, or a schema is not structural.
+    pub fn parse_valid(definition: &Value) -> Result<Self, DefinitionError> {
         parse::definition(definition)
     }
 

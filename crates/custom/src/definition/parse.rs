@@ -9,7 +9,7 @@ use super::{
     Column, Conversion, Definition, DefinitionError, FieldPath, JsonPath, Names, Scale, Version,
     Webhook,
 };
-use crate::schema::{KindName, Schema};
+use crate::schema::{KindName, SchemaReader};
 
 pub(super) fn definition(definition: &Value) -> Result<Definition, DefinitionError> {
     let spec = definition.member("spec");
@@ -18,9 +18,11 @@ pub(super) fn definition(definition: &Value) -> Result<Definition, DefinitionErr
     }
     let names = Names::parse(spec.member("names"));
     let group = spec.text("group").to_owned();
+    let mut schemas = SchemaReader::default();
     let versions = spec.items("versions").iter();
-    let versions =
-        versions.map(|each| version(&group, &names.kind, each)).collect::<Result<_, _>>()?;
+    let versions = versions
+        .map(|each| version(&group, &names.kind, each, &mut schemas))
+        .collect::<Result<_, _>>()?;
     Ok(Definition {
         namespaced: spec.text("scope") == "Namespaced",
         conversion: conversion(spec.member("conversion")),
@@ -56,13 +58,19 @@ fn conversion(conversion: &Value) -> Conversion {
     })
 }
 
-fn version(group: &str, kind: &str, version: &Value) -> Result<Version, DefinitionError> {
+fn version(
+    group: &str,
+    kind: &str,
+    version: &Value,
+    schemas: &mut SchemaReader,
+) -> Result<Version, DefinitionError> {
     let name = version.text("name").to_owned();
     let subresources = version.member("subresources");
     let scale = subresources.member("scale");
     let kind_name = KindName { group, version: &name, kind };
     let schema = version.member("schema").member("openAPIV3Schema");
-    let schema = Schema::compile(kind_name, schema)
+    let schema = schemas
+        .read(kind_name, schema)
         .map_err(|source| DefinitionError::Schema { version: name.clone(), source })?;
     let paths = version.items("selectableFields").iter();
     let paths = paths.filter_map(|field| FieldPath::parse(field.text("jsonPath")));

@@ -148,7 +148,7 @@ impl Walker {
             found.merge(self.walk(additional, &path, &below));
         }
         for (name, property) in properties {
-            let mut below = scope.below(scope.node.and_then(|node| node.properties.get(name)));
+            let mut below = scope.below(scope.node.and_then(|node| node.property(name)));
             let has_meta = scope.is_root || schema.flag("x-kubernetes-embedded-resource");
             if has_meta && META.contains(&name.as_str()) {
                 below.in_meta = true;

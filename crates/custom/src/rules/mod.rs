@@ -20,7 +20,8 @@ pub(crate) struct Rules {
 /// The rules at one place of a schema, and those below it.
 #[derive(Debug)]
 struct Place {
-    value_type: Type,
+    /// The type of `self`; `None` where only places below have rules.
+    value_type: Option<Type>,
     rules: Vec<Rule>,
     items: Option<Box<Self>>,
     properties: BTreeMap<String, Self>,
@@ -119,10 +120,11 @@ impl Rules {
 
 impl Place {
     fn compile(node: &Node, is_object: bool) -> Result<Option<Self>, SchemaError> {
-        if !has_rules(node) {
+        if !exist(node, is_object) {
             return Ok(None);
         }
-        let Some((value_type, _)) = types::of(node, is_object) else { return Ok(None) };
+        let value_type = (!node.rules.is_empty()).then(|| types::of(node, is_object)).flatten();
+        let value_type = value_type.map(|(value_type, _)| value_type);
         let below = |node: &Node| Self::compile(node, node.embedded);
         let boxed = |node: Option<&Node>| -> Result<Option<Box<Self>>, SchemaError> {
             Ok(node.map(below).transpose()?.flatten().map(Box::new))
@@ -134,7 +136,7 @@ impl Place {
             }
         }
         let rules = node.rules.iter().filter(|text| !text.rule.trim().is_empty());
-        let rules = rules.map(|text| Rule::compile(text, &value_type));
+        let rules = rules.filter_map(|text| Some(Rule::compile(text, value_type.as_ref()?)));
         Ok(Some(Self {
             rules: rules.collect::<Result<_, _>>()?,
             items: boxed(node.items.as_deref())?,
@@ -157,10 +159,15 @@ impl Rule {
     }
 }
 
+/// Whether compiling a schema gives any rules.
+pub(crate) fn exist(node: &Node, is_object: bool) -> bool {
+    has_rules(node) && types::exists(node, is_object)
+}
+
 /// Whether there are rules in a schema or below it.
 fn has_rules(node: &Node) -> bool {
     !node.rules.is_empty()
         || node.items.as_deref().is_some_and(has_rules)
         || node.additional_schema().is_some_and(has_rules)
-        || node.properties.values().any(has_rules)
+        || node.properties.values().any(|property| has_rules(property))
 }

@@ -1,11 +1,11 @@
 //! Checking objects against rules.
 
-use expressions::cel::{EvalError, Value};
+use expressions::cel::{EvalError, Type, Value};
 use serde_json::Value as Json;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::{OLD_SELF, Place, Rule, Rules};
-use crate::schema::{ListKind, Node, Old, is_unchanged, shown};
+use crate::schema::{ListKind, Node, Old, is_unchanged, shown, sorted};
 
 /// What one evaluation, and all for one object, may cost.
 const RULE_COST_MAX: u64 = 1_000_000;
@@ -68,10 +68,12 @@ impl Run {
         if value.is_null() || self.left.is_none() {
             return;
         }
-        for rule in &place.rules {
-            self.rule(rule, place, node, value, before, path);
-            if self.left.is_none() {
-                return;
+        if let Some(value_type) = &place.value_type {
+            for rule in &place.rules {
+                self.rule(rule, value_type, node, value, before, path);
+                if self.left.is_none() {
+                    return;
+                }
             }
         }
         if !value.is_array() && !value.is_object() {
@@ -98,9 +100,9 @@ impl Run {
                         self.place(place, schema, member, of(name), &path.key(name));
                     }
                 }
-                for (name, place) in &place.properties {
-                    let (Some(member), Some(schema)) =
-                        (members.get(name), node.properties.get(name))
+                for (name, member) in sorted(members) {
+                    let (Some(place), Some(schema)) =
+                        (place.properties.get(name), node.property(name))
                     else {
                         continue;
                     };
@@ -114,7 +116,7 @@ impl Run {
     fn rule(
         &mut self,
         rule: &Rule,
-        place: &Place,
+        value_type: &Type,
         node: &Node,
         value: &Json,
         before: Before<'_>,
@@ -127,7 +129,7 @@ impl Run {
         }
         let kind = node.kind.map_or("", |kind| kind.name());
         let fail = |detail: String| Error::invalid(path, kind, detail);
-        let variables = match variables(place, rule, value, old) {
+        let variables = match variables(value_type, rule, value, old) {
             Ok(variables) => variables,
             Err(error) => {
                 self.errors.push(fail(format!("{error} evaluating rule: {}", name(rule))));
@@ -200,12 +202,12 @@ fn name(rule: &Rule) -> &str {
 }
 
 fn variables<'v>(
-    place: &'v Place,
+    value_type: &'v Type,
     rule: &Rule,
     value: &'v Json,
     old: Option<&'v Json>,
 ) -> Result<Vec<Value<'v>>, EvalError> {
-    let of = |json| Value::of_json(json, &place.value_type);
+    let of = |json| Value::of_json(json, value_type);
     let old = old.map(of).transpose()?;
     let old = if rule.text.optional_old_self {
         Value::Optional(old.map(Into::into))

@@ -28,6 +28,18 @@ pub(super) fn of(node: &Node, is_object: bool) -> Option<(Type, u64)> {
     named(&format!("selfType{number}"), node, is_object)
 }
 
+/// Whether [`of`] gives a type, without building it.
+pub(super) fn exists(node: &Node, is_object: bool) -> bool {
+    let below = |node: &Node| exists(node, node.embedded);
+    node.int_or_string
+        || match node.kind {
+            None => false,
+            Some(Kind::Array) => node.items.as_deref().is_some_and(below),
+            Some(Kind::Object) => is_object || node.additional_schema().is_none_or(below),
+            Some(_) => true,
+        }
+}
+
 fn named(name: &str, node: &Node, is_object: bool) -> Option<(Type, u64)> {
     if node.int_or_string {
         let max = bound(node.limits.max_length).map(|max| max.saturating_mul(4));
@@ -59,7 +71,8 @@ fn text(node: &Node) -> (Type, u64) {
         Some("date") => (Type::Timestamp, DATE_BYTES),
         Some("date-time") => (Type::Timestamp, DATE_TIME_BYTES_MIN),
         _ => {
-            let enumerated = node.limits.enumerated.iter().filter_map(|value| value.as_str());
+            let enumerated =
+                node.limits.enumerated.values.iter().filter_map(|value| value.as_str());
             let longest = enumerated.map(str::len).max().and_then(|max| u64::try_from(max).ok());
             let max = max.map(|max| max.saturating_mul(4)).or(longest);
             (Type::Text(max.unwrap_or(REQUEST_BYTES_MAX - 2)), TEXT_BYTES_MIN)
@@ -92,13 +105,14 @@ fn map(name: &str, node: &Node, schema: &Node) -> Option<(Type, u64)> {
 fn object(type_name: &str, node: &Node, is_object: bool) -> (Type, u64) {
     let mut fields = BTreeMap::new();
     let mut bytes_min = BRACKETS_BYTES;
+    let required = node.required();
     for (name, property) in &node.properties {
         let field_type = format!("{type_name}.{name}");
         let Some((value_type, property_min)) = named(&field_type, property, property.embedded)
         else {
             continue;
         };
-        if node.limits.required.contains(name) && property.default.is_none() {
+        if required.contains(name.as_str()) && property.default.is_none() {
             let name_bytes = u64::try_from(name.len()).unwrap_or(0);
             bytes_min = bytes_min.saturating_add(name_bytes + property_min + 4);
         }

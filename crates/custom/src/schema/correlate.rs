@@ -100,7 +100,7 @@ pub(crate) fn is_unchanged(node: &Node, value: &Value, old: &Value) -> bool {
         (Value::Object(members), Value::Object(before)) => {
             members.len() == before.len()
                 && members.iter().all(|(name, member)| {
-                    let schema = node.properties.get(name).or_else(|| node.additional_schema());
+                    let schema = node.property(name).or_else(|| node.additional_schema());
                     schema
                         .zip(before.get(name))
                         .is_some_and(|(schema, before)| is_unchanged(schema, member, before))

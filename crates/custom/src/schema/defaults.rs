@@ -58,8 +58,8 @@ impl Filler {
     }
 
     fn fill_members(&mut self, node: &Node, members: &mut Map<String, Value>) {
-        for (name, property) in &node.properties {
-            if property.default.is_some() && !members.contains_key(name) {
+        for name in &node.defaulted {
+            if let Some(property) = node.property(name).filter(|_| !members.contains_key(name)) {
                 members.extend(self.default(name, property).map(|default| (name.clone(), default)));
             }
         }

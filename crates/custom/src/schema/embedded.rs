@@ -82,7 +82,7 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path, is_obje
                 check(errors, value, path);
             }
             for (name, member) in sorted(members) {
-                if let Some(schema) = node.properties.get(name) {
+                if let Some(schema) = node.property(name) {
                     walk(errors, schema, member, &path.child(name), schema.embedded);
                 } else if let Some(schema) = node.additional_schema() {
                     walk(errors, schema, member, &path.key(name), schema.embedded);

@@ -17,7 +17,7 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path) {
     match value {
         Value::Object(members) => {
             for (name, member) in sorted(members) {
-                if let Some(schema) = node.properties.get(name) {
+                if let Some(schema) = node.property(name) {
                     walk(errors, schema, member, &path.child(name));
                 } else if let Some(schema) = node.additional_schema() {
                     walk(errors, schema, member, &path.key(name));
@@ -40,7 +40,7 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path) {
     }
 }
 
-pub(super) fn sorted(members: &Map<String, Value>) -> Vec<(&String, &Value)> {
+pub(crate) fn sorted(members: &Map<String, Value>) -> Vec<(&String, &Value)> {
     let mut members: Vec<_> = members.iter().collect();
     members.sort_by_key(|(name, _)| *name);
     members

@@ -3,16 +3,19 @@
 mod correlate;
 mod defaults;
 mod embedded;
+mod enumeration;
 mod lists;
 mod node;
 mod openapi;
 mod prune;
+mod source;
 #[cfg(test)]
 mod tests;
 mod types;
 mod validate;
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, OnceLock};
 
 use api::schema::TypeDef;
 use serde_json::Value;
@@ -20,12 +23,12 @@ use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
 
 pub(crate) use correlate::{Old, is_unchanged};
 pub(crate) use embedded::validate as validate_embedded;
-pub(crate) use lists::shown;
+pub(crate) use lists::{shown, sorted};
 pub(crate) use node::{Kind, ListKind, Node, RuleText};
 pub(crate) use prune::prune as prune_node;
 pub(crate) use validate::validate_below;
 
-use crate::rules::Rules;
+use source::Source;
 
 /// Why something is no structural schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -46,14 +49,52 @@ pub enum SchemaError {
     },
 }
 
-/// The schema of a version, compiled. Cheap to use, costly to make: keep it.
+/// The schema of a version. It holds its text and its type; everything else is built on first use.
 #[derive(Debug)]
 pub struct Schema {
-    root: Node,
-    rules: Option<Rules>,
+    group: String,
+    version: String,
+    source: Arc<Source>,
     type_def: Arc<TypeDef>,
-    openapi_v2: Value,
-    openapi_v3: Value,
+    openapi_v2: OnceLock<Value>,
+    openapi_v3: OnceLock<Value>,
+}
+
+/// Reads the schemas of one kind. Versions with equal schemas share all that is built from them.
+#[derive(Default)]
+pub(crate) struct SchemaReader {
+    by_json: BTreeMap<String, (Arc<Source>, Arc<TypeDef>)>,
+}
+
+impl SchemaReader {
+    /// Reads a schema without compiling its rules.
+    pub(crate) fn read(
+        &mut self,
+        kind: KindName<'_>,
+        schema: &Value,
+    ) -> Result<Schema, SchemaError> {
+        let json = serde_json::to_string(schema).unwrap_or_default();
+        let (source, type_def) = match self.by_json.get(&json) {
+            Some((source, type_def)) => {
+                (Arc::clone(source), Arc::new(types::renamed(kind, type_def)))
+            }
+            None => {
+                let root = Node::parse(schema)?;
+                let read =
+                    (Arc::new(Source::new(&json, &root)), Arc::new(types::type_def(kind, &root)));
+                self.by_json.insert(json, read.clone());
+                read
+            }
+        };
+        Ok(Schema {
+            group: kind.group.to_owned(),
+            version: kind.version.to_owned(),
+            source,
+            type_def,
+            openapi_v2: OnceLock::new(),
+            openapi_v3: OnceLock::new(),
+        })
+    }
 }
 
 /// The kind whose schema it is.
@@ -74,21 +115,29 @@ impl Schema {
     ///
     /// If the schema is not structural, or a rule in it does not compile.
     pub fn compile(kind: KindName<'_>, open_api_v3_schema: &Value) -> Result<Self, SchemaError> {
-        let root = Node::parse(open_api_v3_schema)?;
-        Ok(Self {
-            rules: Rules::compile(&root)?,
-            type_def: Arc::new(types::type_def(kind, &root)),
-            openapi_v2: openapi::v2(kind, open_api_v3_schema),
-            openapi_v3: openapi::v3(kind, open_api_v3_schema),
-            root,
-        })
+        let schema = SchemaReader::default().read(kind, open_api_v3_schema)?;
+        schema.compile_rules()?;
+        Ok(schema)
+    }
+
+    /// Compiles the rules now rather than for the first object.
+    pub(crate) fn compile_rules(&self) -> Result<(), SchemaError> {
+        self.source.rules().map(drop).map_err(SchemaError::clone)
+    }
+
+    fn root(&self) -> &Node {
+        self.source.root()
+    }
+
+    fn kind(&self) -> KindName<'_> {
+        KindName { group: &self.group, version: &self.version, kind: &self.type_def.name }
     }
 
     /// Takes away what the schema does not know, but nothing of `apiVersion`, `kind` and `metadata` of
     /// the object itself. Gives the paths of what was taken, such as `spec.bogus` or
     /// `spec.items[0].x`, in the order in which kube-apiserver names them: `unknown field "spec.bogus"`.
     pub fn prune(&self, object: &mut Value) -> Vec<String> {
-        prune::prune(&self.root, object, true)
+        prune::prune(self.root(), object, true)
     }
 
     /// Fills in the defaults of what is left out, and replaces or takes away `null` where the schema
@@ -102,13 +151,13 @@ impl Schema {
     /// The first half of it, for objects that were converted from another version: they have the
     /// defaults of the version in which they are stored, and no others.
     pub fn drop_nulls(&self, object: &mut Value) {
-        defaults::drop_nulls(Some(&self.root), object);
+        defaults::drop_nulls(Some(self.root()), object);
     }
 
     /// The second half of it, for objects that were applied: `null` stays, and is refused where the
     /// schema does not allow it.
     pub fn fill_defaults(&self, object: &mut Value) {
-        defaults::fill(&self.root, object);
+        defaults::fill(self.root(), object);
     }
 
     /// Reads the type and the metadata of the objects inside an object, as those of the object itself
@@ -118,7 +167,7 @@ impl Schema {
     ///
     /// If there is one whose type or metadata cannot be read.
     pub fn read_embedded(&self, object: &mut Value) -> Result<(), Error> {
-        embedded::read(&self.root, object, &Path::nil(), false)
+        embedded::read(self.root(), object, &Path::nil(), false)
     }
 
     /// What is wrong with an object: its schema first, then what lists and embedded objects promise,
@@ -128,14 +177,14 @@ impl Schema {
     /// Of the metadata of the object itself only what the schema says is looked at.
     #[must_use]
     pub fn validate(&self, object: &Value, old: Option<&Value>) -> ErrorList {
-        self.complete(validate::validate(&self.root, object, old, ""), object, old)
+        self.complete(validate::validate(self.root(), object, old, ""), object, old)
     }
 
     /// The same where only the status was written: of the schema, that of the status is looked at, by
     /// itself.
     #[must_use]
     pub fn validate_status(&self, object: &Value, old: &Value) -> ErrorList {
-        let status = self.root.properties.get("status").zip(object.get("status"));
+        let status = self.root().property("status").zip(object.get("status"));
         let errors = status.map(|(node, status)| {
             validate_below(node, status, old.get("status"), &Path::new("status"))
         });
@@ -144,19 +193,27 @@ impl Schema {
 
     /// What the schema says by itself, and what more there is to say.
     fn complete(&self, mut errors: ErrorList, object: &Value, old: Option<&Value>) -> ErrorList {
-        errors.extend(embedded::validate(&self.root, object, &Path::nil(), false));
-        let in_lists = lists::validate(&self.root, object);
-        let was_wrong = || old.is_some_and(|old| !lists::validate(&self.root, old).is_empty());
+        errors.extend(embedded::validate(self.root(), object, &Path::nil(), false));
+        let in_lists = lists::validate(self.root(), object);
+        let was_wrong = || old.is_some_and(|old| !lists::validate(self.root(), old).is_empty());
         if !in_lists.is_empty() && !was_wrong() {
             errors.extend(in_lists);
         }
-        let Some(rules) = &self.rules else { return errors };
+        let rules = match self.source.rules() {
+            Ok(Some(rules)) => rules,
+            Ok(None) => return errors,
+            Err(error) => {
+                let detail = format!("rule compile error: {error}");
+                errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
+                return errors;
+            }
+        };
         if errors.iter().any(keeps_rules_from_running) {
             let detail = "some validation rules were not checked because the object was invalid; \
                           correct the existing errors to complete validation";
             errors.push(Error::invalid(&Path::nil(), Shown::null(), detail));
         } else {
-            errors.extend(rules.validate(&self.root, object, old));
+            errors.extend(rules.validate(self.root(), object, old));
         }
         errors
     }
@@ -164,15 +221,15 @@ impl Schema {
     /// Whether it has `x-kubernetes-validations` anywhere.
     #[must_use]
     pub fn has_rules(&self) -> bool {
-        self.rules.is_some()
+        self.source.has_rules
     }
 
     /// What rules in CEL say of a changed object and [`validate`](Self::validate) lets through, for it
     /// was so before.
     #[must_use]
     pub fn tolerated(&self, object: &Value, old: &Value) -> ErrorList {
-        let rules = self.rules.as_ref();
-        rules.map(|rules| rules.tolerated(&self.root, object, old)).unwrap_or_default()
+        let rules = self.source.rules().ok().flatten();
+        rules.map(|rules| rules.tolerated(self.root(), object, old)).unwrap_or_default()
     }
 
     /// The type, for server-side apply and managed fields. Not for decoding: what has the wrong type is
@@ -187,14 +244,26 @@ impl Schema {
     /// named by `type_def().openapi_name`. What version 2 cannot say is left out.
     #[must_use]
     pub fn openapi_v2(&self) -> &Value {
-        &self.openapi_v2
+        self.openapi_v2.get_or_init(|| self.to_openapi_v2())
+    }
+
+    /// The same, built anew and not kept.
+    #[must_use]
+    pub fn to_openapi_v2(&self) -> Value {
+        openapi::v2(self.kind(), self.source.value())
     }
 
     /// The schema for the OpenAPI v3 document, with `x-kubernetes-group-version-kind`. `metadata` refers
     /// to `#/components/schemas/io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta`.
     #[must_use]
     pub fn openapi_v3(&self) -> &Value {
-        &self.openapi_v3
+        self.openapi_v3.get_or_init(|| self.to_openapi_v3())
+    }
+
+    /// The same, built anew and not kept.
+    #[must_use]
+    pub fn to_openapi_v3(&self) -> Value {
+        openapi::v3(self.kind(), self.source.value())
     }
 }
 

@@ -1,6 +1,6 @@
 //! A schema in a form to work with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use expressions::format::Format;
@@ -8,6 +8,7 @@ use expressions::pattern::Pattern;
 use serde_json::Value;
 
 use super::SchemaError;
+use super::enumeration::Enumeration;
 use crate::definition::resolve_field_path;
 
 /// `type`
@@ -89,7 +90,10 @@ pub(crate) struct Node {
     pub(crate) list: ListKind,
     pub(crate) atomic_map: bool,
     pub(crate) items: Option<Box<Self>>,
-    pub(crate) properties: BTreeMap<String, Self>,
+    /// Boxed, because a map reserves room for eleven entries and most have few.
+    pub(crate) properties: BTreeMap<String, Box<Self>>,
+    /// The properties that have a default.
+    pub(crate) defaulted: Vec<String>,
     pub(crate) additional: Option<Additional>,
     pub(crate) limits: Limits,
     pub(crate) rules: Vec<RuleText>,
@@ -111,7 +115,7 @@ pub(crate) struct Limits {
     pub(crate) max_properties: Option<i64>,
     pub(crate) min_properties: Option<i64>,
     pub(crate) required: Vec<String>,
-    pub(crate) enumerated: Vec<Value>,
+    pub(crate) enumerated: Enumeration,
     pub(crate) all_of: Vec<Node>,
     pub(crate) any_of: Vec<Node>,
     pub(crate) one_of: Vec<Node>,
@@ -128,7 +132,10 @@ impl Node {
             }
         };
         let properties = schema.sorted("properties").into_iter();
-        let properties = properties.map(|(name, schema)| Ok((name.clone(), Self::parse(schema)?)));
+        let properties =
+            properties.map(|(name, schema)| Ok((name.clone(), Box::new(Self::parse(schema)?))));
+        let properties: BTreeMap<_, _> = properties.collect::<Result<_, SchemaError>>()?;
+        let defaulted = properties.iter().filter(|(_, property)| property.default.is_some());
         Ok(Self {
             kind,
             format: checked_format(schema.text("format"), kind),
@@ -140,7 +147,8 @@ impl Node {
             list: list_kind(schema),
             atomic_map: schema.text("x-kubernetes-map-type") == "atomic",
             items: boxed(schema.member("items"))?,
-            properties: properties.collect::<Result<_, SchemaError>>()?,
+            defaulted: defaulted.map(|(name, _)| name.clone()).collect(),
+            properties,
             additional: match schema.member("additionalProperties") {
                 Value::Null => None,
                 Value::Bool(allowed) => Some(Additional::Allowed(*allowed)),
@@ -159,9 +167,32 @@ impl Node {
         }
     }
 
+    /// The schema of a declared member.
+    pub(crate) fn property(&self, name: &str) -> Option<&Self> {
+        self.properties.get(name).map(Box::as_ref)
+    }
+
+    /// The names of the required members.
+    pub(crate) fn required(&self) -> BTreeSet<&str> {
+        self.limits.required.iter().map(String::as_str).collect()
+    }
+
+    /// The distinct patterns in it and below it.
+    pub(super) fn patterns(&self) -> Vec<Pattern> {
+        let mut found = BTreeMap::new();
+        let mut next = vec![self];
+        while let Some(node) = next.pop() {
+            let Limits { pattern, all_of, any_of, one_of, not, .. } = &node.limits;
+            found.extend(pattern.iter().map(|pattern| (&pattern.text, pattern)));
+            next.extend(node.properties.values().chain(&node.items).chain(not).map(Box::as_ref));
+            next.extend(all_of.iter().chain(any_of).chain(one_of).chain(node.additional_schema()));
+        }
+        found.into_values().cloned().collect()
+    }
+
     /// The schema of a member.
     pub(crate) fn member(&self, name: &str) -> Option<&Self> {
-        self.properties.get(name).or_else(|| self.additional_schema())
+        self.property(name).or_else(|| self.additional_schema())
     }
 
     /// What the member of that name is called in paths below this one.
@@ -207,7 +238,7 @@ impl Limits {
             max_properties: whole("maxProperties"),
             min_properties: whole("minProperties"),
             required: schema.texts("required"),
-            enumerated: schema.items("enum").to_vec(),
+            enumerated: Enumeration::new(schema.items("enum")),
             all_of: nodes("allOf")?,
             any_of: nodes("anyOf")?,
             one_of: nodes("oneOf")?,

@@ -1,7 +1,7 @@
 //! The schema as clients are told of it.
 
 use api::json::Fields;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::KindName;
 
@@ -11,8 +11,7 @@ const JUNCTORS: [&str; 4] = ["allOf", "anyOf", "oneOf", "not"];
 const NESTED: [&str; 3] = ["items", "additionalProperties", "not"];
 
 /// Version 3 says everything that a schema says.
-pub(super) fn v3(kind: KindName<'_>, schema: &Value) -> Value {
-    let mut schema = schema.clone();
+pub(super) fn v3(kind: KindName<'_>, mut schema: Value) -> Value {
     tell_either(&mut schema);
     published(kind, schema, "#/components/schemas/", false)
 }
@@ -27,12 +26,11 @@ fn tell_either(schema: &mut Value) {
 
 /// Version 2 has no words for alternatives, for `null`, for fields that are not declared and for
 /// defaults; kubectl would refuse what is allowed.
-pub(super) fn v2(kind: KindName<'_>, schema: &Value) -> Value {
-    let open = schema.flag("x-kubernetes-preserve-unknown-fields");
-    let schema = if open { json!({ "type": "object" }) } else { narrowed(schema) };
-    if open {
-        return sorted(with_kind(kind, schema));
+pub(super) fn v2(kind: KindName<'_>, mut schema: Value) -> Value {
+    if schema.flag("x-kubernetes-preserve-unknown-fields") {
+        return sorted(with_kind(kind, json!({ "type": "object" })));
     }
+    narrow(&mut schema);
     published(kind, schema, "#/definitions/", true)
 }
 
@@ -105,17 +103,18 @@ fn each_nested(schema: &mut Value, visit: &mut impl FnMut(&mut Value)) {
     }
 }
 
-/// What version 2 can say of a schema.
-fn narrowed(schema: &Value) -> Value {
-    let Some(members) = schema.as_object() else { return schema.clone() };
-    let mut members: Map<String, Value> = members.clone();
-    for name in JUNCTORS {
+/// Leaves what version 2 can say of a schema.
+fn narrow(schema: &mut Value) {
+    let is_untyped = schema.flag("nullable") || schema.flag("x-kubernetes-preserve-unknown-fields");
+    let is_nullable = |name: &str| schema.member("properties").member(name).flag("nullable");
+    let mut required = schema.texts("required");
+    required.retain(|name| !is_nullable(name));
+    let requires = !required.is_empty() && !schema.member("additionalProperties").flag("nullable");
+    let Some(members) = schema.as_object_mut() else { return };
+    for name in JUNCTORS.into_iter().chain(["default", "nullable"]) {
         members.shift_remove(name);
     }
-    for name in ["default", "nullable"] {
-        members.shift_remove(name);
-    }
-    if schema.flag("nullable") || schema.flag("x-kubernetes-preserve-unknown-fields") {
+    if is_untyped {
         for name in ["type", "items", "properties"] {
             members.shift_remove(name);
         }
@@ -123,17 +122,12 @@ fn narrowed(schema: &Value) -> Value {
     if !members.contains_key("items") && members.get("type") == Some(&json!("array")) {
         members.shift_remove("type");
     }
-    let is_nullable = |name: &str| schema.member("properties").member(name).flag("nullable");
-    let mut required = schema.texts("required");
-    required.retain(|name| !is_nullable(name));
-    if required.is_empty() || schema.member("additionalProperties").flag("nullable") {
-        members.shift_remove("required");
-    } else {
+    if requires {
         members.insert("required".to_owned(), json!(required));
+    } else {
+        members.shift_remove("required");
     }
-    let mut schema = Value::Object(members);
-    each_nested(&mut schema, &mut |nested| *nested = narrowed(nested));
-    schema
+    each_nested(schema, &mut narrow);
 }
 
 /// The members of all objects in order, as documents have them.
@@ -154,12 +148,12 @@ mod tests {
         let description = "What identifies the object and what the server keeps about it.";
         let schema = json!({ "type": "object" });
         assert_eq!(
-            metadata(&v2(kind, &schema)),
+            metadata(&v2(kind, schema.clone())),
             json!({ "$ref": format!("#/definitions/{OBJECT_META}"), "description": description })
         );
         let reference = json!({ "$ref": format!("#/components/schemas/{OBJECT_META}") });
         assert_eq!(
-            metadata(&v3(kind, &schema)),
+            metadata(&v3(kind, schema)),
             json!({ "allOf": [reference], "description": description })
         );
     }

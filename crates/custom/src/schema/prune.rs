@@ -77,7 +77,7 @@ impl Pruner {
             let length = self.path.len();
             self.step(name);
             match (
-                node.and_then(|node| node.properties.get(name)),
+                node.and_then(|node| node.property(name)),
                 node.and_then(|node| node.additional.as_ref()),
             ) {
                 (Some(declared), _) => self.below(Some(declared), value, false),

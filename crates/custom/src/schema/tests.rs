@@ -397,3 +397,35 @@ fn items_are_what_they_were_by_their_keys() {
     let new = json!({"spec": [{"n": 3, "v": "long"}]});
     assert!(!schema.validate(&new, Some(&old)).is_empty());
 }
+
+#[test]
+fn a_schema_is_compiled_when_first_needed_and_once_for_equal_versions() {
+    let spec = json!({ "type": "object", "properties": { "a": { "type": "integer", "default": 1 } },
+        "x-kubernetes-validations": [{ "rule": "self.a > 1" }] });
+    let schema = json!({ "type": "object", "properties": { "spec": spec } });
+    let mut reader = super::SchemaReader::default();
+    let [v1, v2] = ["v1", "v2"].map(|version| {
+        reader.read(KindName { group: "example.com", version, kind: "Widget" }, &schema).unwrap()
+    });
+    assert!(std::sync::Arc::ptr_eq(&v1.source, &v2.source) && v1.has_rules());
+    assert_eq!(v2.type_def().openapi_name, "com.example.v2.Widget");
+    assert_eq!(v2.to_openapi_v3()["x-kubernetes-group-version-kind"][0]["version"], "v2");
+    assert_eq!(v1.source.compiled(), (false, false));
+    assert!(v2.openapi_v3.get().is_none());
+
+    let mut object = json!({ "spec": {} });
+    v2.apply_defaults(&mut object);
+    assert_eq!(v1.source.compiled(), (true, false), "reading an object runs no rule");
+    assert_eq!(v2.validate(&object, None).iter().count(), 1);
+    assert_eq!(v1.source.compiled(), (true, true));
+}
+
+#[test]
+fn a_stored_rule_that_does_not_compile_rejects_objects() {
+    let schema = json!({ "type": "object", "x-kubernetes-validations": [{ "rule": "self." }] });
+    let kind = KindName { group: "example.com", version: "v1", kind: "Widget" };
+    assert!(Schema::compile(kind, &schema).is_err());
+    let errors =
+        super::SchemaReader::default().read(kind, &schema).unwrap().validate(&json!({}), None);
+    assert!(errors.iter().any(|error| error.to_string().contains("rule compile error")));
+}

@@ -18,9 +18,18 @@ const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
 
 /// The type of a version's objects.
 pub(super) fn type_def(kind: KindName<'_>, node: &Node) -> TypeDef {
+    structure(kind.kind, &openapi_name(kind), node, Scope { is_object: true, open: false })
+}
+
+/// The type of another version with an equal schema. The types of its fields are shared: their
+/// names are never shown.
+pub(super) fn renamed(kind: KindName<'_>, type_def: &TypeDef) -> TypeDef {
+    TypeDef { openapi_name: openapi_name(kind), ..type_def.clone() }
+}
+
+fn openapi_name(kind: KindName<'_>) -> String {
     let labels = kind.group.rsplit('.').collect::<Vec<_>>().join(".");
-    let openapi_name = format!("{labels}.{}.{}", kind.version, kind.kind);
-    structure(kind.kind, &openapi_name, node, Scope { is_object: true, open: false })
+    format!("{labels}.{}.{}", kind.version, kind.kind)
 }
 
 #[derive(Clone, Copy)]
@@ -34,7 +43,9 @@ struct Scope {
 fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeDef {
     let Scope { is_object, open } = scope;
     let open = open || node.preserves_unknown;
-    let mut fields = Vec::new();
+    let mut fields =
+        Vec::with_capacity(node.properties.len() + if is_object { META.len() } else { 0 });
+    let required = node.required();
     if is_object {
         fields.push(field("apiVersion", Shape::String(&[]), None));
         fields.push(field("kind", Shape::String(&[]), None));
@@ -48,7 +59,7 @@ fn structure(name: &str, openapi_name: &str, node: &Node, scope: Scope) -> TypeD
         let mut field =
             field(name, shape(name, &openapi_name, property, open), property.default.clone());
         field.atomic = property.atomic_map;
-        field.required = node.limits.required.contains(name);
+        field.required = required.contains(name.as_str());
         fields.push(field);
     }
     TypeDef {

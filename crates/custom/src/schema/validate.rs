@@ -3,7 +3,6 @@
 mod numbers;
 mod result;
 
-use api::json::equal;
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown, clipped};
 use validation::text::go_quote;
@@ -11,7 +10,6 @@ use validation::text::go_quote;
 use super::correlate::{Old, is_unchanged};
 use super::lists::{shown, sorted};
 use super::node::{Additional, Kind, ListKind, Node};
-use crate::value::cut;
 use result::Outcome;
 
 /// What is wrong with a value that stands at a path; with the value that it replaces, what is wrong
@@ -182,26 +180,13 @@ fn check_type(node: &Node, value: &Value, place: &Place) -> Option<Error> {
     (!fits).then(|| place.wrong_type(expected, type_name(value)))
 }
 
-/// Whether a value is an allowed one. kube-apiserver's library turns numbers into those of the kind that
-/// is allowed before it compares them, which cuts off fractions.
-fn is_one_of(allowed: &Value, value: &Value) -> bool {
-    match (allowed, value) {
-        (_, Value::Null) => false,
-        (Value::Number(allowed), Value::Number(number)) if allowed.is_i64() => {
-            let whole = number.as_i64().or_else(|| number.as_f64().map(cut));
-            allowed.as_i64() == whole
-        }
-        _ => equal(allowed, value),
-    }
-}
-
 fn check_enum(node: &Node, value: &Value, place: &Place) -> Option<Error> {
     let allowed = &node.limits.enumerated;
-    if allowed.is_empty() || allowed.iter().any(|each| is_one_of(each, value)) {
+    if allowed.allows(value) {
         return None;
     }
     let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    let texts: Vec<String> = allowed.iter().map(text).collect();
+    let texts: Vec<String> = allowed.values.iter().map(text).collect();
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
     Some(Error::not_supported(&place.field(), shown(value), &texts))
 }
@@ -275,7 +260,8 @@ fn check_members(
         let max = usize::try_from(max).unwrap_or(0);
         outcome.extend(Some(Error::too_many(&place.field(), size, max)));
     }
-    for (name, member) in sorted(members) {
+    let in_order = sorted(members);
+    for &(name, member) in &in_order {
         if node.is_declared(name) || outcome.is_full() {
             continue;
         }
@@ -291,8 +277,8 @@ fn check_members(
             _ => {}
         }
     }
-    for (name, schema) in &node.properties {
-        let Some(member) = members.get(name) else { continue };
+    for (name, member) in in_order {
+        let Some(schema) = node.property(name) else { continue };
         let is_type = place.is_root && matches!(name.as_str(), "apiVersion" | "kind");
         let old = if is_type { Old::Unknown } else { old.member(name) };
         outcome.merge(check(schema, member, old, &place.member(name)));

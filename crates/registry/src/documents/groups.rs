@@ -1,6 +1,7 @@
 //! The API groups that discovery lists, in its order.
 
-use std::sync::LazyLock;
+use std::collections::BTreeMap;
+use std::sync::{LazyLock, OnceLock};
 
 use openapi::recorded;
 use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
@@ -9,10 +10,35 @@ use crate::catalog::REVIEW_GROUPS;
 use crate::resources::custom::version_order;
 use crate::resources::{GroupVersionKind, Resources};
 
+/// The groups of some resources. They are listed for the first document, so that a change of a CRD
+/// does not describe all others again.
+#[derive(Debug)]
+pub(super) struct Groups {
+    resources: Resources,
+    listed: OnceLock<Vec<Group>>,
+}
+
+impl Groups {
+    pub(super) fn new(resources: &Resources) -> Self {
+        Self { resources: resources.clone(), listed: OnceLock::new() }
+    }
+
+    pub(super) fn get(&self) -> &[Group] {
+        self.listed.get_or_init(|| groups(&self.resources))
+    }
+
+    #[cfg(test)]
+    pub(super) fn is_listed(&self) -> bool {
+        self.listed.get().is_some()
+    }
+}
+
+type ByName = BTreeMap<String, Vec<Version>>;
+
 /// The served groups in discovery order: built-in ones in kube-apiserver's order, then those of
 /// CRDs by name.
-pub(super) fn groups(resources: &Resources) -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
+fn groups(resources: &Resources) -> Vec<Group> {
+    let mut groups = ByName::new();
     for resource in resources.iter() {
         let GroupVersionKind { group, version, .. } = &resource.kind;
         add(&mut groups, group, version, resource.described.clone());
@@ -21,6 +47,8 @@ pub(super) fn groups(resources: &Resources) -> Vec<Group> {
         add(&mut groups, group, version, described.clone());
     }
     add_unstored(&mut groups);
+    let mut groups: Vec<Group> =
+        groups.into_iter().map(|(name, versions)| Group { name, versions }).collect();
     let order = recorded::group_versions();
     let position = |group: &str| order.iter().position(|v| v.group_version().group == group);
     for group in &mut groups {
@@ -36,7 +64,7 @@ pub(super) fn groups(resources: &Resources) -> Vec<Group> {
 }
 
 /// Adds ComponentStatuses and Bindings, which are not stored, and sorts the core resources by name.
-fn add_unstored(groups: &mut Vec<Group>) {
+fn add_unstored(groups: &mut ByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
@@ -46,8 +74,7 @@ fn add_unstored(groups: &mut Vec<Group>) {
     for described in &*UNSTORED {
         add(groups, "", "v1", described.clone());
     }
-    let core = groups.iter_mut().filter(|group| group.name.is_empty());
-    for version in core.flat_map(|group| &mut group.versions) {
+    for version in groups.get_mut("").into_iter().flatten() {
         version.resources.sort_by(|a, b| a.plural.cmp(&b.plural));
     }
 }
@@ -67,12 +94,8 @@ fn reviews() -> &'static [(GroupVersion, Described)] {
     &REVIEWS
 }
 
-fn add(groups: &mut Vec<Group>, group: &str, version: &str, resource: Described) {
-    let index = groups.iter().position(|known| known.name == group).unwrap_or_else(|| {
-        groups.push(Group { name: group.to_owned(), versions: Vec::new() });
-        groups.len() - 1
-    });
-    let versions = &mut groups[index].versions;
+fn add(groups: &mut ByName, group: &str, version: &str, resource: Described) {
+    let versions = groups.entry(group.to_owned()).or_default();
     let at = versions.iter().position(|known| known.name == version).unwrap_or_else(|| {
         versions.push(Version { name: version.to_owned(), resources: Vec::new() });
         versions.len() - 1

@@ -11,9 +11,10 @@ use bytes::Bytes;
 use codec::json;
 use openapi::digest::sha512_hex;
 use openapi::discovery;
-use openapi::resource::{Group, GroupVersion};
+use openapi::resource::GroupVersion;
 use serde_json::{Value, json};
 
+use self::groups::Groups;
 pub use self::open_api::{Encoding, OpenApi, Rendered, V3Document};
 use crate::resources::Resources;
 
@@ -68,7 +69,7 @@ impl Aggregated {
 pub struct Documents {
     /// OpenAPI v2 and v3.
     pub openapi: OpenApi,
-    groups: Arc<Vec<Group>>,
+    groups: Arc<Groups>,
     about: Arc<AboutServer>,
     aggregated_core: OnceLock<Aggregated>,
     aggregated: OnceLock<Aggregated>,
@@ -78,7 +79,7 @@ impl Documents {
     /// The documents of these resources. Those that did not change are shared with `before`.
     #[must_use]
     pub fn new(resources: &Resources, about: &Arc<AboutServer>, before: Option<&Self>) -> Self {
-        let groups = Arc::new(groups::groups(resources));
+        let groups = Arc::new(Groups::new(resources));
         Self {
             aggregated_core: OnceLock::new(),
             aggregated: OnceLock::new(),
@@ -90,7 +91,7 @@ impl Documents {
 
     /// The paths of all groups and group versions.
     pub fn paths(&self) -> impl Iterator<Item = String> {
-        self.groups.iter().flat_map(|group| {
+        self.groups.get().iter().flat_map(|group| {
             let own = (!group.name.is_empty()).then(|| format!("/apis/{}", group.name));
             own.into_iter().chain(group.group_versions().map(|(key, _)| format!("/{}", key.root())))
         })
@@ -99,7 +100,7 @@ impl Documents {
     /// `/api`
     pub fn core_versions(&self) -> Value {
         let mut versions =
-            value(&discovery::core_versions(&self.groups, &self.about.server_address));
+            value(&discovery::core_versions(self.groups.get(), &self.about.server_address));
         if versions["versions"].as_array().is_none_or(Vec::is_empty) {
             versions["versions"] = json!(["v1"]);
         }
@@ -108,29 +109,30 @@ impl Documents {
 
     /// `/apis`
     pub fn groups(&self) -> Value {
-        value(&discovery::group_list(&self.groups))
+        value(&discovery::group_list(self.groups.get()))
     }
 
     /// `/api`, aggregated.
     pub fn core_groups(&self) -> &Aggregated {
         self.aggregated_core
-            .get_or_init(|| Aggregated::new(&discovery::aggregated_core(&self.groups)))
+            .get_or_init(|| Aggregated::new(&discovery::aggregated_core(self.groups.get())))
     }
 
     /// `/apis`, aggregated.
     pub fn all_groups(&self) -> &Aggregated {
-        self.aggregated.get_or_init(|| Aggregated::new(&discovery::aggregated_groups(&self.groups)))
+        self.aggregated
+            .get_or_init(|| Aggregated::new(&discovery::aggregated_groups(self.groups.get())))
     }
 
     /// `/apis/GROUP`
     pub fn group(&self, name: &str) -> Option<Value> {
-        discovery::group(&self.groups, name).map(|group| value(&group))
+        discovery::group(self.groups.get(), name).map(|group| value(&group))
     }
 
     /// `/apis/GROUP/VERSION`
     pub fn group_version(&self, group: &str, version: &str) -> Option<Value> {
         let key = GroupVersion::new(group, version);
-        discovery::resource_list(&self.groups, &key).map(|list| value(&list))
+        discovery::resource_list(self.groups.get(), &key).map(|list| value(&list))
     }
 
     /// `/openid/v1/jwks`
@@ -146,4 +148,37 @@ impl Documents {
 
 fn value(document: &impl serde::Serialize) -> Value {
     serde_json::to_value(document).unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::RuntimeConfig;
+    use crate::catalog::CustomResource;
+    use crate::resources::custom::Compiled;
+    use crate::resources::custom::testing::definition;
+
+    const WIDGETS: &str = "apis/example.com/v1";
+
+    fn documents(custom: &CustomResource, before: Option<&Documents>) -> Documents {
+        let resources = Resources::built_in(&RuntimeConfig::default()).with(custom.served.iter());
+        Documents::new(&resources, &Arc::default(), before)
+    }
+
+    #[test]
+    fn a_change_builds_nothing_and_keeps_the_unchanged_documents() {
+        let compile = || Compiled::new(&definition()).unwrap().serve(false);
+        let widgets = compile();
+        let first = documents(&widgets, None);
+        let same = |later: &Documents, key| {
+            std::ptr::eq(first.openapi.find_v3(key).unwrap(), later.openapi.find_v3(key).unwrap())
+        };
+        assert!(first.openapi.find_v3(WIDGETS).is_some());
+        let unread = documents(&widgets, Some(&first));
+        let third = documents(&widgets, Some(&unread));
+        assert!(same(&third, WIDGETS));
+        assert!(!unread.groups.is_listed());
+        let recompiled = documents(&compile(), Some(&third));
+        assert!(same(&recompiled, "apis/apps/v1") && !same(&recompiled, WIDGETS));
+    }
 }

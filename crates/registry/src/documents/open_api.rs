@@ -2,16 +2,20 @@
 //! use, on a blocking thread.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
+use api::schema::TypeDef;
 use api::status::Status;
 use api::time::Timestamp;
 use bytes::Bytes;
 use codec::json;
 use openapi::digest::sha512_hex;
-use openapi::resource::{Group, GroupVersion, Version};
+use openapi::resource::Group;
 use openapi::{v2, v3};
+use parking_lot::Mutex;
 use tokio::sync::OnceCell;
+
+use super::groups::Groups;
 
 /// How a document is encoded.
 #[derive(Debug, Clone, Copy)]
@@ -37,41 +41,46 @@ pub struct Rendered {
 #[derive(Debug)]
 pub struct V3Document {
     key: v3::Key,
+    /// The types of its resources. A changed CRD has a new type, and so a new document.
+    types: Vec<Weak<TypeDef>>,
     hash: OnceCell<String>,
     encoded: [OnceCell<Rendered>; 2],
 }
 
+impl V3Document {
+    fn has_types(&self, types: &[Weak<TypeDef>]) -> bool {
+        self.types.iter().map(Weak::as_ptr).eq(types.iter().map(Weak::as_ptr))
+    }
+}
+
+/// The v3 documents by their keys.
+type V3Documents = Arc<BTreeMap<String, Arc<V3Document>>>;
+
 /// The OpenAPI documents of the served groups. Rendering fails only if its thread panics.
 #[derive(Debug)]
 pub struct OpenApi {
-    groups: Arc<Vec<Group>>,
+    groups: Arc<Groups>,
     v2: [OnceCell<Rendered>; 2],
-    v3: Vec<Arc<V3Document>>,
+    v3: OnceLock<V3Documents>,
+    /// The v3 documents that were last listed, by this state of the catalog or an earlier one.
+    latest: Mutex<V3Documents>,
 }
 
 impl OpenApi {
-    /// Shares the unchanged documents with `before`: a CRD changes few of them.
-    pub(super) fn new(groups: &Arc<Vec<Group>>, before: Option<&Self>) -> Self {
-        let unchanged = before.map(|before| before.unchanged(groups)).unwrap_or_default();
-        let document = |key: v3::Key| match unchanged.get(&key) {
-            Some(document) => Arc::clone(document),
-            None => {
-                Arc::new(V3Document { key, hash: OnceCell::new(), encoded: Default::default() })
-            }
-        };
-        let v3 = v3::keys(groups).into_iter().map(document).collect();
-        Self { groups: Arc::clone(groups), v2: Default::default(), v3 }
+    /// Will share the unchanged documents with `before`: a CRD changes few of them.
+    pub(super) fn new(groups: &Arc<Groups>, before: Option<&Self>) -> Self {
+        let latest = before.map(|before| Arc::clone(&before.latest.lock())).unwrap_or_default();
+        let (groups, latest) = (Arc::clone(groups), Mutex::new(latest));
+        Self { groups, v2: Default::default(), v3: OnceLock::new(), latest }
     }
 
-    fn unchanged(&self, groups: &[Group]) -> BTreeMap<&v3::Key, &Arc<V3Document>> {
-        let same = |document: &&Arc<V3Document>| match &document.key {
-            v3::Key::GroupVersion(key) => {
-                let versions = version(&self.groups, key).zip(version(groups, key));
-                versions.is_some_and(|(was, is)| was.is_same_as(is))
-            }
-            _ => true,
-        };
-        self.v3.iter().filter(same).map(|document| (&document.key, document)).collect()
+    fn v3_documents(&self) -> &V3Documents {
+        self.v3.get_or_init(|| {
+            let before = Arc::clone(&self.latest.lock());
+            let documents = v3_documents(self.groups.get(), &before);
+            *self.latest.lock() = Arc::clone(&documents);
+            documents
+        })
     }
 
     /// `/openapi/v2`
@@ -86,7 +95,7 @@ impl OpenApi {
     /// `/openapi/v3`: the documents with their hashes, as JSON.
     pub async fn v3_index(&self, now: Timestamp) -> Result<Vec<u8>, Status> {
         let mut hashes = Vec::new();
-        for document in &self.v3 {
+        for document in self.v3_documents().values() {
             hashes.push((&document.key, self.v3_hash(document, now).await?));
         }
         Ok(json::to_vec(&v3::index(hashes)))
@@ -95,7 +104,7 @@ impl OpenApi {
     /// The document at `/openapi/v3/KEY`.
     #[must_use]
     pub fn find_v3(&self, key: &str) -> Option<&V3Document> {
-        self.v3.iter().find(|document| document.key.to_string() == key).map(Arc::as_ref)
+        self.v3_documents().get(key).map(Arc::as_ref)
     }
 
     /// The content of a v3 document.
@@ -143,14 +152,32 @@ impl OpenApi {
     ) -> Result<Rendered, Status> {
         let groups = Arc::clone(&self.groups);
         let rendered = tokio::task::spawn_blocking(move || {
-            let bytes = write(&groups);
+            let bytes = write(groups.get());
             Rendered { hash: sha512_hex(&bytes), bytes: bytes.into(), modified }
         });
         rendered.await.map_err(|error| Status::internal_error(&error.to_string()))
     }
 }
 
-fn version<'g>(groups: &'g [Group], key: &GroupVersion) -> Option<&'g Version> {
-    let group = groups.iter().find(|group| group.name == key.group)?;
-    group.versions.iter().find(|version| version.name == key.version)
+/// The documents of these groups; those of `before` where the resources are the same.
+fn v3_documents(groups: &[Group], before: &V3Documents) -> V3Documents {
+    let mut types = BTreeMap::new();
+    for (key, version) in groups.iter().flat_map(Group::group_versions) {
+        let of_resources = version.resources.iter().map(|each| Arc::downgrade(&each.type_def));
+        types.insert(v3::Key::GroupVersion(key), of_resources.collect::<Vec<_>>());
+    }
+    let document = |key: v3::Key| {
+        let (name, types) = (key.to_string(), types.remove(&key).unwrap_or_default());
+        let document = match before.get(&name).filter(|known| known.has_types(&types)) {
+            Some(known) => Arc::clone(known),
+            None => Arc::new(V3Document {
+                key,
+                types,
+                hash: OnceCell::new(),
+                encoded: Default::default(),
+            }),
+        };
+        (name, document)
+    };
+    Arc::new(v3::keys(groups).into_iter().map(document).collect())
 }

@@ -91,7 +91,7 @@ impl Compiled {
     /// If the CRD cannot be served. Such a CRD is never stored.
     pub fn new(crd: &Value) -> Result<Self, DefinitionError> {
         let names = Names::accepted(crd);
-        let crd = Definition::parse(crd)?;
+        let crd = Definition::parse_valid(crd)?;
         let storage = crd.storage_version().ok_or(DefinitionError::Missing("storage version"))?;
         let webhook = match &crd.conversion {
             Conversion::None => None,
@@ -165,6 +165,14 @@ impl Published for SchemaOf {
 
     fn v3(&self) -> &Value {
         self.0.openapi_v3()
+    }
+
+    fn to_v2(&self) -> Value {
+        self.0.to_openapi_v2()
+    }
+
+    fn to_v3(&self) -> Value {
+        self.0.to_openapi_v3()
     }
 }
 

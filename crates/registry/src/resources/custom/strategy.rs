@@ -1,5 +1,6 @@
 //! The [`Strategy`] of custom resources, which mostly delegates to the schema.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::decode::{Decoded, Tree};
@@ -75,8 +76,8 @@ impl Strategy for CustomStrategy {
 
     fn warnings(&self, object: &Value, old: Option<&Value>) -> Vec<String> {
         let finalizers = metadata::finalizers(object);
-        let before = old.map(metadata::finalizers).unwrap_or_default();
-        let new = finalizers.iter().filter(|finalizer| !before.contains(finalizer));
+        let before: BTreeSet<_> = old.into_iter().flat_map(metadata::finalizers).collect();
+        let new = finalizers.iter().filter(|finalizer| !before.contains(*finalizer));
         let unqualified = new
             .filter(|finalizer| !is_qualified(finalizer))
             .map(|finalizer| unqualified(finalizer));
