@@ -4,16 +4,18 @@ use std::sync::Arc;
 
 use api::status::Status;
 use auth::authorize::rbac::bootstrap::BootstrapError;
-use auth::authorize::rbac::{PolicyObjects, RbacAuthorizer, RbacIndex};
+use auth::authorize::rbac::{PolicyChange, PolicyObjects, RbacAuthorizer, RbacIndex};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::Value;
+use storage::EventKind;
 use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
-use crate::watched::{WatchSet, find_all};
+use crate::informer::{Informer, InformerEvent};
+use crate::watched::find_all;
 use registry::Subresource;
-use registry::objects::metadata;
+use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -39,37 +41,62 @@ pub async fn create_defaults(
 
 /// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
-    let mut watches = WatchSet::new(find_all(client, GROUP, &PLURALS)?);
-    reload(&watches.clients, rbac).await?;
-
+    let clients = find_all(client, GROUP, &PLURALS)?;
+    let mut informer = Informer::new(client, is_policy);
+    for ResourceClient { store, .. } in &clients {
+        store.cache.wait_until(Freshness::Consistent).await.map_err(|error| error.to_string())?;
+    }
+    informer.catch_up();
+    reload(&clients, rbac);
     let rbac = Arc::clone(rbac);
     client.spawn(async move {
         loop {
-            watches.changed().await;
-            if let Err(error) = reload(&watches.clients, &rbac).await {
-                tracing::error!(%error, "the policy cannot be read");
+            // All pending events apply at once, because those of different resources arrive in any
+            // order: a role must not grow before a binding to it that was deleted earlier is gone.
+            let mut events = vec![informer.next().await];
+            events.extend(std::iter::from_fn(|| informer.next_ready()));
+            match events.iter().map(change).collect::<Option<Vec<_>>>() {
+                Some(changes) => rbac.apply(changes),
+                None => reload(&clients, &rbac),
             }
         }
     });
     Ok(())
 }
 
-async fn reload(clients: &[ResourceClient], rbac: &RbacAuthorizer) -> Result<(), String> {
+fn is_policy(store: &ObjectStore) -> bool {
+    store.resource.is_typed() && store.resource.kind.group == GROUP
+}
+
+/// The change that an event is; `None` if events were missed.
+fn change(event: &InformerEvent) -> Option<PolicyChange> {
+    let InformerEvent::Changed(store, event) = event else { return None };
+    let (kind, metadata) = (&store.resource.kind.kind, &event.current.object.metadata);
+    let mut objects = PolicyObjects::default();
+    Some(if event.kind == EventKind::Put && read(&mut objects, kind, &event.current) {
+        PolicyChange::Put(objects)
+    } else {
+        let (namespace, name) = (metadata.namespace.clone(), metadata.name.clone());
+        PolicyChange::Delete { kind: kind.clone(), namespace, name }
+    })
+}
+
+fn reload(clients: &[ResourceClient], rbac: &RbacAuthorizer) {
     let mut policy = PolicyObjects::default();
-    for resource_client in clients {
-        let list =
-            resource_client.store.cache.list(Freshness::Any).await.map_err(|e| e.to_string())?;
-        let name = resource_client.store.resource.kind.kind.as_str();
-        for entry in list.entries.iter() {
-            // They are stored in the only version that is served.
-            let mut text = serde_json::Deserializer::from_slice(entry.object.item_json());
-            if let Err(error) = policy.read(name, &mut text) {
-                tracing::error!(%error, key = entry.key.as_str(), "passed over");
-            }
+    for ResourceClient { store, .. } in clients {
+        for entry in store.cache.peek_list().entries.iter() {
+            read(&mut policy, &store.resource.kind.kind, entry);
         }
     }
     rbac.replace(RbacIndex::build(&policy));
-    Ok(())
+}
+
+/// Adds an object; returns whether it could be read.
+fn read(policy: &mut PolicyObjects, kind: &str, entry: &ObjectEntry) -> bool {
+    let mut text = serde_json::Deserializer::from_slice(entry.object.item_json());
+    let read = policy.read(kind, &mut text);
+    read.inspect_err(|error| tracing::error!(%error, key = entry.key.as_str(), "passed over"))
+        .is_ok()
 }
 
 /// Creates a default role or binding, or reconciles the stored one if it allows that.

@@ -38,7 +38,8 @@ pub(super) type Edge = (Vertex, Vertex);
 /// Edges, and who told of them. Each edge is told of by one object only, by the way they are made.
 #[derive(Debug, Default)]
 pub(super) struct Graph {
-    to: BTreeMap<Vertex, BTreeSet<Vertex>>,
+    /// What each vertex needs.
+    needs: BTreeMap<Vertex, BTreeSet<Vertex>>,
     told: BTreeMap<Vertex, Vec<Edge>>,
 }
 
@@ -46,10 +47,10 @@ impl Graph {
     /// Puts the edges that an object tells of in place of those that it told of before.
     pub(super) fn put(&mut self, teller: Vertex, edges: Vec<Edge>) {
         for (from, to) in self.told.remove(&teller).into_iter().flatten() {
-            if let Some(targets) = self.to.get_mut(&from) {
-                targets.remove(&to);
+            if let Some(targets) = self.needs.get_mut(&to) {
+                targets.remove(&from);
                 if targets.is_empty() {
-                    self.to.remove(&from);
+                    self.needs.remove(&to);
                 }
             }
         }
@@ -57,7 +58,7 @@ impl Graph {
             return;
         }
         for (from, to) in &edges {
-            self.to.entry(from.clone()).or_default().insert(to.clone());
+            self.needs.entry(to.clone()).or_default().insert(from.clone());
         }
         self.told.insert(teller, edges);
     }
@@ -69,17 +70,21 @@ impl Graph {
         tellers.into_iter().for_each(|teller| self.put(teller, Vec::new()));
     }
 
-    /// Whether a path leads from an object to a node. Nothing leads on from nodes, so paths to
-    /// others end there.
+    /// Whether a path leads from an object to a node. The search starts at the node: a node has few
+    /// pods, but any number of pods may need one Secret.
     pub(super) fn leads_to(&self, from: &Vertex, node: &str) -> bool {
-        let mut seen = BTreeSet::from([from]);
-        let mut waiting = vec![from];
+        let node = Vertex::new(VertexKind::Node, "", node);
+        if *from == node {
+            return true;
+        }
+        let mut seen = BTreeSet::from([&node]);
+        let mut waiting = vec![&node];
         while let Some(vertex) = waiting.pop() {
-            if vertex.kind == VertexKind::Node && vertex.name == node {
+            let Some(needed) = self.needs.get(vertex) else { continue };
+            if needed.contains(from) {
                 return true;
             }
-            let targets = self.to.get(vertex).into_iter().flatten();
-            waiting.extend(targets.filter(|target| seen.insert(target)));
+            waiting.extend(needed.iter().filter(|needed| seen.insert(needed)));
         }
         false
     }

@@ -1,6 +1,6 @@
 //! Cluster roles that are made of others, such as `admin`, `edit` and `view`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::objects::{AggregationRule, LabelSelector, Role};
 use super::rule::PolicyRule;
@@ -11,7 +11,11 @@ use super::rule::PolicyRule;
 /// of others; rules only grow, so passing over the roles until nothing changes comes to an end.
 #[must_use]
 pub fn rules_by_name(cluster_roles: &[Role]) -> BTreeMap<&str, Vec<PolicyRule>> {
-    let mut roles: Vec<&Role> = cluster_roles.iter().collect();
+    rules_of(cluster_roles.iter().collect())
+}
+
+/// The same for roles that lie anywhere.
+pub(super) fn rules_of(mut roles: Vec<&Role>) -> BTreeMap<&str, Vec<PolicyRule>> {
     roles.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
     let mut rules: BTreeMap<&str, Vec<PolicyRule>> = roles
         .iter()
@@ -54,10 +58,10 @@ fn collect(
         role.metadata.name != into.metadata.name
             && selectors.iter().any(|selector| selector.matches(&role.metadata.labels))
     };
-    let mut collected: Vec<PolicyRule> = Vec::new();
+    let (mut collected, mut seen) = (Vec::new(), BTreeSet::new());
     for role in roles.iter().filter(is_part) {
         for rule in rules.get(role.metadata.name.as_str()).into_iter().flatten() {
-            if !collected.contains(rule) {
+            if seen.insert(rule) {
                 collected.push(rule.clone());
             }
         }

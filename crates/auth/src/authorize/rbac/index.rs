@@ -1,56 +1,96 @@
 //! Policy arranged by who asks, so that a request looks only at the bindings that name its user.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use validation::text::go_quote;
 
-use super::aggregate;
-use super::objects::{Binding, PolicyObjects, Role, Subject};
+use super::objects::{Binding, PolicyChange, PolicyObjects, RoleRef, Subject};
+use super::roles::Roles;
 use super::rule::PolicyRule;
 use crate::authorize::rules::{NonResourceRule, ResourceRule, UserRules};
 use crate::authorize::{Attributes, Authorization, Decision, Target};
 use crate::user::{ServiceAccountName, User};
 
-type Rules = Arc<[PolicyRule]>;
-
-/// All roles and bindings, ready for lookups. It does not change; build another one instead.
+/// All roles and bindings, ready for lookups. A grant names its role and does not copy it, so that a
+/// change of one object touches no other.
 #[derive(Debug, Default)]
 pub struct RbacIndex {
+    roles: Roles,
     cluster_wide: Grants,
     by_namespace: BTreeMap<String, Grants>,
 }
 
+/// Grants by the name of their subject, and then in the order of their bindings' names.
+type BySubject = BTreeMap<String, BTreeMap<Arc<str>, Vec<Grant>>>;
+
 /// The bindings of one scope, by whom they name.
 #[derive(Debug, Default)]
 struct Grants {
-    by_user: BTreeMap<String, Vec<Grant>>,
-    by_group: BTreeMap<String, Vec<Grant>>,
+    bindings: BTreeMap<Arc<str>, Arc<Binding>>,
+    by_user: BySubject,
+    by_group: BySubject,
 }
 
 /// One binding, as one of its subjects has it.
 #[derive(Debug, Clone)]
 struct Grant {
     /// The binding, its role and its subject, for the reason of an allowance.
-    description: Arc<str>,
-    /// The role's rules, or the error that there is no such role.
-    rules: Result<Rules, Arc<str>>,
+    description: String,
+    binding: Arc<Binding>,
 }
 
 impl RbacIndex {
     /// Arranges policy. Aggregated cluster roles get the rules of their parts.
     #[must_use]
     pub fn build(objects: &PolicyObjects) -> Self {
-        let roles = Roles::read(objects);
         let mut index = Self::default();
-        for binding in in_order(&objects.cluster_role_bindings) {
-            index.cluster_wide.add(binding, &roles);
-        }
-        for binding in in_order(&objects.role_bindings) {
-            let namespace = binding.metadata.namespace.clone();
-            index.by_namespace.entry(namespace).or_default().add(binding, &roles);
-        }
+        index.put(objects);
+        index.roles.aggregate();
         index
+    }
+
+    pub(super) fn apply(&mut self, changes: Vec<PolicyChange>) {
+        for change in changes {
+            match change {
+                PolicyChange::Put(objects) => self.put(&objects),
+                PolicyChange::Delete { kind, namespace, name } => {
+                    self.remove(&kind, &namespace, &name);
+                }
+            }
+        }
+        self.roles.aggregate();
+    }
+
+    fn put(&mut self, objects: &PolicyObjects) {
+        objects.cluster_roles.iter().for_each(|role| self.roles.put_cluster_wide(role));
+        objects.roles.iter().for_each(|role| self.roles.put(role));
+        objects.cluster_role_bindings.iter().for_each(|binding| self.cluster_wide.put(binding));
+        for binding in &objects.role_bindings {
+            self.by_namespace.entry(binding.metadata.namespace.clone()).or_default().put(binding);
+        }
+    }
+
+    fn remove(&mut self, kind: &str, namespace: &str, name: &str) {
+        match kind {
+            "ClusterRole" => self.roles.remove_cluster_wide(name),
+            "Role" => self.roles.remove(namespace, name),
+            "ClusterRoleBinding" => self.cluster_wide.remove(name),
+            "RoleBinding" => {
+                let Some(grants) = self.by_namespace.get_mut(namespace) else { return };
+                grants.remove(name);
+                if grants.bindings.is_empty() {
+                    self.by_namespace.remove(namespace);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The rules of a grant's role, or the reference to a role that does not exist.
+    fn rules<'a>(&'a self, grant: &'a Grant) -> Result<&'a [PolicyRule], &'a RoleRef> {
+        let Binding { metadata, role_ref, .. } = &*grant.binding;
+        self.roles.rules(role_ref, &metadata.namespace).ok_or(role_ref)
     }
 
     /// Decides on one request: allowed if any rule of any of the user's bindings allows it,
@@ -63,7 +103,7 @@ impl RbacIndex {
         };
         let mut errors = Vec::new();
         for grant in self.grants(attributes.user, namespace) {
-            match &grant.rules {
+            match self.rules(grant) {
                 Ok(rules) if rules.iter().any(|rule| rule.allows(attributes)) => {
                     let reason = ["RBAC: allowed by ", &grant.description].concat().into();
                     return Authorization { decision: Decision::Allow, reason };
@@ -85,7 +125,7 @@ impl RbacIndex {
         let mut found = UserRules::default();
         let mut errors = Vec::new();
         for grant in self.grants(user, namespace) {
-            match &grant.rules {
+            match self.rules(grant) {
                 Ok(rules) => rules.iter().for_each(|rule| list_rule(&mut found, rule)),
                 Err(error) => errors.push(error),
             }
@@ -103,68 +143,46 @@ impl RbacIndex {
 }
 
 impl Grants {
-    fn add(&mut self, binding: &Binding, roles: &Roles<'_>) {
-        let rules = roles.of(binding);
+    fn put(&mut self, binding: &Binding) {
+        self.remove(&binding.metadata.name);
+        let (name, binding) =
+            (Arc::from(binding.metadata.name.as_str()), Arc::new(binding.clone()));
         for subject in &binding.subjects {
-            let (map, name) = match subject.kind.as_str() {
-                "User" => (&mut self.by_user, subject.name.clone()),
-                "Group" => (&mut self.by_group, subject.name.clone()),
-                "ServiceAccount" => {
-                    let Some(name) = service_account_user(subject, binding) else { continue };
-                    (&mut self.by_user, name)
-                }
-                _ => continue,
-            };
-            let description = describe(binding, subject).into();
-            map.entry(name).or_default().push(Grant { description, rules: rules.clone() });
+            let Some((map, who)) = self.place(subject, &binding) else { continue };
+            let grant =
+                Grant { description: describe(&binding, subject), binding: Arc::clone(&binding) };
+            map.entry(who).or_default().entry(Arc::clone(&name)).or_default().push(grant);
+        }
+        self.bindings.insert(name, binding);
+    }
+
+    fn remove(&mut self, name: &str) {
+        let Some(binding) = self.bindings.remove(name) else { return };
+        for subject in &binding.subjects {
+            let Some((map, who)) = self.place(subject, &binding) else { continue };
+            let Some(grants) = map.get_mut(&who) else { continue };
+            grants.remove(name);
+            if grants.is_empty() {
+                map.remove(&who);
+            }
+        }
+    }
+
+    /// The map that has a subject's grants, and its key there.
+    fn place(&mut self, subject: &Subject, binding: &Binding) -> Option<(&mut BySubject, String)> {
+        match subject.kind.as_str() {
+            "User" => Some((&mut self.by_user, subject.name.clone())),
+            "Group" => Some((&mut self.by_group, subject.name.clone())),
+            "ServiceAccount" => Some((&mut self.by_user, service_account_user(subject, binding)?)),
+            _ => None,
         }
     }
 
     fn of<'a>(&'a self, user: &'a User) -> impl Iterator<Item = &'a Grant> {
         let as_user = self.by_user.get(&user.name);
-        as_user.into_iter().chain(user.groups.iter().filter_map(|g| self.by_group.get(g))).flatten()
+        let as_member = user.groups.iter().filter_map(|group| self.by_group.get(group));
+        as_user.into_iter().chain(as_member).flat_map(BTreeMap::values).flatten()
     }
-}
-
-/// Every role's rules by where a binding looks for them.
-struct Roles<'a> {
-    cluster_wide: BTreeMap<&'a str, Rules>,
-    namespaced: BTreeMap<(&'a str, &'a str), Rules>,
-}
-
-impl<'a> Roles<'a> {
-    fn read(objects: &'a PolicyObjects) -> Self {
-        let aggregated = aggregate::rules_by_name(&objects.cluster_roles);
-        let key = |role: &'a Role| (role.metadata.namespace.as_str(), role.metadata.name.as_str());
-        Self {
-            cluster_wide: aggregated
-                .into_iter()
-                .map(|(name, rules)| (name, rules.into()))
-                .collect(),
-            namespaced: objects
-                .roles
-                .iter()
-                .map(|role| (key(role), role.rules.clone().into()))
-                .collect(),
-        }
-    }
-
-    fn of(&self, binding: &Binding) -> Result<Rules, Arc<str>> {
-        let name = binding.role_ref.name.as_str();
-        let (kind, rules) = match binding.role_ref.kind.as_str() {
-            "ClusterRole" => ("clusterrole", self.cluster_wide.get(name)),
-            _ => ("role", self.namespaced.get(&(binding.metadata.namespace.as_str(), name))),
-        };
-        rules.cloned().ok_or_else(|| {
-            format!("{kind}.rbac.authorization.k8s.io {} not found", go_quote(name)).into()
-        })
-    }
-}
-
-fn in_order(bindings: &[Binding]) -> Vec<&Binding> {
-    let mut bindings: Vec<&Binding> = bindings.iter().collect();
-    bindings.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
-    bindings
 }
 
 fn service_account_namespace<'a>(subject: &'a Subject, binding: &'a Binding) -> &'a str {
@@ -211,15 +229,16 @@ fn list_rule(found: &mut UserRules, rule: &PolicyRule) {
 }
 
 /// One error as it is, several in brackets, each once.
-fn join_errors(errors: &[&Arc<str>]) -> String {
-    let mut unique: Vec<&str> = Vec::new();
-    for error in errors {
-        if !unique.contains(&error.as_ref()) {
-            unique.push(error);
-        }
-    }
+fn join_errors(missing: &[&RoleRef]) -> String {
+    let not_found = |role: &&RoleRef| {
+        let kind = if role.kind == "ClusterRole" { "clusterrole" } else { "role" };
+        format!("{kind}.rbac.authorization.k8s.io {} not found", go_quote(&role.name))
+    };
+    let mut seen = BTreeSet::new();
+    let unique: Vec<_> =
+        missing.iter().map(not_found).filter(|error| seen.insert(error.clone())).collect();
     match unique.as_slice() {
-        [only] => (*only).to_owned(),
+        [only] => only.clone(),
         several => format!("[{}]", several.join(", ")),
     }
 }

@@ -1,27 +1,26 @@
 //! Role-based access control: roles say what may be done, bindings say by whom.
 //!
-//! Policy objects are read into an [`index::RbacIndex`] whenever one changes; requests only look
-//! things up in the newest index.
+//! Policy objects are kept in an [`index::RbacIndex`], which follows their changes; requests only
+//! look things up in it.
 
 mod aggregate;
 pub mod bootstrap;
 mod escalation;
 mod index;
 mod objects;
+mod roles;
 mod rule;
 #[cfg(test)]
 mod tests;
 
-use std::sync::Arc;
-
-use arc_swap::ArcSwap;
+use parking_lot::RwLock;
 
 pub use aggregate::rules_by_name;
 pub use escalation::{TooManyRights, has_every_right, uncovered};
 pub use index::RbacIndex;
 pub use objects::{
     AggregationRule, Binding, LabelSelector, LabelSelectorRequirement, Metadata, ObjectError,
-    PolicyObjects, Role, RoleRef, Subject,
+    PolicyChange, PolicyObjects, Role, RoleRef, Subject,
 };
 pub use rule::PolicyRule;
 
@@ -31,28 +30,35 @@ use crate::user::User;
 /// Decides by the newest policy it was given.
 #[derive(Debug, Default)]
 pub struct RbacAuthorizer {
-    index: ArcSwap<RbacIndex>,
+    index: RwLock<RbacIndex>,
 }
 
 impl RbacAuthorizer {
     /// An authorizer with a policy.
     #[must_use]
     pub fn new(index: RbacIndex) -> Self {
-        Self { index: ArcSwap::from_pointee(index) }
+        Self { index: RwLock::new(index) }
     }
 
-    /// Puts another policy in force; requests being decided keep the old one.
+    /// Puts another policy in force.
     pub fn replace(&self, index: RbacIndex) {
-        self.index.store(Arc::new(index));
+        let old = std::mem::replace(&mut *self.index.write(), index);
+        // Freed after the lock is released.
+        drop(old);
+    }
+
+    /// Applies changes in order. No request sees only some of them.
+    pub fn apply(&self, changes: Vec<PolicyChange>) {
+        self.index.write().apply(changes);
     }
 }
 
 impl Authorizer for RbacAuthorizer {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
-        self.index.load().authorize(attributes)
+        self.index.read().authorize(attributes)
     }
 
     fn rules_for(&self, user: &User, namespace: &str) -> UserRules {
-        self.index.load().rules_for(user, namespace)
+        self.index.read().rules_for(user, namespace)
     }
 }

@@ -116,6 +116,22 @@ pub struct PolicyObjects {
     pub role_bindings: Vec<Binding>,
 }
 
+/// A change of the policy.
+#[derive(Debug)]
+pub enum PolicyChange {
+    /// These objects were created or updated.
+    Put(PolicyObjects),
+    /// An object was deleted.
+    Delete {
+        /// One of the four kinds.
+        kind: String,
+        /// Empty for the cluster-wide kinds.
+        namespace: String,
+        /// Its name.
+        name: String,
+    },
+}
+
 /// An object that is no role and no binding.
 #[derive(Debug, thiserror::Error)]
 pub enum ObjectError {

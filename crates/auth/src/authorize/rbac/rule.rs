@@ -7,7 +7,7 @@ use crate::authorize::attributes::{Attributes, ResourceTarget, Target};
 
 /// Verbs, and what they may be done to. `*` stands for everything in each list but
 /// `resource_names`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct PolicyRule {
     /// Allowed verbs.

@@ -1,3 +1,5 @@
+use std::sync::Arc;
+
 use serde_json::{Value, json};
 
 use super::*;
@@ -352,4 +354,39 @@ fn objects_of_other_kinds_and_shapes_are_errors() {
     assert!(policy.add(&json!({"kind": "Role", "rules": [{"verbs": "get"}]})).is_err());
     policy.add(&json!({"kind": "ClusterRole", "metadata": {"name": "x"}, "rules": null})).unwrap();
     assert_eq!(policy.cluster_roles.len(), 1);
+}
+
+#[test]
+fn changes_give_the_index_that_a_rebuild_gives() {
+    let role = |verb: &str| {
+        json!({ "kind": "Role", "metadata": { "name": "r", "namespace": "n" },
+            "rules": [{ "verbs": [verb], "apiGroups": [""], "resources": ["pods"] }] })
+    };
+    let binding = |user: &str| {
+        json!({ "kind": "RoleBinding", "metadata": { "name": "b", "namespace": "n" },
+            "roleRef": { "kind": "Role", "name": "r" }, "subjects": [{ "kind": "User", "name": user }] })
+    };
+    let put = |object: Value| {
+        let mut objects = PolicyObjects::default();
+        objects.add(&object).unwrap();
+        PolicyChange::Put(objects)
+    };
+    let delete = |kind: &str, name: &str| PolicyChange::Delete {
+        kind: kind.to_owned(),
+        namespace: "n".to_owned(),
+        name: name.to_owned(),
+    };
+    let mut index = RbacIndex::default();
+    let lists = |index: &RbacIndex, who| may(index, who, "GET", "/api/v1/namespaces/n/pods");
+    index.apply(vec![put(binding("alice")), put(role("get"))]);
+    assert!(!lists(&index, "alice"));
+    index.apply(vec![put(role("list"))]);
+    assert!(lists(&index, "alice"));
+    index.apply(vec![put(binding("bob"))]);
+    assert!(lists(&index, "bob") && !lists(&index, "alice"));
+    assert_eq!(format!("{index:?}"), format!("{:?}", index_of(&[role("list"), binding("bob")])));
+    index.apply(vec![delete("Role", "r")]);
+    assert!(!lists(&index, "bob"));
+    index.apply(vec![delete("RoleBinding", "b")]);
+    assert_eq!(format!("{index:?}"), format!("{:?}", RbacIndex::default()));
 }
