@@ -1,5 +1,7 @@
 //! What makes a definition invalid, in kube-apiserver's words and order.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -92,14 +94,25 @@ fn validate_preserve(errors: &mut ErrorList, spec: &Value) {
 /// What may be written once for all versions kube-apiserver's program keeps in one place, and errors
 /// name that place.
 struct Shared<'d> {
-    versions: &'d [Value],
+    alike: Vec<(&'static str, &'d Value)>,
 }
 
 impl<'d> Shared<'d> {
+    fn of(versions: &'d [Value]) -> Self {
+        let alike = |name| {
+            let first = versions.first()?.member(name);
+            versions[1..]
+                .iter()
+                .all(|version| version.member(name) == first)
+                .then_some((name, first))
+        };
+        let names = ["schema", "subresources", "additionalPrinterColumns", "selectableFields"];
+        Self { alike: names.into_iter().filter_map(alike).collect() }
+    }
+
     /// A member that all versions have alike.
     fn member(&self, name: &str) -> Option<&'d Value> {
-        let first = self.versions.first()?.member(name);
-        self.versions.iter().all(|version| version.member(name) == first).then_some(first)
+        self.alike.iter().find(|(alike, _)| *alike == name).map(|(_, value)| *value)
     }
 }
 
@@ -148,12 +161,12 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path) {
             errors.push(Error::required(&path, ""));
         }
     }
-    let shared = Shared { versions };
+    let shared = Shared::of(versions);
     let status = shared.member("subresources");
-    let mut unique = true;
+    let (mut unique, mut seen) = (true, BTreeSet::new());
     for (index, version) in versions.iter().enumerate() {
         let (name, path) = (version.text("name"), path.index(index));
-        unique &= !versions[..index].iter().any(|before| before.text("name") == name);
+        unique &= seen.insert(name);
         names::label(errors, name, &path.child("name"));
         validate_warning(errors, version, &path);
         let subresources = status.unwrap_or_else(|| version.member("subresources"));
@@ -202,7 +215,7 @@ fn validate_extras(errors: &mut ErrorList, version: &Value, shared: &Shared<'_>,
 
 /// What all versions have alike.
 fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path) {
-    let shared = Shared { versions };
+    let shared = Shared::of(versions);
     if let Some(schema) = shared.member("schema") {
         let has_status =
             versions.iter().any(|version| version.member("subresources").has("status"));

@@ -1,5 +1,7 @@
 //! When conditions came to be what they are, where clients do not say so.
 
+use std::collections::BTreeMap;
+
 use api::json::Fields;
 use serde_json::Value;
 
@@ -17,7 +19,11 @@ pub(super) fn keep_decisions(request: &mut Value, old: &Value) {
 /// Gives each condition of a status that lacks them the time of its last update, and the time since
 /// when it has its state: the one that it had before, if it has the same state now.
 pub(super) fn stamp(object: &mut Value, old: &Value, now: &str) {
-    let before = old.member("status").items("conditions");
+    // Reversed, so that the first of equal conditions is kept.
+    let before = old.member("status").items("conditions").iter().rev();
+    let before = before.filter(|old| !old.is_blank("lastTransitionTime"));
+    let before: BTreeMap<_, _> =
+        before.map(|old| ((old.text("type"), old.text("status")), old)).collect();
     let Some(conditions) = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut)
     else {
         return;
@@ -27,10 +33,7 @@ pub(super) fn stamp(object: &mut Value, old: &Value, now: &str) {
             condition.set("lastUpdateTime", now);
         }
         if condition.is_blank("lastTransitionTime") {
-            let same = before.iter().find(|old| {
-                ["type", "status"].iter().all(|member| old.text(member) == condition.text(member))
-                    && !old.is_blank("lastTransitionTime")
-            });
+            let same = before.get(&(condition.text("type"), condition.text("status")));
             let since = same.map_or(now, |old| old.text("lastTransitionTime")).to_owned();
             condition.set("lastTransitionTime", since);
         }

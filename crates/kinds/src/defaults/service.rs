@@ -1,5 +1,7 @@
 //! Services: types, ports and families of addresses, and the endpoints behind them.
 
+use std::collections::BTreeMap;
+
 use api::json::Fields;
 use serde_json::{Value, json};
 
@@ -160,12 +162,14 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
         return;
     }
     let key = |port: &Value| (port.text("protocol").to_owned(), port.int("port"));
+    // Reversed, so that the first of equal ports is kept.
+    let before: BTreeMap<_, _> =
+        old.items("ports").iter().rev().map(|port| (key(port), port)).collect();
     for port in spec.items_mut("ports") {
         if port.int("nodePort").unwrap_or(0) != 0 {
             continue;
         }
-        let before = old.items("ports").iter().find(|before| key(before) == key(port));
-        if let Some(number) = before.and_then(|before| before.int("nodePort")) {
+        if let Some(number) = before.get(&key(port)).and_then(|before| before.int("nodePort")) {
             port.set("nodePort", number);
         }
     }

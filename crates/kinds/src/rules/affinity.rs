@@ -1,5 +1,7 @@
 //! Where pods want to be: near which pods, on which nodes, spread how.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -145,7 +147,8 @@ fn validate_term(errors: &mut ErrorList, term: &Value, path: &Path) {
 
 /// Keys of the pod's own labels refine a selector, which must be there.
 fn validate_label_keys(errors: &mut ErrorList, holder: &Value, path: &Path, members: &[&str]) {
-    let (selected, matched) = (holder.member("labelSelector"), holder.items("matchLabelKeys"));
+    let selected = holder.member("labelSelector");
+    let matched: BTreeSet<_> = holder.items("matchLabelKeys").iter().map(Value::as_str).collect();
     for member in members {
         let path = path.child(member);
         if !holder.is_blank(member) && selected.is_null() {
@@ -155,7 +158,7 @@ fn validate_label_keys(errors: &mut ErrorList, holder: &Value, path: &Path, memb
         for (index, key) in holder.items(member).iter().enumerate() {
             let (text, path) = (key.as_str().unwrap_or_default(), path.index(index));
             checks::each_message(errors, &path, text, format::qualified_name(text));
-            if *member == "mismatchLabelKeys" && matched.contains(key) {
+            if *member == "mismatchLabelKeys" && matched.contains(&key.as_str()) {
                 let detail = "exists in both matchLabelKeys and mismatchLabelKeys";
                 errors.push(Error::invalid(&path, text, detail));
             }

@@ -2,6 +2,8 @@
 
 use std::net::IpAddr;
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::Value;
@@ -325,6 +327,11 @@ pub(super) fn texts(check: fn(&Value, &mut ErrorList), object: &Value) -> Vec<St
     let mut errors = ErrorList::default();
     check(object, &mut errors);
     errors.iter().map(ToString::to_string).collect()
+}
+
+/// The texts in one field of a list's items, to look names up without a search.
+pub(super) fn texts_of<'a>(holder: &'a Value, list: &str, field: &str) -> BTreeSet<&'a str> {
+    holder.items(list).iter().map(|item| item.text(field)).collect()
 }
 
 #[cfg(test)]

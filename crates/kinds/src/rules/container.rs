@@ -21,6 +21,14 @@ const NOT_EPHEMERAL: [&str; 9] = [
     "lifecycle",
 ];
 
+/// The names in a pod that its containers may refer to, collected once for all of them.
+struct Named<'a> {
+    volumes: &'a BTreeSet<&'a str>,
+    /// The volumes that can be used as devices.
+    block_volumes: BTreeSet<&'a str>,
+    claims: BTreeSet<&'a str>,
+}
+
 /// All containers of a pod. `volumes` are the names that mounts may use.
 pub(super) fn validate(
     errors: &mut ErrorList,
@@ -28,6 +36,17 @@ pub(super) fn validate(
     volumes: &BTreeSet<&str>,
     path: &Path,
 ) {
+    let is_block = |volume: &&Value| volume.has("persistentVolumeClaim") || volume.has("ephemeral");
+    let named = &Named {
+        volumes,
+        block_volumes: spec
+            .items("volumes")
+            .iter()
+            .filter(is_block)
+            .map(|volume| volume.text("name"))
+            .collect(),
+        claims: checks::texts_of(spec, "resourceClaims", "name"),
+    };
     let all = path.child("containers");
     if spec.is_blank("containers") {
         errors.push(Error::required(&all, ""));
@@ -35,7 +54,7 @@ pub(super) fn validate(
     let mut names = BTreeSet::new();
     for (index, container) in spec.items("containers").iter().enumerate() {
         let path = all.index(index);
-        validate_common(errors, container, spec, volumes, &path);
+        validate_common(errors, container, spec, named, &path);
         let name = container.text("name");
         if !names.insert(name) {
             errors.push(Error::duplicate(&path.child("name"), name));
@@ -47,12 +66,12 @@ pub(super) fn validate(
     let all = path.child("initContainers");
     for (index, container) in spec.items("initContainers").iter().enumerate() {
         let path = all.index(index);
-        validate_common(errors, container, spec, volumes, &path);
+        validate_common(errors, container, spec, named, &path);
         restart::validate(errors, container, &path, false);
         unique_name(errors, container, &mut names, &path);
         validate_init(errors, container, &path, grace_seconds(spec));
     }
-    validate_ephemeral(errors, spec, volumes, &path.child("ephemeralContainers"));
+    validate_ephemeral(errors, spec, named, &path.child("ephemeralContainers"));
     if spec.flag("hostNetwork") {
         node_ports(errors, spec.items("containers"), &path.child("containers"));
     }
@@ -63,13 +82,13 @@ fn grace_seconds(spec: &Value) -> i64 {
 }
 
 /// Containers that are put into a pod that runs.
-fn validate_ephemeral(errors: &mut ErrorList, spec: &Value, volumes: &BTreeSet<&str>, path: &Path) {
+fn validate_ephemeral(errors: &mut ErrorList, spec: &Value, named: &Named<'_>, path: &Path) {
     let others = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items(list));
     let others: BTreeSet<&str> = others.map(|container| container.text("name")).collect();
     let mut names = others.clone();
     for (index, container) in spec.items("ephemeralContainers").iter().enumerate() {
         let path = path.index(index);
-        validate_common(errors, container, spec, volumes, &path);
+        validate_common(errors, container, spec, named, &path);
         let name = container.text("name");
         if !names.insert(name) {
             errors.push(Error::duplicate(&path.child("name"), name));
@@ -130,7 +149,7 @@ fn validate_common(
     errors: &mut ErrorList,
     container: &Value,
     spec: &Value,
-    volumes: &BTreeSet<&str>,
+    named: &Named<'_>,
     path: &Path,
 ) {
     checks::required_label(errors, container, path, "name");
@@ -149,8 +168,8 @@ fn validate_common(
     validate_ports(errors, container, &path.child("ports"));
     env::validate(errors, container, &path.child("env"));
     env::validate_all_of(errors, container, &path.child("envFrom"));
-    validate_mounts(errors, container, volumes, &path.child("volumeMounts"));
-    validate_devices(errors, container, spec, volumes, &path.child("volumeDevices"));
+    validate_mounts(errors, container, named.volumes, &path.child("volumeMounts"));
+    validate_devices(errors, container, named, &path.child("volumeDevices"));
     checks::one_of(
         errors,
         container,
@@ -160,7 +179,7 @@ fn validate_common(
     );
     let (resources, resources_path) = (container.member("resources"), path.child("resources"));
     resources::validate(errors, resources, &resources_path);
-    resources::validate_claims(errors, resources, spec, &resources_path.child("claims"));
+    resources::validate_claims(errors, resources, &named.claims, &resources_path.child("claims"));
     let resizing = path.child("resizePolicy");
     restart::validate_resizing(errors, container, &resizing, spec.text("restartPolicy"));
     validate_security(errors, container.member("securityContext"), &path.child("securityContext"));
@@ -227,7 +246,8 @@ fn validate_mounts(
     volumes: &BTreeSet<&str>,
     path: &Path,
 ) {
-    let devices = container.items("volumeDevices");
+    let [device_names, device_paths] =
+        ["name", "devicePath"].map(|field| checks::texts_of(container, "volumeDevices", field));
     let mut places = BTreeSet::new();
     for (index, mount) in container.items("volumeMounts").iter().enumerate() {
         let path = path.index(index);
@@ -241,11 +261,11 @@ fn validate_mounts(
         if !places.insert(place) {
             errors.push(Error::invalid(&path.child("mountPath"), place, "must be unique"));
         }
-        if devices.iter().any(|device| device.text("name") == name) {
+        if device_names.contains(name) {
             let detail = "must not already exist in volumeDevices";
             errors.push(Error::invalid(&path.child("name"), name, detail));
         }
-        if devices.iter().any(|device| device.text("devicePath") == place) {
+        if device_paths.contains(place) {
             let detail = "must not already exist as a path in volumeDevices";
             errors.push(Error::invalid(&path.child("mountPath"), place, detail));
         }
@@ -254,14 +274,9 @@ fn validate_mounts(
 }
 
 /// Volumes that containers use as they are, without a file system.
-fn validate_devices(
-    errors: &mut ErrorList,
-    container: &Value,
-    spec: &Value,
-    volumes: &BTreeSet<&str>,
-    path: &Path,
-) {
-    let mounts = container.items("volumeMounts");
+fn validate_devices(errors: &mut ErrorList, container: &Value, named: &Named<'_>, path: &Path) {
+    let [mount_names, mount_paths] =
+        ["name", "mountPath"].map(|field| checks::texts_of(container, "volumeMounts", field));
     let (mut names, mut places) = (BTreeSet::new(), BTreeSet::new());
     for (index, device) in container.items("volumeDevices").iter().enumerate() {
         let path = path.index(index);
@@ -271,12 +286,9 @@ fn validate_devices(
         if names.contains(name) {
             errors.push(Error::invalid(&name_path, name, "must be unique"));
         }
-        if !volumes.contains(name) {
+        if !named.volumes.contains(name) {
             errors.push(checks::not_found(&name_path, name));
-        } else if !spec.items("volumes").iter().any(|volume| {
-            volume.text("name") == name
-                && (volume.has("persistentVolumeClaim") || volume.has("ephemeral"))
-        }) {
+        } else if !named.block_volumes.contains(name) {
             let detail = "can only use volume source type of PersistentVolumeClaim or Ephemeral for \
                 block mode";
             errors.push(Error::invalid(&name_path, name, detail));
@@ -291,11 +303,11 @@ fn validate_devices(
         } else {
             places.insert(place);
         }
-        if mounts.iter().any(|mount| mount.text("name") == name) {
+        if mount_names.contains(name) {
             let detail = "must not already exist in volumeMounts";
             errors.push(Error::invalid(&name_path, name, detail));
         }
-        if mounts.iter().any(|mount| mount.text("mountPath") == place) {
+        if mount_paths.contains(place) {
             let detail = "must not already exist as a path in volumeMounts";
             errors.push(Error::invalid(&place_path, place, detail));
         }

@@ -170,14 +170,14 @@ pub(super) fn validate_resource(errors: &mut ErrorList, field: &Value, path: &Pa
 
 /// The volumes that keys of files are read from are there.
 pub(super) fn file_volumes(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let known = |name: &str| spec.items("volumes").iter().any(|each| each.text("name") == name);
+    let known = checks::texts_of(spec, "volumes", "name");
     for list in ["containers", "initContainers", "ephemeralContainers"] {
         for (index, container) in spec.items(list).iter().enumerate() {
             let path = path.child(list).index(index).child("env");
             for (index, variable) in container.items("env").iter().enumerate() {
                 let reference = variable.member("valueFrom").member("fileKeyRef");
                 let name = reference.text("volumeName");
-                if !reference.is_null() && !known(name) {
+                if !reference.is_null() && !known.contains(name) {
                     let path = path.index(index).child("valueFrom").child("fileKeyRef");
                     errors.push(checks::not_found(&path.child("volumeName"), name));
                 }

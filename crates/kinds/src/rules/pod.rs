@@ -1,5 +1,7 @@
 //! Pods: what may be in them, and the little that may change.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
@@ -58,9 +60,12 @@ pub(crate) fn ephemeral_containers_update(pod: &Value, old: &Value, errors: &mut
     const LIST: &str = "ephemeralContainers";
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
     pod_spec::validate(errors, spec, &Path::new("spec"));
+    // Reversed, so that the first of a name is kept.
+    let by_name: BTreeMap<_, _> =
+        spec.items(LIST).iter().rev().map(|now| (now.text("name"), now)).collect();
     for container in old.items(LIST) {
         let name = container.text("name");
-        let why = match spec.items(LIST).iter().find(|now| now.text("name") == name) {
+        let why = match by_name.get(name).copied() {
             None => "removed\n".to_owned(),
             Some(now) if now != container => {
                 "changed\n".to_owned() + &internal::difference("EphemeralContainer", container, now)
@@ -112,9 +117,10 @@ fn tolerations(errors: &mut ErrorList, spec: &Value, old: &Value, path: &Path) {
     let timeless = |toleration: &Value| {
         let mut toleration = toleration.clone();
         toleration.take_member("tolerationSeconds");
-        toleration
+        toleration.sort_all_objects();
+        toleration.to_string()
     };
-    let now: Vec<Value> = spec.items("tolerations").iter().map(timeless).collect();
+    let now: BTreeSet<String> = spec.items("tolerations").iter().map(timeless).collect();
     if !old.items("tolerations").iter().map(timeless).all(|each| now.contains(&each)) {
         let detail = "existing toleration can not be modified except its tolerationSeconds";
         errors.push(Error::forbidden(&path.child("tolerations"), detail));

@@ -136,7 +136,8 @@ fn validate_resources(errors: &mut ErrorList, spec: &Value, path: &Path) {
         errors.push(Error::forbidden(&path.child("claims"), detail));
     }
     resources::validate_of_pod(errors, resources, path);
-    resources::validate_claims(errors, resources, spec, &path.child("claims"));
+    let known = checks::texts_of(spec, "resourceClaims", "name");
+    resources::validate_claims(errors, resources, &known, &path.child("claims"));
 }
 
 fn validate_dns(errors: &mut ErrorList, spec: &Value, path: &Path) {

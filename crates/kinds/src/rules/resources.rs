@@ -102,11 +102,9 @@ fn is_standard(name: &str) -> bool {
 pub(super) fn validate_claims(
     errors: &mut ErrorList,
     resources: &Value,
-    spec: &Value,
+    known: &BTreeSet<&str>,
     path: &Path,
 ) {
-    let known: BTreeSet<&str> =
-        spec.items("resourceClaims").iter().map(|claim| claim.text("name")).collect();
     let mut seen = BTreeSet::new();
     for (index, claim) in resources.items("claims").iter().enumerate() {
         let (path, name) = (path.index(index), claim.text("name"));

@@ -285,7 +285,7 @@ fn driver_name(errors: &mut ErrorList, member: &str, name: &str) {
 
 /// From where volumes of a class can be reached.
 fn validate_topologies(errors: &mut ErrorList, class: &Value, path: &Path) {
-    let mut terms: Vec<BTreeMap<&str, BTreeSet<&str>>> = Vec::new();
+    let mut terms: BTreeSet<BTreeMap<&str, BTreeSet<&str>>> = BTreeSet::new();
     for (index, term) in class.items("allowedTopologies").iter().enumerate() {
         let path = path.index(index).child("matchLabelExpressions");
         let mut keys = BTreeMap::new();
@@ -305,10 +305,9 @@ fn validate_topologies(errors: &mut ErrorList, class: &Value, path: &Path) {
             }
         }
         // kube-apiserver compares with as many empty terms as there are terms.
-        if keys.is_empty() || terms.contains(&keys) {
+        if keys.is_empty() || !terms.insert(keys) {
             errors.push(Error::duplicate(&path, ""));
         }
-        terms.push(keys);
     }
 }
 

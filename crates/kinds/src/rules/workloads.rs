@@ -1,5 +1,7 @@
 //! Kinds that make pods from a template.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -291,7 +293,9 @@ fn with_claims(spec: &Value) -> Value {
     let claims = names
         .iter()
         .map(|name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}}));
-    let others = pod.items("volumes").iter().filter(|volume| !names.contains(&volume.text("name")));
+    let replaced: BTreeSet<&str> = names.iter().copied().collect();
+    let others =
+        pod.items("volumes").iter().filter(|volume| !replaced.contains(volume.text("name")));
     let volumes: Vec<Value> = claims.chain(others.cloned()).collect();
     pod.set("volumes", volumes);
     template

@@ -1,6 +1,7 @@
 //! What a service gets that leaves its addresses and ports open, and whether it gets what it asks
 //! for.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use api::json::Fields;
@@ -79,7 +80,12 @@ pub fn allocate(service: &mut Value, old: Option<&Value>, free: &Free<'_>) -> Re
         }
         give_addresses(spec, free)?;
     }
-    let mut ports = Ports { had: &had_ports, given: Vec::new(), free };
+    let mut ports = Ports {
+        had: had_ports.into_iter().collect(),
+        given: BTreeSet::new(),
+        by_port: BTreeMap::new(),
+        free,
+    };
     ports.give_all(spec)?;
     ports.give_health_check(spec)
 }
@@ -123,9 +129,11 @@ fn check_address(spec: &Value, address: IpAddr, free: &Free<'_>) -> Result<(), R
 
 struct Ports<'a> {
     /// Those that the service had.
-    had: &'a [i64],
-    /// Those that it gets now, and for which of its ports.
-    given: Vec<(i64, i64)>,
+    had: BTreeSet<i64>,
+    /// Those that it gets now.
+    given: BTreeSet<i64>,
+    /// The first of those for each of its port numbers.
+    by_port: BTreeMap<i64, i64>,
     free: &'a Free<'a>,
 }
 
@@ -140,7 +148,7 @@ impl Ports<'_> {
             let wanted = port.int("nodePort").unwrap_or(0);
             if wanted != 0 {
                 self.check(index, wanted)?;
-                self.given.push((port.int("port").unwrap_or(0), wanted));
+                self.give(port.int("port").unwrap_or(0), wanted);
             }
         }
         if !allocates {
@@ -152,15 +160,20 @@ impl Ports<'_> {
             }
             let number = port.int("port").unwrap_or(0);
             // The same port of another protocol has the same port of the node.
-            let same = self.given.iter().find(|(of, _)| *of == number).map(|(_, given)| *given);
+            let same = self.by_port.get(&number).copied();
             let given = match same {
                 Some(given) => given,
                 None => self.next().ok_or_else(|| exhausted("a nodePort"))?,
             };
-            self.given.push((number, given));
+            self.give(number, given);
             port.set("nodePort", given);
         }
         Ok(())
+    }
+
+    fn give(&mut self, port: i64, node_port: i64) {
+        self.given.insert(node_port);
+        self.by_port.entry(port).or_insert(node_port);
     }
 
     fn check(&self, index: usize, wanted: i64) -> Result<(), Refused> {
@@ -179,9 +192,7 @@ impl Ports<'_> {
     }
 
     fn next(&self) -> Option<i64> {
-        let own = |port: i64| {
-            self.had.contains(&port) || self.given.iter().any(|(_, given)| *given == port)
-        };
+        let own = |port: i64| self.had.contains(&port) || self.given.contains(&port);
         self.free
             .ports
             .choose(self.free.random, |port| own(port) || (self.free.port_is_taken)(port))

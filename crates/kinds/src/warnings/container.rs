@@ -71,8 +71,9 @@ pub(super) fn of_ports(containers: &[(&Value, Path)], warnings: &mut Warnings) {
                 warnings.at(&path, format!("hostIP set without hostPort: {}", shown(port)));
             }
             let key = (port.int("containerPort").unwrap_or_default(), port.text("protocol"));
+            let is_full = warnings.is_full();
             let others = known.entry(key).or_default();
-            for (other, other_path) in others.iter() {
+            for (other, other_path) in others.iter().take_while(|_| !is_full) {
                 if let Some(kind) = conflict(port, other) {
                     let why = format!("{kind} port definition with {other_path}");
                     warnings.at(&path, why);

@@ -1,7 +1,7 @@
 //! Allocates the ClusterIPs and NodePorts of Services. Each allocated address is stored as an
 //! IPAddress; the allocated ports are read from the Services.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use kinds::services::{
     Free, Network, NodePorts, Refused, addresses, allocate, node_ports, settle, with_further,
 };
 use serde_json::{Value, json};
+use storage::Revision;
 use storage::cache::Freshness;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
@@ -36,8 +37,12 @@ pub struct ServiceNetwork {
     /// The NodePort range.
     pub(crate) ports: NodePorts,
     /// Serializes allocation until the Service is written.
-    lock: Arc<Mutex<()>>,
+    lock: Arc<Mutex<KnownPorts>>,
 }
+
+/// The NodePorts of each Service at a revision, by key, so that a Service is decoded once for each
+/// of its changes rather than for each change of another.
+type KnownPorts = BTreeMap<String, (Revision, Vec<i64>)>;
 
 impl Hook for ServiceNetwork {
     /// Decides the IP families.
@@ -69,10 +74,10 @@ impl Hook for ServiceNetwork {
             if write.options.dry_run && old.is_some() {
                 return Ok(None);
             }
-            let lock = Arc::clone(&self.lock).lock_owned().await;
+            let mut lock = Arc::clone(&self.lock).lock_owned().await;
             let seen = write.store.cache.wait_until(Freshness::Consistent).await;
             seen.map_err(|error| errors::read(&error))?;
-            self.assign(write, object, old)?;
+            self.assign(write, object, old, &mut lock)?;
             if write.options.dry_run {
                 return Ok(None);
             }
@@ -114,9 +119,13 @@ impl ServiceNetwork {
         write: &WriteContext<'_>,
         object: &mut Value,
         old: Option<&Value>,
+        known: &mut KnownPorts,
     ) -> Result<(), Status> {
-        let taken =
-            if has_node_ports(object) { ports_of_others(write, object) } else { BTreeSet::new() };
+        let taken = if has_node_ports(object) {
+            ports_of_others(write, object, known)
+        } else {
+            BTreeSet::new()
+        };
         let served = write.registry.served();
         let claims = served.stores.find(GROUP, PLURAL);
         let networks = match served.stores.find(GROUP, CIDRS) {
@@ -159,7 +168,8 @@ impl ServiceNetwork {
         seen.map_err(|error| errors::read(&error))?;
         let (services, claims) =
             (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
-        for claimed in claims.iter().filter(|claimed| is_stale(claimed, &services)) {
+        let held = held_addresses(&services);
+        for claimed in claims.iter().filter(|claimed| is_stale(claimed, &held)) {
             let parent = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
             if let Ok(address) = metadata::text(claimed, "name").parse() {
                 release(registry, &[address], (parent("namespace"), parent("name"))).await;
@@ -186,7 +196,7 @@ struct Allocation {
     claimed: Vec<IpAddr>,
     /// Former ones, which are released if it succeeds.
     dropped: Vec<IpAddr>,
-    _lock: OwnedMutexGuard<()>,
+    _lock: OwnedMutexGuard<KnownPorts>,
 }
 
 impl Reservation for Allocation {
@@ -212,14 +222,26 @@ fn has_node_ports(service: &Value) -> bool {
     matches!(service["spec"]["type"].as_str(), Some("NodePort" | "LoadBalancer"))
 }
 
-fn ports_of_others(write: &WriteContext<'_>, service: &Value) -> BTreeSet<i64> {
-    let own = (write.namespace, metadata::text(service, "name"));
+fn ports_of_others(
+    write: &WriteContext<'_>,
+    service: &Value,
+    known: &mut KnownPorts,
+) -> BTreeSet<i64> {
+    let resource = &write.store.resource;
     let list = write.store.cache.peek_list();
-    let others = list.entries.iter().filter(|entry| {
-        let metadata = &entry.object.metadata;
-        (metadata.namespace.as_str(), metadata.name.as_str()) != own
-    });
-    others.flat_map(|entry| node_ports(&entry.object.value(&write.store.resource))).collect()
+    for entry in list.entries.iter() {
+        if known.get(entry.key.as_str()).is_none_or(|(revision, _)| *revision != entry.modified) {
+            let ports = node_ports(&entry.object.value(resource));
+            known.insert(entry.key.as_str().to_owned(), (entry.modified, ports));
+        }
+    }
+    if known.len() > list.entries.len() {
+        let keys: BTreeSet<&str> = list.entries.iter().map(|entry| entry.key.as_str()).collect();
+        known.retain(|key, _| keys.contains(key.as_str()));
+    }
+    let own = resource.key(write.namespace, metadata::text(service, "name"));
+    let others = known.iter().filter(|(key, _)| **key != own);
+    others.flat_map(|(_, (_, ports))| ports).copied().collect()
 }
 
 /// Creates the IPAddress of a Service's address.
@@ -265,17 +287,25 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
     }
 }
 
+/// Each address of each Service, with the Service's namespace and name.
+type Held<'a> = BTreeSet<((&'a str, &'a str), String)>;
+
+fn held_addresses(services: &[Value]) -> Held<'_> {
+    let of_service = |service| {
+        addresses(service).into_iter().map(move |address| (identity(service), address.to_string()))
+    };
+    services.iter().flat_map(of_service).collect()
+}
+
 /// Whether this allocator created the IPAddress for a Service that no longer has it.
-fn is_stale(claimed: &Value, services: &[Value]) -> bool {
+fn is_stale(claimed: &Value, held: &Held<'_>) -> bool {
     let parent = &claimed["spec"]["parentRef"];
     if claimed["metadata"]["labels"][MANAGED_BY] != ALLOCATOR || parent["resource"] != "services" {
         return false;
     }
-    let name = metadata::text(claimed, "name");
-    !services.iter().any(|service| {
-        parent["namespace"] == metadata::text(service, "namespace")
-            && parent["name"] == metadata::text(service, "name")
-            && addresses(service).iter().any(|address| address.to_string() == name)
+    let service = parent["namespace"].as_str().zip(parent["name"].as_str());
+    service.is_none_or(|service| {
+        !held.contains(&(service, metadata::text(claimed, "name").to_owned()))
     })
 }
 
@@ -293,10 +323,10 @@ mod tests {
             json!({ "metadata": { "namespace": "n", "name": "s" },
                 "spec": { "clusterIPs": [address] } })
         };
-        assert!(!is_stale(&claimed, &[service("10.0.0.5")]));
-        assert!(is_stale(&claimed, &[service("10.0.0.6")]));
-        assert!(is_stale(&claimed, &[]));
+        assert!(!is_stale(&claimed, &held_addresses(&[service("10.0.0.5")])));
+        assert!(is_stale(&claimed, &held_addresses(&[service("10.0.0.6")])));
+        assert!(is_stale(&claimed, &held_addresses(&[])));
         claimed["metadata"]["labels"] = json!({ MANAGED_BY: "somebody.else" });
-        assert!(!is_stale(&claimed, &[]), "what others claim is theirs");
+        assert!(!is_stale(&claimed, &held_addresses(&[])), "what others claim is theirs");
     }
 }

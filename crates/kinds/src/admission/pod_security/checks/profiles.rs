@@ -88,7 +88,7 @@ fn se_linux_but(pod: Pod<'_>, is_allowed: fn(&str) -> bool) -> Option<Finding> {
 
 /// Before there were fields for it.
 pub(super) fn seccomp_annotations(pod: Pod<'_>) -> Option<Finding> {
-    let names: Vec<&str> = pod.containers().map(|each| each.text("name")).collect();
+    let names: BTreeSet<&str> = pod.containers().map(|each| each.text("name")).collect();
     let is_about = |key: &str| {
         let container = key.strip_prefix(SECCOMP_PREFIX);
         key == SECCOMP_OF_POD || container.is_some_and(|name| names.contains(&name))
