@@ -4,9 +4,11 @@
 use api::status::Status;
 use kinds::api_service::{Availability, availability, service_of, status};
 use serde_json::Value;
+use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::pause::pause_after;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::objects::metadata;
@@ -26,7 +28,9 @@ pub fn start(client: &Client) -> Result<(), String> {
     let mut watches = WatchSet::new(clients);
     client.spawn(async move {
         loop {
+            let begin = Instant::now();
             pass(&watches.clients).await;
+            tokio::time::sleep(pause_after(begin.elapsed())).await;
             watches.changed().await;
         }
     });

@@ -16,6 +16,7 @@ mod informer;
 mod namespace_defaults;
 mod namespaces;
 pub mod node_graph;
+mod pause;
 mod policy_status;
 mod quota;
 pub mod rbac;

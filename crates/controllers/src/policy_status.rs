@@ -7,6 +7,7 @@ use std::sync::Arc;
 use api::status::Status;
 use expressions::admission::{CheckedKind, TypeWarning, type_warnings};
 use serde_json::{Value, json};
+use storage::Revision;
 use storage::cache::Freshness;
 
 use crate::Client;
@@ -26,10 +27,14 @@ const KINDS_MAX: usize = 10;
 pub(super) fn start(client: &Client) -> Result<(), String> {
     let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
     client.spawn(async move {
+        let mut checked = Revision(0);
         loop {
             for policies in &watches.clients {
-                if let Err(error) = pass(policies).await {
-                    tracing::error!(%error, "the types of policies could not be checked");
+                match pass(policies, checked).await {
+                    Ok(revision) => checked = revision,
+                    Err(error) => {
+                        tracing::error!(%error, "the types of policies could not be checked");
+                    }
                 }
             }
             watches.changed().await;
@@ -38,15 +43,16 @@ pub(super) fn start(client: &Client) -> Result<(), String> {
     Ok(())
 }
 
-async fn pass(policies: &ResourceClient) -> Result<(), String> {
+/// Checks the policies that changed after `checked`; returns the revision that it got to.
+async fn pass(policies: &ResourceClient, checked: Revision) -> Result<Revision, String> {
     let list = policies.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
-    for entry in list.entries.iter() {
+    for entry in list.entries.iter().filter(|entry| entry.modified > checked) {
         let policy = entry.object.value(&policies.store.resource);
         if is_stale(&policy) {
             write(policies, &policy).await?;
         }
     }
-    Ok(())
+    Ok(list.entries.iter().map(|entry| entry.modified).fold(checked, Revision::max))
 }
 
 fn is_stale(policy: &Value) -> bool {

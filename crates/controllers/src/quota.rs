@@ -1,7 +1,7 @@
 //! The ResourceQuota controller. Admission charges for new objects; this recalculates usage when
 //! objects are deleted or shrink, or a quota changes.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use admission::QuotaLocks;
@@ -16,6 +16,7 @@ use tokio::time::Instant;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
+use crate::pause::pause_after;
 use registry::Subresource;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::UpdatedObject;
@@ -61,15 +62,15 @@ impl Counter {
         loop {
             if self.waiting.is_empty() {
                 // The first change fixes the deadline; later ones do not extend it.
-                due = Instant::now() + BATCH_WINDOW;
+                due = due.max(Instant::now() + BATCH_WINDOW);
             }
             tokio::select! {
                 () = tokio::time::sleep_until(due), if !self.waiting.is_empty() => {
                     while let Some(event) = informer.next_ready() {
                         self.handle(&event);
                     }
-                    self.count_waiting().await;
-                    due = Instant::now() + BATCH_WINDOW;
+                    let counting = self.count_waiting().await;
+                    due = Instant::now() + pause_after(counting).max(BATCH_WINDOW);
                 }
                 event = informer.next() => self.handle(&event),
                 _ = catch_up.tick() => drop(informer.catch_up()),
@@ -103,27 +104,34 @@ impl Counter {
         self.quotas.store.cache.peek_list().below(&prefix).to_vec()
     }
 
-    async fn count_waiting(&mut self) {
+    /// Returns the time that was spent on reading objects.
+    async fn count_waiting(&mut self) -> Duration {
+        let mut counting = Duration::ZERO;
         for namespace in std::mem::take(&mut self.waiting) {
-            if let Err(status) = self.count(&namespace).await {
+            if let Err(status) = self.count(&namespace, &mut counting).await {
                 tracing::error!(namespace, error = status.message, "quotas cannot be counted");
                 self.waiting.insert(namespace);
             }
         }
+        counting
     }
 
     /// Recalculates a namespace's quotas. The lock keeps admission from charging meanwhile.
-    async fn count(&self, namespace: &str) -> Result<(), Status> {
+    async fn count(&self, namespace: &str, counting: &mut Duration) -> Result<(), Status> {
         let _lock = self.locks.lock(namespace).await;
         let synced = self.quotas.store.cache.wait_until(Freshness::Consistent).await;
         synced.map_err(|error| Status::other(error.to_string()))?;
-        for entry in self.quotas_of(namespace) {
-            let quota = entry.object.value(&self.quotas.store.resource);
-            let sums = self.sums(namespace, &quota);
+        let begin = Instant::now();
+        let quotas = self.quotas_of(namespace);
+        let quotas: Vec<Value> =
+            quotas.iter().map(|entry| entry.object.value(&self.quotas.store.resource)).collect();
+        let sums = self.sums(namespace, &quotas);
+        *counting += begin.elapsed();
+        for (quota, sums) in quotas.into_iter().zip(sums) {
             if counted_status(&quota, &sums).is_none() {
                 continue;
             }
-            let name = &entry.object.metadata.name;
+            let name = metadata::text(&quota, "name");
             let context = self.quotas.context(FIELD_MANAGER, namespace, name, Subresource::STATUS);
             let propose = |live: &Value| {
                 let mut object = live.clone();
@@ -141,22 +149,30 @@ impl Counter {
         Ok(())
     }
 
-    fn sums(&self, namespace: &str, quota: &Value) -> Amounts {
-        let mut sums = BTreeMap::new();
+    /// The usage of each quota. An object is decoded once for all of them.
+    fn sums(&self, namespace: &str, quotas: &[Value]) -> Vec<Amounts> {
+        let mut sums = vec![Amounts::new(); quotas.len()];
         let served = self.quotas.client.served();
         for store in served.stores.iter().filter(|store| is_counted(store)) {
             let counted = counted(store);
-            if !counted.is_in(quota) {
+            let concerned = quotas.iter().zip(&mut sums).filter(|(quota, _)| counted.is_in(quota));
+            let mut concerned: Vec<_> = concerned.collect();
+            if concerned.is_empty() {
                 continue;
             }
             let prefix = format!("{}{namespace}/", store.resource.key_prefix());
             let list = store.cache.peek_list();
             let objects = list.below(&prefix);
             if counted.is_measured() {
-                let values = objects.iter().map(|entry| entry.object.value(&store.resource));
-                values.for_each(|object| count(quota, counted, &object, &mut sums));
+                for object in objects.iter().map(|entry| entry.object.value(&store.resource)) {
+                    concerned
+                        .iter_mut()
+                        .for_each(|(quota, sums)| count(quota, counted, &object, sums));
+                }
             } else {
-                count_many(quota, counted, objects.len(), &mut sums);
+                concerned
+                    .iter_mut()
+                    .for_each(|(quota, sums)| count_many(quota, counted, objects.len(), sums));
             }
         }
         sums

@@ -1,63 +1,83 @@
 //! Writes the rules of aggregated ClusterRoles (upstream: the clusterrole-aggregation controller).
 //! Authorization does not depend on it: the authorizer aggregates rules itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::status::Status;
-use auth::authorize::rbac::Role;
+use auth::authorize::rbac::{LabelSelector, Role};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
+use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::informer::{Informer, InformerEvent};
+use crate::pause::pause_after;
 use registry::Subresource;
 use registry::objects::ObjectEntry;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
 
-/// Syncs now and after every change.
+/// Syncs now and after every change of an aggregated role or of a role that one selects.
 pub(super) async fn start(client: &Client) -> Result<(), String> {
     let cluster_roles = ResourceClient::find(client, GROUP, "v1", "clusterroles")?;
-    let mut watch = cluster_roles.store.cache.subscribe_with_state();
-    pass(&cluster_roles).await?;
+    let mut informer = Informer::new(client, |store| {
+        store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
+    });
+    informer.catch_up();
+    let mut selectors = Some(pass(&cluster_roles).await?);
     client.spawn(async move {
         loop {
-            if watch.events.recv().await.is_none() {
-                watch = cluster_roles.store.cache.subscribe_with_state();
+            let event = informer.next().await;
+            if selectors.as_ref().is_some_and(|selectors| !matters(&event, selectors)) {
+                continue;
             }
-            while watch.events.try_recv().is_ok() {}
-            if let Err(error) = pass(&cluster_roles).await {
-                tracing::error!(%error, "cluster roles could not be put together");
-            }
+            while informer.next_ready().is_some() {}
+            let begin = Instant::now();
+            let passed = pass(&cluster_roles).await;
+            selectors = passed
+                .inspect_err(
+                    |error| tracing::error!(%error, "cluster roles could not be put together"),
+                )
+                .ok();
+            tokio::time::sleep(pause_after(begin.elapsed())).await;
         }
     });
     Ok(())
 }
 
-async fn pass(cluster_roles: &ResourceClient) -> Result<(), String> {
-    let list =
-        cluster_roles.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
-    let resource = &cluster_roles.store.resource;
-    let concerned = concerned(&list.entries);
-    let roles = concerned.into_iter().map(|entry| entry.object.value(resource)).collect();
-    let writes = stale(roles).into_iter().map(|(name, rules)| write(cluster_roles, name, rules));
-    futures_util::future::try_join_all(writes).await.map(drop)
+fn matters(event: &InformerEvent, selectors: &[LabelSelector]) -> bool {
+    let InformerEvent::Changed(_, event) = event else { return true };
+    let mut roles = event.previous.iter().chain([&event.current]).filter_map(read);
+    roles.any(|role| is_concerned(&role, selectors))
 }
 
-/// The aggregated roles and the roles that they select.
-fn concerned(entries: &[ObjectEntry]) -> Vec<&ObjectEntry> {
-    let read = |entry: &ObjectEntry| serde_json::from_slice(entry.object.item_json()).ok();
+fn read(entry: &ObjectEntry) -> Option<Role> {
+    serde_json::from_slice(entry.object.item_json()).ok()
+}
+
+fn is_concerned(role: &Role, selectors: &[LabelSelector]) -> bool {
+    let labels = &role.metadata.labels;
+    role.aggregation_rule.is_some() || selectors.iter().any(|selector| selector.matches(labels))
+}
+
+/// Writes the aggregated roles; returns their selectors.
+async fn pass(cluster_roles: &ResourceClient) -> Result<Vec<LabelSelector>, String> {
+    let list =
+        cluster_roles.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     let roles: Vec<(&ObjectEntry, Role)> =
-        entries.iter().filter_map(|entry| Some((entry, read(entry)?))).collect();
+        list.entries.iter().filter_map(|entry| Some((entry, read(entry)?))).collect();
     let rules = roles.iter().filter_map(|(_, role)| role.aggregation_rule.as_ref());
-    let selectors: Vec<_> = rules.flat_map(|rule| &rule.cluster_role_selectors).collect();
-    let concerns = |role: &Role| {
-        let labels = &role.metadata.labels;
-        role.aggregation_rule.is_some() || selectors.iter().any(|selector| selector.matches(labels))
-    };
-    roles.iter().filter(|(_, role)| concerns(role)).map(|(entry, _)| *entry).collect()
+    let selectors: Vec<_> = rules.flat_map(|rule| rule.cluster_role_selectors.clone()).collect();
+    let concerned = roles.iter().filter(|(_, role)| is_concerned(role, &selectors));
+    let concerned =
+        concerned.map(|(entry, _)| entry.object.value(&cluster_roles.store.resource)).collect();
+    let writes =
+        stale(concerned).into_iter().map(|(name, rules)| write(cluster_roles, name, rules));
+    futures_util::future::try_join_all(writes).await?;
+    Ok(selectors)
 }
 
 async fn write(
@@ -111,12 +131,13 @@ fn stale(roles: Vec<Value>) -> BTreeMap<String, Vec<Value>> {
 /// source name, without duplicates.
 fn wanted(role: &Stored, roles: &[Stored]) -> Option<(String, Vec<Value>)> {
     let name = &role.role.metadata.name;
-    let mut rules: Vec<Value> = Vec::new();
+    let (mut rules, mut seen) = (Vec::new(), BTreeSet::new());
     for selector in &role.role.aggregation_rule.as_ref()?.cluster_role_selectors {
         let picked = roles.iter().filter(|other| other.role.metadata.name != *name);
         for source in picked.filter(|other| selector.matches(&other.role.metadata.labels)) {
             for rule in rules_of(&source.object) {
-                if !rules.contains(rule) {
+                // Stored rules have their fields in one order.
+                if seen.insert(rule.to_string()) {
                     rules.push(rule.clone());
                 }
             }
@@ -187,5 +208,22 @@ mod tests {
         let one = whole("one", "to-two", "to-one", &[rule("get")]);
         let two = whole("two", "to-one", "to-two", &[rule("list")]);
         assert!(stale(vec![one, two]).len() <= 2);
+    }
+
+    #[test]
+    fn only_aggregated_and_selected_roles_cause_a_pass() {
+        let role = |role: Value| Role::deserialize(role).unwrap();
+        let rule = json!({ "clusterRoleSelectors": [{ "matchLabels": { "part": "true" } }] });
+        let aggregated = role(json!({ "aggregationRule": rule }));
+        let selectors = aggregated.aggregation_rule.clone().unwrap().cluster_role_selectors;
+        assert!(is_concerned(&aggregated, &[]));
+        assert!(is_concerned(
+            &role(json!({ "metadata": { "labels": { "part": "true" } } })),
+            &selectors
+        ));
+        assert!(!is_concerned(
+            &role(json!({ "metadata": { "labels": { "a": "b" } } })),
+            &selectors
+        ));
     }
 }

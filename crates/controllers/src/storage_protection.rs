@@ -1,15 +1,18 @@
 //! Removes the protection finalizer from terminating PVCs, PVs and VolumeAttributesClasses once
 //! they are unused. The StorageObjectInUseProtection admission plugin adds it.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use storage::EventKind;
 use storage::cache::{Event, Freshness};
+use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
+use crate::pause::pause_after;
 use registry::Subresource;
 use registry::objects::{Object, ObjectStore, metadata};
 use registry::write::UpdatedObject;
@@ -23,47 +26,56 @@ struct Protected {
     group: &'static str,
     plural: &'static str,
     finalizer: &'static str,
-    in_use: fn(&Client, &Value) -> bool,
+    /// The names of its objects that are in use in a namespace, or in the cluster.
+    used: fn(&Client, &str) -> BTreeSet<String>,
+    /// Whether an object says by itself that it is in use.
+    is_bound: fn(&Value) -> bool,
 }
 
 const CLAIMS: Protected = Protected {
     group: "",
     plural: "persistentvolumeclaims",
     finalizer: "kubernetes.io/pvc-protection",
-    in_use: |client, claim| {
-        let namespace = metadata::text(claim, "namespace");
-        let served = client.served();
-        let Some(pods) = served.stores.find("", "pods") else { return false };
-        let prefix = format!("{}{namespace}/", pods.resource.key_prefix());
-        let list = pods.cache.peek_list();
-        list.below(&prefix)
-            .iter()
-            .any(|pod| uses(&pod.object.value(&pods.resource), metadata::text(claim, "name")))
-    },
+    used: |client, namespace| named_by(client, "pods", namespace, used_claims),
+    is_bound: |_| false,
 };
 
 const VOLUMES: Protected = Protected {
     group: "",
     plural: "persistentvolumes",
     finalizer: "kubernetes.io/pv-protection",
-    in_use: |_, volume| volume["status"]["phase"] == "Bound",
+    used: |_, _| BTreeSet::new(),
+    is_bound: |volume| volume["status"]["phase"] == "Bound",
 };
 
 const CLASSES: Protected = Protected {
     group: "storage.k8s.io",
     plural: "volumeattributesclasses",
     finalizer: "kubernetes.io/vac-protection",
-    in_use: |client, class| {
-        let (served, name) = (client.served(), metadata::text(class, "name"));
-        ["persistentvolumeclaims", "persistentvolumes"].iter().any(|plural| {
-            let Some(store) = served.stores.find("", plural) else { return false };
-            let list = store.cache.peek_list();
-            list.below(store.resource.key_prefix())
-                .iter()
-                .any(|entry| has_class(&entry.object.value(&store.resource), name))
-        })
+    used: |client, _| {
+        let users = ["persistentvolumeclaims", "persistentvolumes"].into_iter();
+        users.flat_map(|plural| named_by(client, plural, "", classes)).collect()
     },
+    is_bound: |_| false,
 };
+
+/// The names in the objects of a core resource, in a namespace or, if that is empty, in all.
+fn named_by(
+    client: &Client,
+    plural: &str,
+    namespace: &str,
+    names: fn(&Value) -> Vec<String>,
+) -> BTreeSet<String> {
+    let served = client.served();
+    let Some(store) = served.stores.find("", plural) else { return BTreeSet::new() };
+    let separator = if namespace.is_empty() { "" } else { "/" };
+    let prefix = format!("{}{namespace}{separator}", store.resource.key_prefix());
+    let list = store.cache.peek_list();
+    list.below(&prefix)
+        .iter()
+        .flat_map(|entry| names(&entry.object.value(&store.resource)))
+        .collect()
+}
 
 /// Starts the PVC protection controller.
 pub(super) fn release_claims(client: &Client) -> Result<(), String> {
@@ -98,6 +110,7 @@ fn start(
     client.spawn(async move {
         informer.catch_up();
         loop {
+            let begin = Instant::now();
             let failed = match pass(&resource_client, protected).await {
                 Ok(()) => false,
                 Err(error) => {
@@ -105,6 +118,7 @@ fn start(
                     true
                 }
             };
+            tokio::time::sleep(pause_after(begin.elapsed())).await;
             let again = async {
                 if !failed {
                     std::future::pending::<()>().await;
@@ -144,9 +158,17 @@ async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result
         metadata.deletion_timestamp.is_some()
             && metadata.finalizers.iter().any(|finalizer| finalizer == protected.finalizer)
     });
+    let mut by_namespace = BTreeMap::new();
     for entry in held {
+        let (namespace, name) = (&entry.object.metadata.namespace, &entry.object.metadata.name);
+        let used = by_namespace
+            .entry(namespace)
+            .or_insert_with(|| (protected.used)(&resource_client.client, namespace));
+        if used.contains(name) {
+            continue;
+        }
         let object = entry.object.value(&resource_client.store.resource);
-        if !(protected.in_use)(&resource_client.client, &object) {
+        if !(protected.is_bound)(&object) {
             release(resource_client, protected, &object).await?;
         }
     }
@@ -177,30 +199,29 @@ async fn release(
     }
 }
 
-/// Whether a class is the requested, current or target class of a claim or volume.
-fn has_class(object: &Value, class: &str) -> bool {
+/// The requested, current and target class of a claim or volume.
+fn classes(object: &Value) -> Vec<String> {
     let status = &object["status"];
     let named = [
         &object["spec"]["volumeAttributesClassName"],
         &status["currentVolumeAttributesClassName"],
         &status["modifyVolumeStatus"]["targetVolumeAttributesClassName"],
     ];
-    named.into_iter().any(|name| name == class)
+    named.into_iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// Whether a pod uses a claim. An unscheduled pod does not, and will not be started.
-fn uses(pod: &Value, claim: &str) -> bool {
+/// The claims that a pod uses. An unscheduled pod uses none, and will not be started.
+fn used_claims(pod: &Value) -> Vec<String> {
     let name = metadata::text(pod, "name");
     let on_node = pod["spec"]["nodeName"].as_str().is_some_and(|node| !node.is_empty());
     let ended = matches!(pod["status"]["phase"].as_str(), Some("Failed" | "Succeeded"));
-    let volumes = pod["spec"]["volumes"].as_array();
-    on_node
-        && volumes.into_iter().flatten().any(|volume| {
-            let own = !ended && volume["ephemeral"].is_object();
-            let made = volume["name"].as_str().map(|volume| format!("{name}-{volume}"));
-            volume["persistentVolumeClaim"]["claimName"] == claim
-                || (own && made.as_deref() == Some(claim))
-        })
+    let volumes = pod["spec"]["volumes"].as_array().filter(|_| on_node);
+    let claims = volumes.into_iter().flatten().flat_map(|volume| {
+        let own = volume["name"].as_str().filter(|_| !ended && volume["ephemeral"].is_object());
+        let named = volume["persistentVolumeClaim"]["claimName"].as_str().map(str::to_owned);
+        named.into_iter().chain(own.map(|volume| format!("{name}-{volume}")))
+    });
+    claims.collect()
 }
 
 #[cfg(test)]
@@ -212,8 +233,8 @@ mod tests {
         let status = json!({ "currentVolumeAttributesClassName": "was",
             "modifyVolumeStatus": { "targetVolumeAttributesClassName": "will" } });
         let claim = json!({ "spec": { "volumeAttributesClassName": "is" }, "status": status });
-        assert!(["was", "is", "will"].iter().all(|class| has_class(&claim, class)));
-        assert!(!has_class(&claim, "other") && !has_class(&json!({}), "is"));
+        assert_eq!(classes(&claim), ["is", "was", "will"]);
+        assert_eq!(classes(&json!({})), [""; 0]);
     }
 
     #[test]
@@ -222,10 +243,10 @@ mod tests {
             { "name": "a", "persistentVolumeClaim": { "claimName": "c" } },
             { "name": "b", "ephemeral": {} },
         ] } });
-        assert!(!uses(&pod, "c"));
+        assert_eq!(used_claims(&pod), [""; 0]);
         pod["spec"]["nodeName"] = json!("n");
-        assert!(uses(&pod, "c") && uses(&pod, "p-b") && !uses(&pod, "other"));
+        assert_eq!(used_claims(&pod), ["c", "p-b"]);
         pod["status"] = json!({ "phase": "Succeeded" });
-        assert!(uses(&pod, "c") && !uses(&pod, "p-b"));
+        assert_eq!(used_claims(&pod), ["c"]);
     }
 }

@@ -1,7 +1,7 @@
 //! Runs jobs: looks up owners, deletes objects, and removes owner references and finalizers. Every
 //! write checks the object's uid; a deletion also checks its resourceVersion.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::meta::OwnerReference;
@@ -96,7 +96,7 @@ impl Actor {
         uid: &Uid,
         object_ref: &ObjectRef,
         dependents: Dependents,
-        deleted_owners: &[Uid],
+        deleted_owners: &BTreeSet<Uid>,
     ) -> Result<Outcome, Status> {
         let Some(live) = live(&resource_client.store, object_ref).await? else {
             return Ok(Outcome::Done);
@@ -302,11 +302,12 @@ async fn release(
     object_ref: &ObjectRef,
     owners: &[Uid],
 ) -> Result<(), Status> {
+    let owners: BTreeSet<&str> = owners.iter().map(AsRef::as_ref).collect();
     change(resource_client, uid, object_ref, |object| {
         let references = object["metadata"]["ownerReferences"].as_array();
         let kept = references.into_iter().flatten().filter(|reference| {
             let of = reference["uid"].as_str().unwrap_or_default();
-            !owners.iter().any(|owner| **owner == *of)
+            !owners.contains(of)
         });
         let kept: Vec<Value> = kept.cloned().collect();
         let kept = if kept.is_empty() { Value::Null } else { kept.into() };

@@ -4,6 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::edges::Edges;
+
 /// An object's uid.
 pub(super) type Uid = Arc<str>;
 
@@ -64,7 +66,7 @@ const CYCLE_SEARCH_MAX: usize = 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Job {
     /// Look up the owners, and act on [`super::verdict::judge`].
-    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: Vec<Uid> },
+    Check { object_ref: ObjectRef, dependents: Dependents, deleted_owners: BTreeSet<Uid> },
     /// No dependent blocks any more: remove the finalizer.
     Finish { object_ref: ObjectRef },
     /// Remove the owner reference from each dependent, then remove the finalizer.
@@ -85,7 +87,13 @@ pub(super) enum Dependents {
 pub(super) struct Graph {
     nodes: BTreeMap<Uid, Node>,
     /// Keyed by the owner's uid, even if the owner does not exist.
-    dependents: BTreeMap<Uid, BTreeSet<Uid>>,
+    dependents: Edges,
+    /// The dependents with `blockOwnerDeletion`.
+    blocking: Edges,
+    /// The dependents in foreground deletion.
+    waiting: Edges,
+    /// The key prefixes of the resources that have had objects.
+    prefixes: BTreeSet<Arc<str>>,
     /// Owners whose deletion was seen, for as long as they have dependents.
     deleted: BTreeSet<Uid>,
     tasks: BTreeSet<Task>,
@@ -97,13 +105,16 @@ impl Graph {
         let old = self.nodes.remove(uid);
         let old_owners = old.as_ref().map(|old| old.owners.as_slice()).unwrap_or_default();
         let old_phase = old.as_ref().map_or(Phase::Live, |old| old.phase);
-        if old_owners != node.owners.as_slice() {
+        let has_new_owners = old_owners != node.owners.as_slice();
+        if has_new_owners || old_phase != node.phase {
             self.unlink(uid, old_owners);
-            self.link(uid, &node.owners);
-            if !node.owners.is_empty() {
-                self.tasks.insert(Task::Check(Arc::clone(uid)));
-            }
+            self.link(uid, &node);
+            self.forget_deleted(old_owners);
         }
+        if has_new_owners && !node.owners.is_empty() {
+            self.tasks.insert(Task::Check(Arc::clone(uid)));
+        }
+        self.prefixes.insert(Arc::clone(&node.object_ref.prefix));
         let owners = old_owners.iter().chain(&node.owners);
         let owners: Vec<Uid> = owners.map(|owner| Arc::clone(&owner.uid)).collect();
         let phase = node.phase;
@@ -117,7 +128,7 @@ impl Graph {
     /// Records a deletion, which stays known even if the kind is no longer served.
     pub(super) fn delete(&mut self, uid: &Uid) {
         self.forget(uid);
-        if self.dependents.contains_key(uid) {
+        if self.dependents.has(uid) {
             self.deleted.insert(Arc::clone(uid));
         }
     }
@@ -126,17 +137,22 @@ impl Graph {
     pub(super) fn forget(&mut self, uid: &Uid) {
         let Some(node) = self.nodes.remove(uid) else { return };
         self.unlink(uid, &node.owners);
+        self.forget_deleted(&node.owners);
         self.check_dependents(uid);
         node.owners.iter().for_each(|owner| self.requeue_owner(&owner.uid));
     }
 
     /// Replaces all objects of a resource after a relist.
     pub(super) fn replace(&mut self, prefix: &str, objects: Vec<(Uid, Node)>) {
-        let there: BTreeSet<&Uid> = objects.iter().map(|(uid, _)| uid).collect();
-        let of_kind = self.nodes.iter().filter(|(_, node)| &*node.object_ref.prefix == prefix);
-        let gone = of_kind.filter(|(uid, _)| !there.contains(uid)).map(|(uid, _)| Arc::clone(uid));
-        let gone: Vec<Uid> = gone.collect();
-        gone.iter().for_each(|uid| self.forget(uid));
+        // The first list of a resource, as for each new CRD, has nothing to look for.
+        if self.prefixes.remove(prefix) {
+            let there: BTreeSet<&Uid> = objects.iter().map(|(uid, _)| uid).collect();
+            let of_kind = self.nodes.iter().filter(|(_, node)| &*node.object_ref.prefix == prefix);
+            let gone =
+                of_kind.filter(|(uid, _)| !there.contains(uid)).map(|(uid, _)| Arc::clone(uid));
+            let gone: Vec<Uid> = gone.collect();
+            gone.iter().for_each(|uid| self.forget(uid));
+        }
         objects.into_iter().for_each(|(uid, node)| self.observe(&uid, node));
     }
 
@@ -167,7 +183,16 @@ impl Graph {
         owners.iter().any(|owner| !self.nodes.contains_key(&owner.uid))
     }
 
-    fn job(&mut self, task: &Task) -> Option<Job> {
+    /// How many edges were followed so far.
+    #[cfg(test)]
+    pub(super) fn visits(&self) -> usize {
+        [&self.dependents, &self.blocking, &self.waiting]
+            .iter()
+            .map(|edges| edges.visits.get())
+            .sum()
+    }
+
+    fn job(&self, task: &Task) -> Option<Job> {
         match task {
             Task::Check(uid) => {
                 let Node { object_ref, owners, .. } = self.nodes.get(uid)?;
@@ -187,22 +212,12 @@ impl Graph {
         }
     }
 
-    /// Queues checks of an owner's blocking dependents; returns the `Finish` job if there are none.
-    fn finish(&mut self, uid: &Uid) -> Option<Job> {
-        let object_ref =
-            self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?.object_ref.clone();
-        let blocks =
-            |node: &Node| node.owners.iter().any(|owner| owner.uid == *uid && owner.blocks);
-        let blocking = self.dependents_of(uid).filter(|(_, node)| blocks(node));
-        let blocking = blocking.filter(|(dependent, _)| !self.waits_for(dependent, uid));
-        let blocking: Vec<(Uid, Phase)> =
-            blocking.map(|(uid, node)| (Arc::clone(uid), node.phase)).collect();
-        if blocking.is_empty() {
-            return Some(Job::Finish { object_ref });
-        }
-        let idle = blocking.into_iter().filter(|(_, phase)| *phase == Phase::Live);
-        self.tasks.extend(idle.map(|(uid, _)| Task::Check(uid)));
-        None
+    /// The `Finish` job of an owner, unless a dependent blocks it. Every change of a dependent asks
+    /// again, so this stops at the first that blocks.
+    fn finish(&self, uid: &Uid) -> Option<Job> {
+        let node = self.nodes.get(uid).filter(|node| node.phase == Phase::Foreground)?;
+        let is_free = self.blocking.of(uid).all(|dependent| self.waits_for(dependent, uid));
+        is_free.then(|| Job::Finish { object_ref: node.object_ref.clone() })
     }
 
     /// Whether an object in foreground deletion transitively waits for `target`. Only the collector
@@ -214,34 +229,32 @@ impl Graph {
             if uid == target {
                 return true;
             }
-            let waits =
-                |uid: &Uid| self.nodes.get(uid).is_some_and(|node| node.phase == Phase::Foreground);
-            if !waits(uid) || visited.len() > CYCLE_SEARCH_MAX {
+            let waits = self.nodes.get(uid).is_some_and(|node| node.phase == Phase::Foreground);
+            if !waits || visited.len() > CYCLE_SEARCH_MAX {
                 continue;
             }
-            let below = self.dependents_of(uid).map(|(uid, _)| uid).filter(|uid| waits(uid));
+            if self.waiting.contains(uid, target) {
+                return true;
+            }
+            let below = self.waiting.of(uid).take(CYCLE_SEARCH_MAX);
             next.extend(below.filter(|uid| visited.insert(uid)));
         }
         false
     }
 
     fn below(&self, uid: &Uid) -> Dependents {
-        let mut found = Dependents::None;
-        for (_, node) in self.dependents_of(uid) {
-            if node.phase == Phase::Foreground {
-                return Dependents::Waiting;
-            }
-            found = Dependents::Some;
+        match (self.waiting.has(uid), self.dependents.has(uid)) {
+            (true, _) => Dependents::Waiting,
+            (false, true) => Dependents::Some,
+            (false, false) => Dependents::None,
         }
-        found
     }
 
     fn dependents_of<'a>(
         &'a self,
         uid: &Uid,
     ) -> impl Iterator<Item = (&'a Uid, &'a Node)> + use<'a> {
-        let uids = self.dependents.get(uid).into_iter().flatten();
-        uids.filter_map(|uid| self.nodes.get_key_value(uid))
+        self.dependents.of(uid).filter_map(|uid| self.nodes.get_key_value(uid))
     }
 
     fn enter(&mut self, uid: &Uid, phase: Phase) {
@@ -256,8 +269,7 @@ impl Graph {
     }
 
     fn check_dependents(&mut self, uid: &Uid) {
-        let dependents = self.dependents.get(uid).into_iter().flatten();
-        self.tasks.extend(dependents.map(|uid| Task::Check(Arc::clone(uid))));
+        self.tasks.extend(self.dependents.of(uid).map(|uid| Task::Check(Arc::clone(uid))));
     }
 
     /// Requeues an owner in foreground deletion: a change of a dependent may unblock it.
@@ -267,20 +279,30 @@ impl Graph {
         }
     }
 
-    fn link(&mut self, uid: &Uid, owners: &[Owner]) {
-        for owner in owners {
-            self.dependents.entry(Arc::clone(&owner.uid)).or_default().insert(Arc::clone(uid));
+    fn link(&mut self, uid: &Uid, node: &Node) {
+        for owner in &node.owners {
+            self.dependents.insert(&owner.uid, uid);
+            if owner.blocks {
+                self.blocking.insert(&owner.uid, uid);
+            }
+            if node.phase == Phase::Foreground {
+                self.waiting.insert(&owner.uid, uid);
+            }
         }
     }
 
     fn unlink(&mut self, uid: &Uid, owners: &[Owner]) {
         for owner in owners {
-            let Some(dependents) = self.dependents.get_mut(&owner.uid) else { continue };
-            dependents.remove(uid);
-            if dependents.is_empty() {
-                self.dependents.remove(&owner.uid);
-                self.deleted.remove(&owner.uid);
+            for edges in [&mut self.dependents, &mut self.blocking, &mut self.waiting] {
+                edges.remove(&owner.uid, uid);
             }
+        }
+    }
+
+    /// Forgets the deletion of those owners that have no dependents left.
+    fn forget_deleted(&mut self, owners: &[Owner]) {
+        for owner in owners.iter().filter(|owner| !self.dependents.has(&owner.uid)) {
+            self.deleted.remove(&owner.uid);
         }
     }
 }

@@ -4,6 +4,7 @@
 //! All durable state is in finalizers and owner references, so it resumes after a restart.
 
 mod act;
+mod edges;
 mod events;
 mod graph;
 #[cfg(test)]

@@ -296,3 +296,24 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn deletion_visits_each_dependent_a_few_times() {
+    const CHILDREN: usize = 300;
+    for propagation in [Propagation::Foreground, Propagation::Background, Propagation::Orphan] {
+        let mut cluster = Cluster::default();
+        cluster.add("owner", &[]);
+        for number in 0..CHILDREN {
+            let child = format!("child-{number}");
+            cluster.add(&child, &[("owner", true)]);
+            cluster.add(&format!("grandchild-{number}"), &[(&child, true)]);
+        }
+        cluster.settle();
+        cluster.delete(&uid("owner"), propagation);
+        cluster.settle();
+        let left = if propagation == Propagation::Orphan { 2 * CHILDREN } else { 0 };
+        assert_eq!(cluster.names().len(), left);
+        let visits = cluster.graph.visits();
+        assert!(visits <= 10 * CHILDREN, "{propagation:?}: {visits}");
+    }
+}

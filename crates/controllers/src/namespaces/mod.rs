@@ -2,15 +2,18 @@
 
 mod remains;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::Value;
 use storage::cache::Freshness;
+use tokio::time::MissedTickBehavior;
 
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::informer::{Informer, InformerEvent};
 use registry::Subresource;
 use registry::objects::ObjectStore;
 use registry::options::DeleteOptions;
@@ -30,48 +33,67 @@ const RETRY: Duration = Duration::from_secs(1);
 /// Runs the controller until the server stops.
 pub(super) fn start(client: &Client) -> Result<(), String> {
     let namespaces = ResourceClient::find(client, "", "v1", "namespaces")?;
-    let mut watch = namespaces.store.cache.subscribe_with_state();
     client.spawn(async move {
+        let mut informer = Informer::new(&namespaces.client, is_namespaces);
+        let mut due: BTreeSet<String> = informer.catch_up().iter().flat_map(terminating).collect();
+        let mut waiting = BTreeSet::new();
+        let mut retries = tokio::time::interval(RETRY);
+        retries.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            let left = match pass(&namespaces).await {
-                Ok(left) => left,
-                Err(error) => {
-                    tracing::error!(%error, "namespaces could not be emptied");
-                    true
-                }
-            };
-            let again = async {
-                if left { tokio::time::sleep(RETRY).await } else { std::future::pending().await }
-            };
+            waiting.extend(pass(&namespaces, std::mem::take(&mut due)).await);
             tokio::select! {
-                event = watch.events.recv() => if event.is_none() {
-                    watch = namespaces.store.cache.subscribe_with_state();
-                },
-                () = again => {}
+                event = informer.next() => due.extend(terminating(&event)),
+                _ = retries.tick(), if !waiting.is_empty() => due.append(&mut waiting),
+            }
+            while let Some(event) = informer.next_ready() {
+                due.extend(terminating(&event));
             }
         }
     });
     Ok(())
 }
 
-/// Empties every terminating namespace; returns whether to retry.
-async fn pass(namespaces: &ResourceClient) -> Result<bool, String> {
-    let list =
-        namespaces.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
-    let mut left = false;
-    for entry in list.entries.iter().filter(|e| e.object.metadata.deletion_timestamp.is_some()) {
-        let name = &entry.object.metadata.name;
+fn is_namespaces(store: &ObjectStore) -> bool {
+    store.resource.is_typed() && store.resource.kind.kind == "Namespace"
+}
+
+/// The terminating namespaces that an event is about.
+fn terminating(event: &InformerEvent) -> Vec<String> {
+    let entries = match event {
+        InformerEvent::All(_, list) => &list.entries[..],
+        InformerEvent::Changed(_, event) => std::slice::from_ref(&event.current),
+        InformerEvent::Unserved(_) => &[],
+    };
+    let terminating =
+        entries.iter().filter(|entry| entry.object.metadata.deletion_timestamp.is_some());
+    terminating.map(|entry| entry.object.metadata.name.clone()).collect()
+}
+
+/// Empties these namespaces; returns those to retry.
+async fn pass(namespaces: &ResourceClient, names: BTreeSet<String>) -> Vec<String> {
+    let mut left = Vec::new();
+    for name in names {
         // A failure in one namespace must not block the others.
-        left |= !empty_and_finalize(namespaces, name).await.unwrap_or_else(|error| {
+        let is_done = empty_and_finalize(namespaces, &name).await.unwrap_or_else(|error| {
             tracing::error!(%error, name, "a namespace could not be emptied");
             false
         });
+        if !is_done {
+            left.push(name);
+        }
     }
-    Ok(left)
+    left
 }
 
-/// Returns whether the namespace was empty and is finalized.
+/// Returns whether the namespace is gone, or was empty and is finalized.
 async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<bool, String> {
+    let key = namespaces.store.resource.key("", name);
+    let live = namespaces.store.cache.get(&key, Freshness::Consistent).await;
+    // The name may belong to a new namespace by now.
+    let live = live.map_err(|error| error.to_string())?;
+    if live.is_none_or(|live| live.object.metadata.deletion_timestamp.is_none()) {
+        return Ok(true);
+    }
     let remains = empty(&namespaces.client, name).await?;
     if remains.is_empty() {
         finalize(namespaces, name).await?;
