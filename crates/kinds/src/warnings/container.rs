@@ -61,25 +61,69 @@ pub(super) fn of_environment(container: &Value, path: &Path, warnings: &mut Warn
     }
 }
 
+/// Some of the ports that have one number and protocol.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Among<'v> {
+    All,
+    HostPort(i64),
+    HostAddress(i64, &'v str),
+}
+
+/// The ports seen so far, indexed so that a port is compared only with those it conflicts with.
+#[derive(Default)]
+struct Ports<'v> {
+    all: Vec<(&'v Value, Path)>,
+    indexes: BTreeMap<(i64, &'v str, Among<'v>), Vec<usize>>,
+}
+
+impl<'v> Ports<'v> {
+    fn key(port: &'v Value, among: Among<'v>) -> (i64, &'v str, Among<'v>) {
+        (port.int("containerPort").unwrap_or_default(), port.text("protocol"), among)
+    }
+
+    fn add(&mut self, port: &'v Value, path: Path) {
+        let (number, ip) = (host_port(port), port.text("hostIP"));
+        for among in [Among::All, Among::HostPort(number), Among::HostAddress(number, ip)] {
+            self.indexes.entry(Self::key(port, among)).or_default().push(self.all.len());
+        }
+        self.all.push((port, path));
+    }
+
+    /// Those for which [`conflict`] has a name, in their order.
+    fn conflicting(&self, port: &'v Value) -> impl Iterator<Item = &(&'v Value, Path)> {
+        let sets = match (host_port(port), port.text("hostIP")) {
+            (0, _) => vec![Among::All],
+            (number, "") => vec![Among::HostPort(0), Among::HostPort(number)],
+            (number, ip) => vec![
+                Among::HostPort(0),
+                Among::HostAddress(number, ip),
+                Among::HostAddress(number, ""),
+            ],
+        };
+        let found = sets.into_iter().filter_map(|among| self.indexes.get(&Self::key(port, among)));
+        let found: BTreeSet<usize> = found.flatten().copied().collect();
+        found.into_iter().map(|index| &self.all[index])
+    }
+}
+
 /// Warns of ports that are in each other's way.
 pub(super) fn of_ports(containers: &[(&Value, Path)], warnings: &mut Warnings) {
-    let mut known: BTreeMap<(i64, &str), Vec<(&Value, Path)>> = BTreeMap::new();
+    let mut known = Ports::default();
     for (container, path) in containers {
         for (index, port) in container.items("ports").iter().enumerate() {
+            if warnings.is_full() {
+                return;
+            }
             let path = path.child("ports").index(index);
             if !port.text("hostIP").is_empty() && host_port(port) == 0 {
                 warnings.at(&path, format!("hostIP set without hostPort: {}", shown(port)));
             }
-            let key = (port.int("containerPort").unwrap_or_default(), port.text("protocol"));
-            let is_full = warnings.is_full();
-            let others = known.entry(key).or_default();
-            for (other, other_path) in others.iter().take_while(|_| !is_full) {
+            for (other, other_path) in known.conflicting(port) {
                 if let Some(kind) = conflict(port, other) {
-                    let why = format!("{kind} port definition with {other_path}");
-                    warnings.at(&path, why);
+                    warnings.at(&path, format!("{kind} port definition with {other_path}"));
                 }
             }
-            others.push((port, path));
+            known.add(port, path);
         }
     }
     of_port_names(containers, warnings);
@@ -138,4 +182,26 @@ fn shown(port: &Value) -> String {
         port.text("protocol"),
         port.text("hostIP")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_port_is_compared_with_exactly_those_that_it_conflicts_with() {
+        let port = |number, ip| json!({ "containerPort": 80, "hostPort": number, "hostIP": ip });
+        let with_ips = |number| ["", "10.0.0.1", "10.0.0.2"].map(|ip| port(number, ip));
+        let ports = [0, 1, 2].map(with_ips).concat();
+        let mut known = Ports::default();
+        ports.iter().for_each(|port| known.add(port, Path::nil()));
+        for port in &ports {
+            let compared: Vec<_> = known.conflicting(port).map(|(other, _)| *other).collect();
+            let conflicts: Vec<_> =
+                ports.iter().filter(|other| conflict(port, other).is_some()).collect();
+            assert_eq!(compared, conflicts, "{port}");
+        }
+    }
 }
