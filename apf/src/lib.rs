@@ -5,8 +5,9 @@
 //! lets it wait in a fair queue, or rejects it. How many seats a level has comes from its
 //! configuration ([`config`]) and from what levels lend each other ([`borrowing`]).
 //!
-//! All that is pure and told the time. Around it are two thin shells: a [`gate`] for each level, at
-//! which requests wait, and the [`controller`], which is what a server uses:
+//! All that is pure and told the time, and so are a [`level`] at work and the [`seating`] of all
+//! levels, which a simulator can drive. Around them are two thin shells: a [`gate`] for each level,
+//! at which requests wait, and the [`controller`], which is what a server uses:
 //!
 //! ```
 //! # use std::sync::Arc;
@@ -46,7 +47,7 @@
 //! | a digestion ends the period over which demand is watched | kept | [`controller::FlowController::digest`] |
 //! | seats that the exempt level uses are shared out all the same | kept, one constant | [`borrowing`] |
 //! | `target_seats` of the exempt level is another level's | its own least limit | [`borrowing`] |
-//! | a level that loses its queues keeps the cap on its requests' seats | kept | [`controller`] |
+//! | a level that loses its queues keeps the cap on its requests' seats | kept | [`seating`] |
 //! | seats waiting leak when a request is narrowed | no leak | [`queueset`] |
 //! | a request that lingers may remove an unrelated queue | it does not | [`queueset`] |
 //! | discounted bounds of a dispatch wrap | kept | [`queueset::DispatchOrder`] |
@@ -65,6 +66,7 @@ mod durations;
 pub mod estimate;
 pub mod gate;
 pub mod integrator;
+pub mod level;
 pub mod max_in_flight;
 pub mod metrics;
 pub mod moment;
@@ -74,6 +76,7 @@ pub mod queueset;
 pub mod ratios;
 pub mod retry_after;
 pub mod seat_seconds;
+pub mod seating;
 pub mod shuffle_shard;
 pub mod status_writes;
 #[cfg(test)]

@@ -15,6 +15,9 @@ static ORIGIN: LazyLock<Instant> = LazyLock::new(|| tokio::time::Instant::now().
 pub struct Moment(i64);
 
 impl Moment {
+    /// Where virtual time starts. It reads no clock.
+    pub const ZERO: Self = Self(0);
+
     /// Now, by tokio's clock, which tests can pause.
     #[must_use]
     pub fn now() -> Self {

@@ -25,6 +25,12 @@ impl QueueWaitLimit {
         Self { received: None, request_deadline: None, default_wait }
     }
 
+    /// How long a request may wait that has so much time in all.
+    #[must_use]
+    pub fn longest_wait(allotted: Duration) -> Duration {
+        (allotted / PARTS).min(MAX_WAIT)
+    }
+
     /// The moment at which a request that begins to wait `now` leaves its queue unserved. It may
     /// wait for a quarter of the time from its receipt to its deadline. A deadline that has passed
     /// already is the answer itself.
@@ -34,8 +40,9 @@ impl QueueWaitLimit {
             return passed;
         }
         let start = self.received.unwrap_or(now);
-        let part = |deadline: Instant| deadline.saturating_duration_since(start) / PARTS;
-        start + self.request_deadline.map_or(self.default_wait, part).min(MAX_WAIT)
+        let part =
+            |deadline: Instant| Self::longest_wait(deadline.saturating_duration_since(start));
+        start + self.request_deadline.map_or(self.default_wait.min(MAX_WAIT), part)
     }
 }
 

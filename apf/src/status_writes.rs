@@ -1,7 +1,7 @@
 //! Limits how often the status of a FlowSchema is written, so that servers that
 //! disagree about it do not write without end.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use crate::config::ConditionUpdate;
@@ -17,8 +17,10 @@ pub const JITTER_SECONDS: u64 = 45;
 /// Remembers which FlowSchemas had their status written in the last minute.
 #[derive(Debug, Default)]
 pub struct StatusWriteLimiter {
-    /// Newest first.
-    attempts: VecDeque<(Instant, BTreeSet<String>)>,
+    /// Oldest first.
+    writes: VecDeque<(Instant, String)>,
+    /// How many of them are of each FlowSchema.
+    counts: BTreeMap<String, usize>,
 }
 
 /// What to write now, and when to digest again for the rest.
@@ -39,22 +41,29 @@ impl StatusWriteLimiter {
         updates: Vec<ConditionUpdate>,
         jitter_seconds: u64,
     ) -> StatusWrites {
-        let recent = |(at, _): &&(Instant, BTreeSet<String>)| now.duration_since(*at) <= PERIOD;
-        let kept = self.attempts.iter().take_while(recent).count();
-        self.attempts.truncate(kept);
+        self.forget_old_writes(now);
         let mut writes = StatusWrites::default();
-        let mut names = BTreeSet::new();
         for update in updates {
-            let written = |(_, names): &&(_, BTreeSet<_>)| names.contains(&update.flow_schema_name);
-            if self.attempts.iter().filter(written).count() >= WRITES_PER_PERIOD {
+            let count = self.counts.entry(update.flow_schema_name.clone()).or_default();
+            if *count >= WRITES_PER_PERIOD {
                 writes.again_after = Some(LEAST_DELAY + Duration::from_secs(jitter_seconds));
             } else {
-                names.insert(update.flow_schema_name.clone());
+                *count += 1;
+                self.writes.push_back((now, update.flow_schema_name.clone()));
                 writes.now.push(update);
             }
         }
-        self.attempts.push_front((now, names));
         writes
+    }
+
+    fn forget_old_writes(&mut self, now: Instant) {
+        let is_old = |(at, _): &mut (Instant, String)| now.duration_since(*at) > PERIOD;
+        while let Some((_, name)) = self.writes.pop_front_if(is_old) {
+            match self.counts.get_mut(&name) {
+                Some(count) if *count > 1 => *count -= 1,
+                _ => drop(self.counts.remove(&name)),
+            }
+        }
     }
 }
 

@@ -2,10 +2,11 @@
 //! are decides first, and most rules are about somebody else.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects};
 
+use super::target_index::TargetIndex;
 use super::{SERVICE_ACCOUNT_PREFIX, SubjectMatcher, is_all, target_matches};
 use crate::digest::{RequestDigest, Target};
 
@@ -26,8 +27,16 @@ pub struct Claim {
     pub of_all_resources: bool,
 }
 
-/// Rules in matching order.
-type Rules = Vec<Rule>;
+/// So many rules about one subject are read one by one. The rest is looked up.
+const FEW_RULES: usize = 16;
+
+/// The rules about one subject, in matching order.
+#[derive(Debug, Default)]
+struct Rules {
+    list: Vec<Rule>,
+    /// Made for the first request that gets past [`FEW_RULES`].
+    index: OnceLock<Box<TargetIndex>>,
+}
 
 /// Where a rule is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -88,15 +97,35 @@ impl Classifier {
         let mut first = None;
         let mut of_all_resources = matches!(digest.target, Target::Resource(_));
         for rules in self.subjects.rules(digest.user_name, digest.groups) {
-            let mut earlier =
-                rules.iter().take_while(|rule| first.is_none_or(|first| rule.schema < first));
-            let found = earlier.find(|rule| {
+            let is_earlier = |rule: &&Rule| first.is_none_or(|first| rule.schema < first);
+            let mut found = rules.list.iter().take(FEW_RULES).take_while(is_earlier).find(|rule| {
                 of_all_resources &= rule.of_resources.is_some();
                 self.matches(rule, &digest.target)
             });
+            if found.is_none() && rules.list.get(FEW_RULES).filter(is_earlier).is_some() {
+                of_all_resources = false;
+                found = self.look_up(rules, &digest.target).filter(is_earlier);
+            }
             first = found.map(|rule| rule.schema).or(first);
         }
         first.map(|position| Claim { position, of_all_resources })
+    }
+
+    /// The FlowSchemas in matching order.
+    #[must_use]
+    pub fn schemas(&self) -> &[Arc<FlowSchema>] {
+        &self.schemas
+    }
+
+    /// The first of many rules that matches.
+    fn look_up<'r>(&self, rules: &'r Rules, target: &Target<'_>) -> Option<&'r Rule> {
+        let index = rules.index.get_or_init(|| {
+            let read = |rule: &Rule| &self.schemas[rule.schema].spec.rules[rule.number];
+            Box::new(TargetIndex::new(&rules.list.iter().map(read).collect::<Vec<_>>()))
+        });
+        let matches = |number: &&usize| self.matches(&rules.list[**number], target);
+        let lists = index.candidates(target).into_iter();
+        rules.list.get(*lists.filter_map(|list| list.iter().find(matches)).min()?)
     }
 
     fn matches(&self, rule: &Rule, target: &Target<'_>) -> bool {
@@ -126,8 +155,8 @@ impl Subjects {
             SubjectMatcher::UserNamePrefix(prefix) => self.user_name_prefixes.entry(prefix),
             SubjectMatcher::Group(name) => self.groups.entry(name),
         };
-        if rules.last() != Some(&rule) {
-            rules.push(rule);
+        if rules.list.last() != Some(&rule) {
+            rules.list.push(rule);
         }
     }
 
@@ -199,7 +228,52 @@ mod tests {
         })
     }
 
+    fn some_of(values: &'static [&'static str]) -> impl Strategy<Value = Vec<&'static str>> {
+        prop_oneof![1 => Just(vec!["*"]), 6 => prop::sample::subsequence(values, 0..3)]
+    }
+
+    fn rule_about_everybody() -> impl Strategy<Value = Arc<FlowSchema>> {
+        let lists = (
+            some_of(&["get", "list", "create"]),
+            some_of(&["", "apps", "batch"]),
+            some_of(&["pods", "pods/status", "jobs"]),
+            some_of(&["a", "b", "c"]),
+            some_of(&["/a", "/a/", "/a/*", "/a/b", "/a/b/*", "/ab", "/b", "/c", "/d", "/e"]),
+        );
+        (lists, any::<bool>()).prop_map(|((verbs, groups, resources, namespaces, paths), scope)| {
+            let rule = json!({
+                "subjects": [subject(0, 0)],
+                "resourceRules": [{
+                    "verbs": verbs, "apiGroups": groups, "resources": resources,
+                    "namespaces": namespaces, "clusterScope": scope,
+                }],
+                "nonResourceRules": [{ "verbs": verbs, "nonResourceURLs": paths }],
+            });
+            Arc::new(serde_json::from_value(json!({ "spec": { "rules": [rule] } })).unwrap())
+        })
+    }
+
     proptest! {
+        #[test]
+        fn many_rules_about_one_subject_are_looked_up_as_they_would_be_read(
+            schemas in prop::collection::vec(rule_about_everybody(), 0..40),
+            verb in prop::sample::select(&["get", "list"][..]),
+            subresource in prop::sample::select(&["", "status"][..]),
+            namespace in prop::sample::select(&["", "a", "z"][..]),
+            path in prop::sample::select(&["/", "/a", "/a/", "/a/b", "/a/b/c", "/ab", "/z"][..]),
+        ) {
+            let schemas = [vec![schema(&[(vec![(0, 0)], false)]); FEW_RULES], schemas].concat();
+            let classifier = Classifier::new(schemas.clone());
+            let resource = crate::digest::ResourceTarget {
+                verb, api_group: "", resource: "pods", subresource, namespace, name: "",
+            };
+            for target in [Target::Resource(resource), Target::NonResource { verb, path }] {
+                let digest = RequestDigest { user_name: "a", groups: &[], target };
+                let found = classifier.classify(&digest).map(|claim| claim.position);
+                prop_assert_eq!(found, looked_through(&schemas, &digest));
+            }
+        }
+
         #[test]
         fn the_first_schema_that_claims_a_request_is_found(
             schemas in prop::collection::vec(

@@ -1,6 +1,8 @@
 //! Which requests a FlowSchema claims, and how it tells them apart into flows.
 
 mod classifier;
+mod router;
+mod target_index;
 
 use api::flowcontrol::v1::{
     FlowDistinguisherMethod, NonResourcePolicyRule, PolicyRulesWithSubjects, ResourcePolicyRule,
@@ -10,9 +12,10 @@ use api::flowcontrol::v1::{
 use crate::digest::{RequestDigest, ResourceTarget, Target};
 
 pub use classifier::{Claim, Classifier};
+pub use router::{Route, Router};
 
 /// Stands for everything in the lists of rules and in subjects' names.
-const ALL: &str = "*";
+pub const ALL: &str = "*";
 const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
 /// How a FlowSchema tells requests apart into flows.
@@ -49,7 +52,8 @@ impl DistinguisherMethod {
 }
 
 /// Whether a rule is about what a request asks for, whoever sends it.
-fn target_matches(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> bool {
+#[must_use]
+pub fn target_matches(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> bool {
     match target {
         Target::Resource(target) => {
             rule.resource_rules.iter().any(|rule| resource_rule_matches(rule, target))
@@ -61,7 +65,7 @@ fn target_matches(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> bool {
 }
 
 /// Whose requests a subject stands for. Service accounts are known by the user's name alone.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SubjectMatcher {
     /// Nobody's: the kind does not exist or its member is missing.
     Nobody,
@@ -102,8 +106,8 @@ impl SubjectMatcher {
 
     /// Whether the subject stands for a user of this name and these groups. [`Classifier`] looks
     /// subjects up instead of asking each.
-    #[cfg(test)]
-    fn matches(&self, user_name: &str, groups: &[String]) -> bool {
+    #[must_use]
+    pub fn matches(&self, user_name: &str, groups: &[String]) -> bool {
         match self {
             Self::Nobody => false,
             Self::Everybody => true,
@@ -118,15 +122,49 @@ impl SubjectMatcher {
 /// rule's namespaces, any other needs a rule of cluster scope.
 #[must_use]
 pub fn resource_rule_matches(rule: &ResourcePolicyRule, target: &ResourceTarget<'_>) -> bool {
-    let in_scope = if target.namespace.is_empty() {
-        rule.cluster_scope
-    } else {
-        list_matches(&rule.namespaces, target.namespace)
-    };
-    in_scope
-        && list_matches(&rule.verbs, target.verb)
-        && list_matches(&rule.api_groups, target.api_group)
-        && (is_all(&rule.resources) || rule.resources.iter().any(|r| names_resource(r, target)))
+    ResourceField::ALL.iter().all(|field| field.matches(rule, target))
+}
+
+/// A part of a resource rule. The rule matches if all four do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ResourceField {
+    /// `namespaces` and `clusterScope`.
+    Scope,
+    /// `verbs`
+    Verbs,
+    /// `apiGroups`
+    ApiGroups,
+    /// `resources`
+    Resources,
+}
+
+impl ResourceField {
+    /// All four.
+    pub const ALL: [Self; 4] = [Self::Scope, Self::Verbs, Self::ApiGroups, Self::Resources];
+
+    /// The list of a rule that it stands for.
+    #[must_use]
+    pub fn values(self, rule: &ResourcePolicyRule) -> &[String] {
+        match self {
+            Self::Scope => &rule.namespaces,
+            Self::Verbs => &rule.verbs,
+            Self::ApiGroups => &rule.api_groups,
+            Self::Resources => &rule.resources,
+        }
+    }
+
+    /// Whether this part of a rule matches a request.
+    #[must_use]
+    pub fn matches(self, rule: &ResourcePolicyRule, target: &ResourceTarget<'_>) -> bool {
+        let values = self.values(rule);
+        match self {
+            Self::Scope if target.namespace.is_empty() => rule.cluster_scope,
+            Self::Scope => list_matches(values, target.namespace),
+            Self::Verbs => list_matches(values, target.verb),
+            Self::ApiGroups => list_matches(values, target.api_group),
+            Self::Resources => is_all(values) || values.iter().any(|r| names_resource(r, target)),
+        }
+    }
 }
 
 /// Whether a rule matches a request for a path outside the resources.
@@ -148,11 +186,15 @@ pub fn path_matches(pattern: &str, path: &str) -> bool {
         .is_some_and(|rest| directory.ends_with('/') || rest.starts_with('/'))
 }
 
-fn is_all(list: &[String]) -> bool {
+/// Whether a list of a rule stands for everything: `*` does so only on its own.
+#[must_use]
+pub fn is_all(list: &[String]) -> bool {
     matches!(list, [only] if only == ALL)
 }
 
-fn list_matches(list: &[String], value: &str) -> bool {
+/// Whether a list of a rule admits a value.
+#[must_use]
+pub fn list_matches(list: &[String], value: &str) -> bool {
     is_all(list) || list.iter().any(|item| item == value)
 }
 

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::snapshot::SchemaInUse;
 use super::{Classification, FlowController, Precedent};
+use crate::classify::Route;
 use crate::digest::{RequestDigest, RequestKind};
 use crate::estimate::{Estimator, WorkEstimate};
 use crate::gate::{Entered, RequestDetails, Retired, Seats, Visitor};
@@ -118,7 +119,7 @@ impl FlowController {
         request: &Request<'_>,
     ) -> Result<AtLevel, Retired> {
         let verb = request.digest.verb();
-        let Precedent { distinguished, flow_hash, .. } = classification.precedent();
+        let Route { distinguished, flow_hash, .. } = classification.precedent().route;
         let work = self.estimate(schema, request);
         let visitor = Visitor {
             flow: Arc::clone(&schema.flow),

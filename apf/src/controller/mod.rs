@@ -20,13 +20,14 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use self::snapshot::InUse;
-use crate::config::{LevelInUse, Limits};
+use crate::config::LevelInUse;
 use crate::digest::{RequestDigest, ResourceTarget};
 use crate::estimate::{EstimatorConfig, NoObjectStatistics, ObjectStatisticsSource};
 use crate::gate::Gate;
 use crate::moment::Moment;
 use crate::observe::{Observer, Unobserved};
 use crate::ratios::{InFlight, LevelRatios, LevelRatiosSnapshot};
+use crate::seating::Seating;
 use crate::watch_tracker::{WatchRegistration, WatchTracker};
 
 pub use self::admission::{Admitted, Rejected, Request};
@@ -61,9 +62,9 @@ pub struct FlowController {
 }
 
 /// What digestion and adjustment work on.
-#[derive(Default)]
 struct Levels {
     in_use: BTreeMap<String, LevelInUse>,
+    seating: Seating,
     states: BTreeMap<String, LevelState>,
     /// Of the levels that are gone: their series go on when a level of the same name comes.
     ratios: BTreeMap<String, LevelRatios>,
@@ -72,11 +73,6 @@ struct Levels {
 struct LevelState {
     gate: Arc<Gate>,
     observer: Arc<dyn crate::observe::LevelObserver>,
-    limits: Limits,
-    current: u64,
-    /// The last one that a level with queues had: a level that loses its queues keeps it, as in
-    /// kube-apiserver **\[quirk\]**.
-    max_seats: Option<u64>,
 }
 
 impl Default for Options {
@@ -95,10 +91,16 @@ impl FlowController {
     #[must_use]
     pub fn new(options: Options, clock: &dyn Clock) -> Self {
         let start = Moment::now();
+        let levels = Levels {
+            in_use: BTreeMap::new(),
+            seating: Seating::new(options.server_concurrency_limit.into()),
+            states: BTreeMap::new(),
+            ratios: BTreeMap::new(),
+        };
         let controller = Self {
             options,
             in_use: ArcSwap::default(),
-            levels: Mutex::default(),
+            levels: Mutex::new(levels),
             watches: Arc::default(),
             in_flight: Arc::new(InFlight::new(start)),
             idle: Arc::default(),

@@ -7,14 +7,15 @@ use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 
 use super::snapshot::{InUse, SchemaInUse};
 use super::{FlowController, LevelState, Levels};
-use crate::borrowing::{Borrower, adjust};
-use crate::classify::DistinguisherMethod;
-use crate::config::{self, ConditionUpdate, LevelInUse, LevelKind, LevelSpec, Limits, share_sum};
+use crate::borrowing::AdjustedLevel;
+use crate::classify::Router;
+use crate::config::{self, ConditionUpdate, Limits};
 use crate::digest::RequestKind;
 use crate::gate::{Flow, Gate, NameAndUid, Surroundings};
 use crate::moment::Moment;
-use crate::queueset::{Configuration, Intake, Totals};
+use crate::queueset::Totals;
 use crate::ratios::{LevelRatios, Phase};
+use crate::seating::Allotment;
 
 /// The part of the server's seats that ratios of a level without seats are relative to.
 const DENOMINATOR_WITHOUT_SEATS: f64 = 10.0;
@@ -38,7 +39,7 @@ impl FlowController {
         priority_levels: Vec<Arc<PriorityLevelConfiguration>>,
     ) -> Vec<ConditionUpdate> {
         let mut levels = self.levels.lock();
-        let Levels { in_use, states, ratios } = &mut *levels;
+        let Levels { in_use, states, ratios, .. } = &mut *levels;
         let is_idle = |name: &str| states.get(name).is_none_or(|s| s.gate.retire_if_idle());
         let digested = config::digest(flow_schemas, priority_levels, in_use, is_idle);
         for (name, state) in digested.removed.iter().filter_map(|name| states.remove_entry(name)) {
@@ -64,66 +65,40 @@ impl FlowController {
 
     /// Sets the limits of every level before borrowing, and makes the gates of new ones.
     fn limit(&self, levels: &mut Levels) {
-        let server_limit = u64::from(self.options.server_concurrency_limit);
-        let share_sum = share_sum(levels.in_use.values().map(|level| &level.spec));
-        let Levels { in_use, states, ratios } = levels;
-        for (name, level) in &*in_use {
-            let limits = Limits::of(&level.spec, server_limit, share_sum);
+        let Levels { in_use, seating, states, ratios } = levels;
+        seating.configure(in_use);
+        for ((name, level), allotment) in in_use.iter().zip(seating.levels().values()) {
             let state = states.entry(name.clone()).or_insert_with(|| {
                 let ratios = ratios.remove(name).unwrap_or_else(|| LevelRatios::new(Moment::now()));
-                self.new_level(name, &level.spec, limits, ratios)
+                self.new_level(name, allotment, ratios)
             });
-            state.limits = limits;
-            state.max_seats = limits.max_seats(&level.spec).or(state.max_seats);
-            state.observer.limited(&limits);
+            state.observer.limited(&allotment.limits);
             state.gate.set_wanted(!level.quiescing);
         }
     }
 
-    fn new_level(
-        &self,
-        name: &str,
-        spec: &LevelSpec,
-        limits: Limits,
-        ratios: LevelRatios,
-    ) -> LevelState {
+    fn new_level(&self, name: &str, allotment: &Allotment, ratios: LevelRatios) -> LevelState {
         let observer = self.options.observer.level(name);
-        // Replaced by the adjustment that follows every digestion.
-        let current = limits.nominal - (limits.nominal - limits.min) / 2;
         let surroundings = Surroundings {
             observer: Arc::clone(&observer),
             in_flight: Arc::clone(&self.in_flight),
             idle: Arc::clone(&self.idle),
         };
-        let gate = Arc::new(Gate::new(configuration(spec, current), ratios, surroundings));
-        LevelState { gate, observer, limits, current, max_seats: None }
+        let gate = Arc::new(Gate::new(allotment.configuration(), ratios, surroundings));
+        LevelState { gate, observer }
     }
 
     fn adjust_levels(&self, levels: &mut Levels) {
-        let Levels { in_use, states, .. } = levels;
-        let nominal_sum = states.values().map(|state| state.limits.nominal).sum();
-        let mut known: Vec<(&LevelInUse, &mut LevelState)> = states
-            .iter_mut()
-            .filter_map(|(name, state)| Some((in_use.get(name)?, state)))
-            .collect();
-        let borrowers: Vec<Borrower> = known
-            .iter()
-            .map(|(level, state)| Borrower {
-                exempt: level.spec.is_exempt(),
-                limits: state.limits,
-                demand: state.gate.end_period(),
-                current: state.current,
-            })
-            .collect();
-        let adjustment = adjust(nominal_sum, &borrowers);
-        let adjusted = known.iter_mut().zip(adjustment.levels).zip(borrowers);
-        for (((level, state), adjusted), borrower) in adjusted {
-            state.current = adjusted.current;
-            state.observer.adjusted(&adjusted, &borrower.demand);
-            let denominator = self.ratio_denominator(adjusted.current);
-            state.gate.reconfigure(configuration(&level.spec, adjusted.current), denominator);
+        let Levels { seating, states, .. } = levels;
+        let demand = |name: &str| states.get(name).map(|state| state.gate.end_period());
+        let seat_fair_frac = seating.adjust(|name| demand(name).unwrap_or_default());
+        for (name, allotment) in seating.levels() {
+            let Some(state) = states.get(name) else { continue };
+            let Allotment { target, current, .. } = *allotment;
+            state.observer.adjusted(&AdjustedLevel { target, current }, &allotment.demand);
+            state.gate.reconfigure(allotment.configuration(), self.ratio_denominator(current));
         }
-        self.options.observer.seat_fair_frac(adjustment.seat_fair_frac);
+        self.options.observer.seat_fair_frac(seat_fair_frac);
     }
 
     fn ratio_denominator(&self, current: u64) -> u64 {
@@ -142,7 +117,7 @@ impl FlowController {
                 u64::from(queuing.dealer.deck_size()) * u64::from(queuing.queue_length_limit)
             })
             .sum();
-        let executing = levels.states.values().map(|state| state.limits.nominal).sum();
+        let executing = levels.seating.nominal_sum();
         for kind in RequestKind::ALL {
             self.in_flight.set_denominator(now, Phase::Waiting, kind, waiting);
             self.in_flight.set_denominator(now, Phase::Executing, kind, executing);
@@ -162,16 +137,11 @@ impl FlowController {
                 Some(flow) => Arc::clone(flow),
                 None => Arc::new(self.new_flow(&object, NameAndUid::new(level_name, uid))),
             };
-            Some(SchemaInUse {
-                method: DistinguisherMethod::from_api(object.spec.distinguisher_method.as_ref()),
-                flow,
-                gate: Arc::clone(&state.gate),
-                has_queues: level.spec.queuing().is_some_and(|q| q.dealer.deck_size() > 1),
-                level_max_seats: state.max_seats,
-                object,
-            })
+            let level_max_seats = levels.seating.levels().get(level_name)?.max_seats;
+            Some((object, SchemaInUse { flow, gate: Arc::clone(&state.gate), level_max_seats }))
         });
-        before.followed_by(schemas.collect())
+        let (objects, schemas) = schemas.unzip();
+        before.followed_by(Router::new(objects, &levels.in_use), schemas)
     }
 
     fn new_flow(&self, object: &FlowSchema, priority_level: NameAndUid) -> Flow {
@@ -183,23 +153,9 @@ impl FlowController {
     #[must_use]
     pub fn limits(&self) -> BTreeMap<String, LevelLimits> {
         let levels = self.levels.lock();
-        let states = levels.states.iter();
-        let limits = states.map(|(name, state)| {
-            let limits = LevelLimits { before_borrowing: state.limits, current: state.current };
-            (name.clone(), limits)
+        let limits = levels.seating.levels().iter().map(|(name, level)| {
+            (name.clone(), LevelLimits { before_borrowing: level.limits, current: level.current })
         });
         limits.collect()
     }
-}
-
-fn configuration(spec: &LevelSpec, concurrency_limit: u64) -> Configuration {
-    let intake = match (spec.kind, spec.queuing()) {
-        (LevelKind::Exempt, _) => Intake::Exempt,
-        (LevelKind::Limited { .. }, None) => Intake::Reject,
-        (LevelKind::Limited { .. }, Some(queuing)) => Intake::Queue {
-            dealer: queuing.dealer,
-            queue_length_limit: u64::from(queuing.queue_length_limit),
-        },
-    };
-    Configuration { intake, concurrency_limit }
 }

@@ -7,31 +7,24 @@ use std::sync::Arc;
 
 use api::flowcontrol::v1::FlowSchema;
 
-use crate::classify::{Classifier, DistinguisherMethod};
-use crate::config::CATCH_ALL;
+use crate::classify::{Route, Router};
 use crate::digest::{RequestDigest, Target};
 use crate::gate::{Flow, Gate};
-use crate::shuffle_shard::flow_hash;
 
 /// The FlowSchemas in use, in matching order.
 #[derive(Default)]
 pub(super) struct InUse {
+    router: Router,
+    /// In the order of the router's.
     schemas: Vec<SchemaInUse>,
-    classifier: Classifier,
-    /// The position of the catch-all one.
-    catch_all: usize,
     /// How many digestions there were.
     generation: u64,
 }
 
 /// A FlowSchema in use and where its requests go.
 pub(super) struct SchemaInUse {
-    pub(super) object: Arc<FlowSchema>,
-    pub(super) method: DistinguisherMethod,
     pub(super) flow: Arc<Flow>,
     pub(super) gate: Arc<Gate>,
-    /// Whether the level has more than one queue, so that flows matter.
-    pub(super) has_queues: bool,
     pub(super) level_max_seats: Option<u64>,
 }
 
@@ -47,30 +40,21 @@ pub struct Classification {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Precedent {
     generation: u64,
-    /// Of the FlowSchema.
-    position: usize,
-    /// What of the request tells its flow from others.
-    pub(super) distinguished: DistinguisherMethod,
-    pub(super) flow_hash: u64,
-    holds_for_all_resources: bool,
+    pub(super) route: Route,
 }
 
 impl Precedent {
     /// Whether both requests went to one FlowSchema and level, be it in different flows.
     #[must_use]
     pub const fn is_classified_as(&self, other: &Self) -> bool {
-        self.generation == other.generation && self.position == other.position
+        self.generation == other.generation && self.route.position == other.route.position
     }
 }
 
 impl InUse {
     /// What comes after this.
-    pub(super) fn followed_by(&self, schemas: Vec<SchemaInUse>) -> Self {
-        let objects = schemas.iter().map(|schema| Arc::clone(&schema.object)).collect();
-        let catch_all = schemas.iter().position(|schema| schema.name() == CATCH_ALL);
-        let catch_all = catch_all.unwrap_or(schemas.len());
-        let generation = self.generation + 1;
-        Self { schemas, classifier: Classifier::new(objects), catch_all, generation }
+    pub(super) fn followed_by(&self, router: Router, schemas: Vec<SchemaInUse>) -> Self {
+        Self { router, schemas, generation: self.generation + 1 }
     }
 
     /// The FlowSchema that claims a request, and its flow. `earlier` is of the same user.
@@ -80,46 +64,24 @@ impl InUse {
         earlier: Option<Precedent>,
     ) -> Option<(&SchemaInUse, Classification)> {
         let holds = |earlier: &Precedent| {
-            earlier.holds_for_all_resources
+            earlier.route.holds_for_all_resources
                 && earlier.generation == self.generation
                 && matches!(digest.target, Target::Resource(_))
         };
         let precedent = earlier.filter(holds).or_else(|| self.decide(digest))?;
-        let schema = self.schemas.get(precedent.position)?;
+        let schema = self.schemas.get(precedent.route.position)?;
         Some((schema, Classification { flow: Arc::clone(&schema.flow), precedent }))
     }
 
-    /// What no FlowSchema claims is for the catch-all one.
     fn decide(&self, digest: &RequestDigest<'_>) -> Option<Precedent> {
-        let claim = self.classifier.classify(digest);
-        let position = claim.map_or(self.catch_all, |claim| claim.position);
-        let (distinguished, flow_hash) = self.schemas.get(position)?.flow_of(digest);
-        let holds_for_all_resources = distinguished != DistinguisherMethod::ByNamespace
-            && claim.is_some_and(|claim| claim.of_all_resources);
-        let generation = self.generation;
-        Some(Precedent { generation, position, distinguished, flow_hash, holds_for_all_resources })
+        Some(Precedent { generation: self.generation, route: self.router.route(digest)? })
     }
 
     /// What is in use, by the FlowSchemas' places in memory: an object that did not change stays
     /// where it is.
     pub(super) fn flows(&self) -> BTreeMap<*const FlowSchema, &Arc<Flow>> {
-        let schemas = self.schemas.iter();
-        schemas.map(|schema| (Arc::as_ptr(&schema.object), &schema.flow)).collect()
-    }
-}
-
-impl SchemaInUse {
-    fn name(&self) -> &str {
-        &self.flow.flow_schema.name
-    }
-
-    /// What of the request tells its flow from others, and the flow's hash. On levels without
-    /// several queues flows do not matter.
-    fn flow_of(&self, digest: &RequestDigest<'_>) -> (DistinguisherMethod, u64) {
-        if !self.has_queues {
-            return (DistinguisherMethod::None, 0);
-        }
-        (self.method, flow_hash(self.name(), self.method.distinguisher(digest)))
+        let schemas = self.router.schemas().iter().zip(&self.schemas);
+        schemas.map(|(object, schema)| (Arc::as_ptr(object), &schema.flow)).collect()
     }
 }
 

@@ -44,7 +44,8 @@ fn requests_are_classified_as_recorded() {
         let classification = controller.classify(&digest).unwrap();
         assert_eq!(classification.flow_schema_name(), case["flowSchema"], "{case}");
         assert_eq!(classification.priority_level_name(), case["priorityLevel"], "{case}");
-        let Precedent { distinguished, flow_hash: hash, .. } = classification.precedent();
+        let crate::classify::Route { distinguished, flow_hash: hash, .. } =
+            classification.precedent().route;
         assert_eq!(distinguished.distinguisher(&digest), case["flowDistinguisher"], "{case}");
         let queued = !matches!(classification.priority_level_name(), "exempt" | "catch-all");
         assert_eq!(hash != 0, queued, "{case}");

@@ -1,4 +1,4 @@
-//! The gate of a priority level: the shell around its queue set.
+//! The gate of a priority level: the shell around its [`Level`].
 //!
 //! One lock for each level, held for microseconds and never across an await. Requests wait without
 //! a thread, on a channel that their dispatch answers; a ticket leaves the queue and [`Seats`]
@@ -17,6 +17,7 @@ use tokio::sync::{Notify, oneshot};
 use crate::classify::DistinguisherMethod;
 use crate::estimate::WorkEstimate;
 use crate::integrator::SeatDemandStatistics;
+use crate::level::Level;
 use crate::moment::Moment;
 use crate::observe::LevelObserver;
 use crate::queueset::{
@@ -24,7 +25,6 @@ use crate::queueset::{
     Snapshot,
 };
 use crate::ratios::{InFlight, LevelRatios, Phase};
-use crate::retry_after::RetryAfter;
 
 pub(crate) use self::flow::{Flow, NameAndUid, Visitor};
 pub use self::flow::{RequestDescription, RequestDetails};
@@ -35,7 +35,6 @@ pub(crate) use self::pass::{Pass, Ticket};
 #[repr(C)] // The lock next to the reference count: every request writes both.
 pub(crate) struct Gate {
     state: Mutex<State>,
-    started: Moment,
     surroundings: Surroundings,
 }
 
@@ -47,12 +46,9 @@ pub(crate) struct Surroundings {
     pub(crate) idle: Arc<Notify>,
 }
 
-#[repr(C)] // What every request writes comes first, as in the queue set.
+#[repr(C)] // What every request writes comes first.
 struct State {
-    ratios: LevelRatios,
-    queue_set: QueueSet<Guest>,
-    statistics: SeatDemandStatistics,
-    retry_after: RetryAfter,
+    level: Level<Guest>,
     standing: Standing,
 }
 
@@ -92,15 +88,8 @@ impl Gate {
         ratios: LevelRatios,
         surroundings: Surroundings,
     ) -> Self {
-        let started = Moment::now();
-        let state = Mutex::new(State {
-            queue_set: QueueSet::new(started, configuration),
-            statistics: SeatDemandStatistics::default(),
-            retry_after: RetryAfter::default(),
-            standing: Standing::Wanted,
-            ratios,
-        });
-        Self { started, state, surroundings }
+        let level = Level::with_ratios(Moment::now(), configuration, ratios);
+        Self { state: Mutex::new(State { level, standing: Standing::Wanted }), surroundings }
     }
 
     /// Takes a request in, or not.
@@ -116,14 +105,14 @@ impl Gate {
             return Err(Retired);
         }
         let data = Guest { visitor, arrived: now, dispatched: None };
-        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
-        let entered = match queue_set.arrive(now, Arrival { work, hash, data }, effects) {
+        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let entered = match level.arrive(now, Arrival { work, hash, data }, effects) {
             Arrived::Executing(id) => {
                 Entered::Executing(Seats::new(Pass { gate: Arc::clone(self), id }))
             }
             Arrived::Queued(id) => {
                 let (sender, receiver) = oneshot::channel();
-                if let Some(guest) = queue_set.data_mut(id) {
+                if let Some(guest) = level.data_mut(id) {
                     guest.dispatched = Some(sender);
                 }
                 Entered::Waiting(Ticket::new(Pass { gate: Arc::clone(self), id }, receiver))
@@ -132,7 +121,7 @@ impl Gate {
                 let observer = guest.visitor.flow.observer();
                 observer.rejected(reason);
                 observer.waited(std::time::Duration::ZERO, false);
-                Entered::Rejected(reason, self.drop_request(&mut state, now))
+                Entered::Rejected(reason, level.note_rejection(now))
             }
         };
         self.settle(state, now, effects);
@@ -144,11 +133,11 @@ impl Gate {
     fn cancel(&self, id: RequestId) -> Option<u64> {
         let now = Moment::now();
         let mut state = self.state.lock();
-        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
-        let seats_before = queue_set.totals().seats_waiting;
-        let cancelled = queue_set.cancel(now, id, effects);
+        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let seats_before = level.totals().seats_waiting;
+        let cancelled = level.cancel(now, id, effects);
         if let Some(guest) = &cancelled {
-            let seats = seats_before - queue_set.totals().seats_waiting;
+            let seats = seats_before - level.totals().seats_waiting;
             let observer = guest.visitor.flow.observer();
             observer.rejected(RejectReason::TimeOut);
             observer.dequeued(seats);
@@ -156,7 +145,7 @@ impl Gate {
             observer.waited(now.since(guest.arrived), true);
             self.surroundings.in_flight.leave(now, Phase::Waiting, guest.visitor.kind);
         }
-        let retry_after_seconds = cancelled.map(|_| self.drop_request(&mut state, now));
+        let retry_after_seconds = cancelled.map(|_| level.note_rejection(now));
         self.settle(state, now, effects);
         retry_after_seconds
     }
@@ -164,13 +153,13 @@ impl Gate {
     /// Ends the main phase of a request.
     fn finish(self: &Arc<Self>, now: Moment, id: RequestId) {
         let mut state = self.state.lock();
-        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
-        if let Some((guest, started)) = queue_set.executing(id) {
+        let (level, effects) = (&mut state.level, &mut Effects::new());
+        if let Some((guest, started)) = level.queue_set.executing(id) {
             let Visitor { flow, kind, execution, .. } = &guest.visitor;
             flow.observer().executed(*execution, now.since(started));
             self.surroundings.in_flight.leave(now, Phase::Executing, *kind);
         }
-        let finished = queue_set.finish(now, id, effects);
+        let finished = level.finish(now, id, effects);
         self.settle(state, now, effects);
         if let Finished::Lingering { until } = finished {
             self.free_seats_at(until);
@@ -194,18 +183,17 @@ impl Gate {
 
     fn free_lingering_seats(&self, now: Moment) {
         let mut state = self.state.lock();
-        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
-        queue_set.advance(now, effects);
+        let (level, effects) = (&mut state.level, &mut Effects::new());
+        level.advance(now, effects);
         self.settle(state, now, effects);
     }
 
     /// Tells everyone what happened. Every operation ends here.
     fn settle(&self, mut state: MutexGuard<'_, State>, now: Moment, effects: &Effects<Guest>) {
-        let State { queue_set, ratios, standing, .. } = &mut *state;
+        let State { level: Level { queue_set, .. }, standing } = &mut *state;
         for effect in effects {
             self.tell(effect, queue_set, now);
         }
-        ratios.set(now, queue_set.totals());
         let unwanted_and_idle = *standing == Standing::Quiescing && queue_set.is_idle();
         drop(state);
         if unwanted_and_idle {
@@ -271,31 +259,20 @@ impl Gate {
         observer.dispatched(seats);
     }
 
-    /// Notes that a request of this level is answered with 429 and says after how many seconds its
-    /// client should try again.
-    fn drop_request(&self, state: &mut State, now: Moment) -> u64 {
-        let second = now.since(self.started).as_secs();
-        state.retry_after.record_drop(second.cast_signed());
-        state.retry_after.seconds().unsigned_abs()
-    }
-
     /// Ends the period over which the demand for seats is watched.
     pub(crate) fn end_period(&self) -> SeatDemandStatistics {
         let now = Moment::now();
-        let mut state = self.state.lock();
-        let period = state.ratios.end_period(now);
-        state.statistics.update(&period);
-        state.statistics
+        self.state.lock().level.end_period(now)
     }
 
     /// Takes another configuration. Ratios are relative to `denominator` seats.
     pub(crate) fn reconfigure(&self, configuration: Configuration, denominator: u64) {
         let now = Moment::now();
         let mut state = self.state.lock();
-        let (queue_set, effects) = (&mut state.queue_set, &mut Effects::new());
-        queue_set.reconfigure(now, configuration, effects);
-        let waiting = queue_set.waiting_capacity();
-        state.ratios.set_denominators(now, waiting, denominator);
+        let (level, effects) = (&mut state.level, &mut Effects::new());
+        level.reconfigure(now, configuration, effects);
+        let waiting = level.queue_set.waiting_capacity();
+        level.ratios.set_denominators(now, waiting, denominator);
         self.settle(state, now, effects);
     }
 
@@ -310,7 +287,7 @@ impl Gate {
     /// Puts the level out of use for good if it is idle, and says whether it was.
     pub(crate) fn retire_if_idle(&self) -> bool {
         let mut state = self.state.lock();
-        let idle = state.queue_set.is_idle();
+        let idle = state.level.queue_set.is_idle();
         if idle {
             state.standing = Standing::Retired;
             self.tell_progress_of(&state);
@@ -324,23 +301,23 @@ impl Gate {
     }
 
     fn tell_progress_of(&self, state: &State) {
-        self.surroundings.observer.progressed(state.queue_set.progress());
-        if let Some(order) = state.queue_set.order() {
+        self.surroundings.observer.progressed(state.level.queue_set.progress());
+        if let Some(order) = state.level.queue_set.order() {
             self.surroundings.observer.ordered(order);
         }
     }
 
     /// What the level's ratios have been.
     pub(crate) fn ratios(&self) -> LevelRatios {
-        self.state.lock().ratios.clone()
+        self.state.lock().level.ratios.clone()
     }
 
     /// The level as it is.
     pub(crate) fn view(&self) -> GateView {
         let state = self.state.lock();
         GateView {
-            snapshot: state.queue_set.snapshot(),
-            idle: state.queue_set.is_idle(),
+            snapshot: state.level.queue_set.snapshot(),
+            idle: state.level.queue_set.is_idle(),
             quiescing: state.standing == Standing::Quiescing,
         }
     }
@@ -348,7 +325,7 @@ impl Gate {
     /// The requests that wait or execute, as they are dumped.
     pub(crate) fn requests(&self) -> Vec<GuestView> {
         let state = self.state.lock();
-        let views = state.queue_set.requests().into_iter().map(|view| GuestView {
+        let views = state.level.queue_set.requests().into_iter().map(|view| GuestView {
             flow: Arc::clone(&view.data.visitor.flow),
             distinguished: view.data.visitor.distinguished,
             details: Arc::clone(&view.data.visitor.details),

@@ -1,0 +1,72 @@
+//! From a request to its FlowSchema and flow.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::flowcontrol::v1::FlowSchema;
+
+use super::{Classifier, DistinguisherMethod};
+use crate::config::{CATCH_ALL, LevelInUse};
+use crate::digest::RequestDigest;
+use crate::shuffle_shard::flow_hash;
+
+/// The FlowSchemas in use, in matching order.
+#[derive(Debug, Default)]
+pub struct Router {
+    classifier: Classifier,
+    /// Of each FlowSchema; `None` where its level has no queues to choose among.
+    methods: Vec<Option<DistinguisherMethod>>,
+    /// The position of the catch-all one.
+    catch_all: usize,
+}
+
+/// Where a request goes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Route {
+    /// The position of its FlowSchema.
+    pub position: usize,
+    /// What tells its flow from others. On levels without several queues nothing does.
+    pub distinguished: DistinguisherMethod,
+    /// The hash that deals its flow a hand of queues.
+    pub flow_hash: u64,
+    /// Whether all of this user's requests for resources go the same way.
+    pub holds_for_all_resources: bool,
+}
+
+impl Router {
+    /// Takes the FlowSchemas and levels of a [`crate::config::digest`].
+    #[must_use]
+    pub fn new(schemas: Vec<Arc<FlowSchema>>, levels: &BTreeMap<String, LevelInUse>) -> Self {
+        let method = |schema: &Arc<FlowSchema>| {
+            let level = levels.get(&schema.spec.priority_level_configuration.name)?;
+            let method = DistinguisherMethod::from_api(schema.spec.distinguisher_method.as_ref());
+            (level.spec.queuing()?.dealer.deck_size() > 1).then_some(method)
+        };
+        let methods = schemas.iter().map(method).collect();
+        let catch_all = schemas.iter().position(|schema| schema.metadata.name == CATCH_ALL);
+        let catch_all = catch_all.unwrap_or(schemas.len());
+        Self { classifier: Classifier::new(schemas), methods, catch_all }
+    }
+
+    /// The FlowSchemas in matching order.
+    #[must_use]
+    pub fn schemas(&self) -> &[Arc<FlowSchema>] {
+        self.classifier.schemas()
+    }
+
+    /// Where a request goes. What no FlowSchema claims is for the catch-all one; `None` only if
+    /// that is missing.
+    #[must_use]
+    pub fn route(&self, digest: &RequestDigest<'_>) -> Option<Route> {
+        let claim = self.classifier.classify(digest);
+        let position = claim.map_or(self.catch_all, |claim| claim.position);
+        let name = &self.schemas().get(position)?.metadata.name;
+        let (distinguished, flow_hash) = match *self.methods.get(position)? {
+            Some(method) => (method, flow_hash(name, method.distinguisher(digest))),
+            None => (DistinguisherMethod::None, 0),
+        };
+        let holds_for_all_resources = distinguished != DistinguisherMethod::ByNamespace
+            && claim.is_some_and(|claim| claim.of_all_resources);
+        Some(Route { position, distinguished, flow_hash, holds_for_all_resources })
+    }
+}

@@ -1,0 +1,87 @@
+//! Narrows down a long list of rules about one subject by what a request asks for.
+
+use std::collections::BTreeMap;
+
+use api::flowcontrol::v1::{PolicyRulesWithSubjects, ResourcePolicyRule};
+
+use super::{ResourceField, is_all};
+use crate::digest::Target;
+
+/// The numbers of rules, ascending, by a value that a request must have to match them.
+#[derive(Debug, Default)]
+pub(super) struct TargetIndex {
+    /// In the order of [`ResourceField::ALL`]. A resource rule is filed under one field only.
+    by_field: [BTreeMap<String, Vec<usize>>; 4],
+    /// Rules with `*` in every field.
+    of_any_resource: Vec<usize>,
+    /// By a pattern without its trailing `/*`.
+    by_path: BTreeMap<String, Vec<usize>>,
+}
+
+impl TargetIndex {
+    pub(super) fn new(rules: &[&PolicyRulesWithSubjects]) -> Self {
+        let mut uses: BTreeMap<(ResourceField, &str), usize> = BTreeMap::new();
+        for rule in rules.iter().flat_map(|rule| &rule.resource_rules) {
+            for field in ResourceField::ALL {
+                for key in keys(rule, field).unwrap_or_default() {
+                    *uses.entry((field, key)).or_default() += 1;
+                }
+            }
+        }
+        let mut index = Self::default();
+        for (number, rule) in rules.iter().enumerate() {
+            for rule in &rule.resource_rules {
+                let named = ResourceField::ALL.into_iter();
+                let named = named.filter_map(|field| Some((field, keys(rule, field)?)));
+                let rarest = named.min_by_key(|(field, keys)| {
+                    keys.iter().filter_map(|key| uses.get(&(*field, *key))).max().copied()
+                });
+                let Some((field, keys)) = rarest else {
+                    index.of_any_resource.push(number);
+                    continue;
+                };
+                for key in keys {
+                    index.by_field[field as usize].entry(key.to_owned()).or_default().push(number);
+                }
+            }
+            for pattern in rule.non_resource_rules.iter().flat_map(|rule| &rule.non_resource_urls) {
+                let key = pattern.trim_end_matches(['*', '/']).to_owned();
+                index.by_path.entry(key).or_default().push(number);
+            }
+        }
+        index
+    }
+
+    /// Lists that together hold every rule that matches.
+    pub(super) fn candidates(&self, target: &Target<'_>) -> Vec<&Vec<usize>> {
+        match target {
+            Target::Resource(target) => {
+                let values =
+                    [target.namespace, target.verb, target.api_group, stem(target.resource)];
+                let lists = self.by_field.iter().zip(values);
+                let lists = lists.filter_map(|(lists, value)| lists.get(value));
+                lists.chain([&self.of_any_resource]).collect()
+            }
+            Target::NonResource { path, .. } => {
+                let parents = path.match_indices('/').map(|(end, _)| &path[..end]);
+                let keys = parents.chain(["", path.trim_end_matches(['*', '/'])]);
+                keys.filter_map(|key| self.by_path.get(key)).collect()
+            }
+        }
+    }
+}
+
+/// The values that a rule admits in a field; `None` if it admits any.
+fn keys(rule: &ResourcePolicyRule, field: ResourceField) -> Option<Vec<&str>> {
+    let values = Some(field.values(rule)).filter(|values| !is_all(values))?;
+    let values = values.iter().map(String::as_str);
+    Some(match field {
+        ResourceField::Scope => values.chain(rule.cluster_scope.then_some("")).collect(),
+        ResourceField::Resources => values.map(stem).collect(),
+        ResourceField::Verbs | ResourceField::ApiGroups => values.collect(),
+    })
+}
+
+fn stem(resource: &str) -> &str {
+    resource.split('/').next().unwrap_or_default()
+}

@@ -1,0 +1,111 @@
+//! A priority level at work: its queue set, its demand for seats, and its `Retry-After`.
+//!
+//! Pure, and told the time. The server keeps one behind each [`crate::gate`]'s lock; a simulator
+//! drives one from a heap of events.
+
+use crate::integrator::SeatDemandStatistics;
+use crate::moment::Moment;
+use crate::queueset::{
+    Arrival, Arrived, Configuration, Effects, Finished, QueueSet, RequestId, Totals,
+};
+use crate::ratios::LevelRatios;
+use crate::retry_after::RetryAfter;
+
+/// The state of a priority level. `T` is what its owner keeps with each request.
+#[derive(Debug)]
+#[repr(C)] // What every request writes comes first, as in the queue set.
+pub struct Level<T> {
+    pub(crate) ratios: LevelRatios,
+    pub(crate) queue_set: QueueSet<T>,
+    demand: SeatDemandStatistics,
+    retry_after: RetryAfter,
+    started: Moment,
+}
+
+impl<T> Level<T> {
+    /// A level without requests.
+    #[must_use]
+    pub fn new(now: Moment, configuration: Configuration) -> Self {
+        Self::with_ratios(now, configuration, LevelRatios::new(now))
+    }
+
+    /// The same, continuing the series of an earlier level of its name.
+    pub(crate) fn with_ratios(
+        now: Moment,
+        configuration: Configuration,
+        ratios: LevelRatios,
+    ) -> Self {
+        Self {
+            ratios,
+            queue_set: QueueSet::new(now, configuration),
+            demand: SeatDemandStatistics::default(),
+            retry_after: RetryAfter::default(),
+            started: now,
+        }
+    }
+
+    /// The running numbers.
+    #[must_use]
+    pub const fn totals(&self) -> &Totals {
+        self.queue_set.totals()
+    }
+
+    /// What the owner keeps with a request.
+    pub fn data_mut(&mut self, id: RequestId) -> Option<&mut T> {
+        self.queue_set.data_mut(id)
+    }
+
+    /// See [`QueueSet::arrive`].
+    pub fn arrive(
+        &mut self,
+        now: Moment,
+        arrival: Arrival<T>,
+        effects: &mut Effects<T>,
+    ) -> Arrived<T> {
+        self.change(now, |queue_set| queue_set.arrive(now, arrival, effects))
+    }
+
+    /// See [`QueueSet::cancel`].
+    pub fn cancel(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Option<T> {
+        self.change(now, |queue_set| queue_set.cancel(now, id, effects))
+    }
+
+    /// See [`QueueSet::finish`].
+    pub fn finish(&mut self, now: Moment, id: RequestId, effects: &mut Effects<T>) -> Finished {
+        self.change(now, |queue_set| queue_set.finish(now, id, effects))
+    }
+
+    /// See [`QueueSet::advance`].
+    pub fn advance(&mut self, now: Moment, effects: &mut Effects<T>) {
+        self.change(now, |queue_set| queue_set.advance(now, effects));
+    }
+
+    /// See [`QueueSet::reconfigure`].
+    pub fn reconfigure(
+        &mut self,
+        now: Moment,
+        configuration: Configuration,
+        effects: &mut Effects<T>,
+    ) {
+        self.change(now, |queue_set| queue_set.reconfigure(now, configuration, effects));
+    }
+
+    /// Notes that a request is answered with 429, and returns its `Retry-After` in seconds.
+    pub fn note_rejection(&mut self, now: Moment) -> u64 {
+        let second = now.since(self.started).as_secs();
+        self.retry_after.record_drop(second.cast_signed());
+        self.retry_after.seconds().unsigned_abs()
+    }
+
+    /// Ends the period over which the demand for seats is watched.
+    pub fn end_period(&mut self, now: Moment) -> SeatDemandStatistics {
+        self.demand.update(&self.ratios.end_period(now));
+        self.demand
+    }
+
+    fn change<R>(&mut self, now: Moment, change: impl FnOnce(&mut QueueSet<T>) -> R) -> R {
+        let result = change(&mut self.queue_set);
+        self.ratios.set(now, self.queue_set.totals());
+        result
+    }
+}

@@ -1,0 +1,113 @@
+//! The server's seats, shared out among the levels: by their shares, and then by their demand.
+//!
+//! Pure. Whoever owns the levels reports their demand and applies [`Allotment::configuration`].
+
+use std::collections::BTreeMap;
+
+use crate::borrowing::{Borrower, adjust};
+use crate::config::{LevelInUse, LevelKind, LevelSpec, Limits, share_sum};
+use crate::integrator::SeatDemandStatistics;
+use crate::queueset::{Configuration, Intake};
+
+/// The seats of all levels.
+#[derive(Debug, Clone)]
+pub struct Seating {
+    server_limit: u64,
+    levels: BTreeMap<String, Allotment>,
+}
+
+/// The seats of one level.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Allotment {
+    /// What its object asks for.
+    pub spec: LevelSpec,
+    /// Its limits before borrowing.
+    pub limits: Limits,
+    /// CurrentCL: what it has at the moment.
+    pub current: u64,
+    /// What the last adjustment aimed at.
+    pub target: f64,
+    /// Its demand at the last adjustment.
+    pub demand: SeatDemandStatistics,
+    /// The most seats of one request. A level that loses its queues keeps the last value, as in
+    /// kube-apiserver **\[quirk\]**.
+    pub max_seats: Option<u64>,
+}
+
+impl Seating {
+    /// A server of so many seats, without levels.
+    #[must_use]
+    pub const fn new(server_limit: u64) -> Self {
+        Self { server_limit, levels: BTreeMap::new() }
+    }
+
+    /// The levels by name.
+    #[must_use]
+    pub const fn levels(&self) -> &BTreeMap<String, Allotment> {
+        &self.levels
+    }
+
+    /// The sum of the nominal limits. Rounding makes it a little more than the server's limit.
+    #[must_use]
+    pub fn nominal_sum(&self) -> u64 {
+        self.levels.values().map(|level| level.limits.nominal).sum()
+    }
+
+    /// Sets the limits of these levels and forgets all others. [`Self::adjust`] has to follow.
+    pub fn configure(&mut self, in_use: &BTreeMap<String, LevelInUse>) {
+        let share_sum = share_sum(in_use.values().map(|level| &level.spec));
+        let levels = in_use.iter().map(|(name, LevelInUse { spec, .. })| {
+            let limits = Limits::of(spec, self.server_limit, share_sum);
+            let before = self.levels.get(name);
+            let half_lent = limits.nominal - (limits.nominal - limits.min) / 2;
+            let allotment = Allotment {
+                spec: *spec,
+                limits,
+                current: before.map_or(half_lent, |before| before.current),
+                target: 0.0,
+                demand: SeatDemandStatistics::default(),
+                max_seats: limits.max_seats(spec).or(before.and_then(|before| before.max_seats)),
+            };
+            (name.clone(), allotment)
+        });
+        self.levels = levels.collect();
+    }
+
+    /// Lends and borrows seats, and returns `seat_fair_frac`. `demand` is asked about each level
+    /// once, in the order of [`Self::levels`].
+    pub fn adjust(&mut self, mut demand: impl FnMut(&str) -> SeatDemandStatistics) -> f64 {
+        let borrowers = self.levels.iter().map(|(name, level)| Borrower {
+            exempt: level.spec.is_exempt(),
+            limits: level.limits,
+            demand: demand(name),
+            current: level.current,
+        });
+        let borrowers: Vec<Borrower> = borrowers.collect();
+        let adjustment = adjust(self.nominal_sum(), &borrowers);
+        let adjusted = adjustment.levels.iter().zip(&borrowers);
+        for (level, (adjusted, borrower)) in self.levels.values_mut().zip(adjusted) {
+            (level.current, level.target) = (adjusted.current, adjusted.target);
+            level.demand = borrower.demand;
+        }
+        adjustment.seat_fair_frac
+    }
+}
+
+impl Allotment {
+    /// The configuration of the level's queue set.
+    #[must_use]
+    pub fn configuration(&self) -> Configuration {
+        let intake = match (self.spec.kind, self.spec.queuing()) {
+            (LevelKind::Exempt, _) => Intake::Exempt,
+            (LevelKind::Limited { .. }, None) => Intake::Reject,
+            (LevelKind::Limited { .. }, Some(queuing)) => Intake::Queue {
+                dealer: queuing.dealer,
+                queue_length_limit: u64::from(queuing.queue_length_limit),
+            },
+        };
+        Configuration { intake, concurrency_limit: self.current }
+    }
+}
+
+#[cfg(test)]
+mod tests;
