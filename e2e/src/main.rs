@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::commands::{bench, crash, ratchet, replay, soak, upstream};
+use crate::commands::{bench, crash, ratchet, record_apf, replay, soak, upstream};
 
 /// The server seen from outside.
 #[derive(Debug, Parser)]
@@ -30,6 +30,8 @@ enum Command {
     Soak(soak::Soak),
     /// Run Kubernetes' own end-to-end specs against the server.
     Upstream(upstream::Upstream),
+    /// Record kube-apiserver's flow control for the tests of `apiserver apf`.
+    RecordApf(record_apf::RecordApf),
 }
 
 fn main() -> ExitCode {
@@ -40,6 +42,7 @@ fn main() -> ExitCode {
         Command::Crash(crash) => crash.run(),
         Command::Soak(soak) => soak.run(),
         Command::Upstream(upstream) => upstream.run(),
+        Command::RecordApf(record) => record.run(),
     };
     match done {
         Ok(code) => code,

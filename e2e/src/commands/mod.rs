@@ -3,6 +3,7 @@
 pub(crate) mod bench;
 pub(crate) mod crash;
 pub(crate) mod ratchet;
+pub(crate) mod record_apf;
 pub(crate) mod replay;
 pub(crate) mod soak;
 pub(crate) mod upstream;

@@ -1,0 +1,124 @@
+//! Records the FlowSchema, level and seats of random requests and of lint's witnesses.
+
+use std::collections::BTreeMap;
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, field, write_gzip};
+use super::random;
+use crate::case::Call;
+use crate::dice::Dice;
+use crate::error::Error;
+use crate::http::Timeouts;
+
+/// What to record.
+#[derive(Debug)]
+pub struct Classification {
+    /// The program whose `apf lint` names the witnesses.
+    pub program: PathBuf,
+    /// How many random configurations.
+    pub configurations: u64,
+    /// How many random requests under each of them.
+    pub requests: usize,
+    /// Files that are a configuration each, and get only their witnesses.
+    pub manifests: Vec<PathBuf>,
+}
+
+/// Writes a line of JSON for each configuration.
+///
+/// # Errors
+///
+/// [`Error`] if the server or the program does not answer as expected.
+pub fn record(cluster: &Cluster, plan: &Classification, output: &Path) -> Result<(), Error> {
+    cluster.fill()?;
+    let mut lines = String::new();
+    for seed in 0..plan.configurations {
+        let mut dice = Dice::new(seed);
+        let objects = random::configuration(&mut dice);
+        cluster.configure(&objects.iter().map(Value::to_string).collect::<Vec<_>>())?;
+        let requests = (0..plan.requests).map(|_| random::request(&mut dice)).collect();
+        lines += &observe(cluster, plan, &format!("random-{seed}"), requests)?;
+    }
+    for path in &plan.manifests {
+        let text = std::fs::read_to_string(path).map_err(Error::file(path))?;
+        let documents = text.split("\n---").filter(|document| document.contains("apiVersion"));
+        cluster.configure(&documents.map(str::to_owned).collect::<Vec<_>>())?;
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        lines += &observe(cluster, plan, &name, Vec::new())?;
+    }
+    cluster.configure(&[])?;
+    write_gzip(output, lines.as_bytes())
+}
+
+fn observe(
+    cluster: &Cluster,
+    plan: &Classification,
+    name: &str,
+    mut requests: Vec<Value>,
+) -> Result<String, Error> {
+    let (objects, names) = cluster.dump()?;
+    let metrics = cluster.metrics()?;
+    let mut witnesses = witnesses(&plan.program, &objects)?;
+    let all = requests.iter_mut().chain(&mut witnesses);
+    let sent = all.map(|request| Ok((send(cluster, request, &names)?, request)));
+    let sent = sent.collect::<Result<Vec<_>, Error>>()?;
+    // A request is logged when its handler has ended.
+    std::thread::sleep(Duration::from_millis(500));
+    let logged = cluster.logged_requests()?;
+    for (id, request) in sent {
+        let seats = logged.get(&id).and_then(|line| field(line, "apf_iseats")?.parse::<u64>().ok());
+        request["seats"] = json!(seats);
+    }
+    let line = json!({
+        "name": name, "objects": objects, "metrics": metrics,
+        "requests": requests, "witnesses": witnesses,
+    });
+    Ok(format!("{line}\n"))
+}
+
+/// The requests of the findings, without what lint predicts for them.
+fn witnesses(program: &Path, objects: &Value) -> Result<Vec<Value>, Error> {
+    let failed = Error::io("running apf lint");
+    let mut file = tempfile::NamedTempFile::new().map_err(&failed)?;
+    write!(file, "{objects}").map_err(&failed)?;
+    let mut lint = Command::new(program);
+    lint.args(["apf", "lint", "-o", "json", "--base"]).arg(file.path());
+    let output = lint.output().map_err(&failed)?;
+    let report: Value = serde_json::from_slice(&output.stdout)
+        .map_err(|_| Error::program("apf lint", String::from_utf8_lossy(&output.stderr)))?;
+    let findings = report["findings"].as_array().into_iter().flatten();
+    let witnesses = findings.filter_map(|finding| finding.get("witness")).map(|witness| {
+        let fields = ["user", "groups", "method", "uri"];
+        Value::from_iter(fields.map(|name| (name, witness[name].clone())))
+    });
+    Ok(witnesses.collect())
+}
+
+/// Sends a request, adds `schema` and `level` to it, and returns its audit ID.
+fn send(
+    cluster: &Cluster,
+    request: &mut Value,
+    names: &BTreeMap<String, Value>,
+) -> Result<String, Error> {
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let (method, mut uri) = (text(&request["method"]), text(&request["uri"]));
+    if method == "DELETE" {
+        uri += "?dryRun=All";
+    }
+    let call = Call::of(&method, uri).with_header("Impersonate-User", &text(&request["user"]));
+    let mut message = cluster.target.message(&call)?;
+    let groups = request["groups"].as_array().into_iter().flatten();
+    message.headers.extend(groups.map(|group| ("Impersonate-Group".to_owned(), text(group))));
+    // Only the head is read, since a watch may be allowed.
+    let mut connection = cluster.target.address.connect(Timeouts::of_seconds(60))?;
+    crate::target::send(&mut connection, &message.to_bytes(&cluster.target.address))?;
+    let head = crate::http::read_head(&mut std::io::BufReader::new(connection))?;
+    let name = |header| json!(head.header(header).and_then(|uid| names.get(uid)));
+    request["schema"] = name("x-kubernetes-pf-flowschema-uid");
+    request["level"] = name("x-kubernetes-pf-prioritylevel-uid");
+    Ok(head.header("audit-id").unwrap_or_default().to_owned())
+}

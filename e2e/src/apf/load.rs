@@ -1,0 +1,150 @@
+//! Records the audit log of one load under two configurations.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, field, write_gzip};
+use super::scenarios::{self, Scenario, WATCHED};
+use super::webhook::{self, SLEEP_HEADER};
+use crate::case::{Body, Call};
+use crate::client::Client;
+use crate::clock::now;
+use crate::dice::Dice;
+use crate::error::Error;
+use crate::http::Timeouts;
+
+/// More than the requests that can wait and execute at a time.
+const CONNECTIONS: usize = 400;
+/// A request that is sent later than this is no longer part of an open loop.
+const LATE: Duration = Duration::from_millis(500);
+
+struct Planned {
+    at: Duration,
+    user: &'static str,
+    call: Call,
+}
+
+/// Writes `NAME-a` and `NAME-b`: the audit log, and the objects, metrics and median waits.
+///
+/// # Errors
+///
+/// [`Error`] if there is no such scenario, or the server does not answer as expected.
+pub fn record(
+    cluster: &Cluster,
+    name: &str,
+    webhook_port: u16,
+    folder: &Path,
+) -> Result<(), Error> {
+    let scenario = scenarios::named(name)
+        .ok_or_else(|| Error::program(name, "not borrowing, wide-lists or watched-writes"))?;
+    webhook::start(webhook_port)?;
+    cluster.fill()?;
+    let plan = plan(&scenario);
+    let audit_log = || std::fs::read(&cluster.audit_log).map_err(Error::file(&cluster.audit_log));
+    for (variant, objects) in ["a", "b"].into_iter().zip(&scenario.configurations) {
+        cluster.configure(&objects.iter().map(Value::to_string).collect::<Vec<_>>())?;
+        let clients = connect(cluster)?;
+        let start = audit_log()?.len();
+        let watch = |_| cluster.target.open(&Call::of("GET", WATCHED), Timeouts::of_seconds(600));
+        let watches = (0..scenario.watches).map(watch).collect::<Result<Vec<_>, _>>()?;
+        let served = send(clients, &plan)?;
+        let metrics = cluster.metrics()?;
+        let log = audit_log()?;
+        drop(watches);
+        write_gzip(&folder.join(format!("{name}-{variant}.audit.jsonl.gz")), &log[start..])?;
+        let state = json!({
+            "objects": cluster.dump()?.0,
+            "metrics": metrics,
+            "medianWaitSeconds": median_waits(&served, &cluster.logged_requests()?),
+        });
+        write_gzip(
+            &folder.join(format!("{name}-{variant}.json.gz")),
+            state.to_string().as_bytes(),
+        )?;
+    }
+    cluster.configure(&[])
+}
+
+/// Poisson arrivals, the same for every configuration.
+fn plan(scenario: &Scenario) -> Vec<Planned> {
+    let (mut dice, mut plan) = (Dice::new(2), Vec::new());
+    for stream in &scenario.streams {
+        let mut at = stream.seconds.start as f64;
+        while at < stream.seconds.end as f64 {
+            let millis = &stream.service_millis;
+            let sleep = millis.start + dice.below(millis.end - millis.start);
+            let mut call = Call::of(stream.request.0, stream.request.1)
+                .with_header("Impersonate-User", stream.user)
+                .with_header("Impersonate-Group", stream.level)
+                .with_header(SLEEP_HEADER, &sleep.to_string());
+            if call.method == "POST" {
+                call.body = Body::Json(json!({ "metadata": { "name": "new" } }));
+            }
+            plan.push(Planned { at: Duration::from_secs_f64(at), user: stream.user, call });
+            at -= ((dice.below(1 << 30) + 1) as f64 / f64::from(1 << 30)).ln() / stream.per_second;
+        }
+    }
+    plan.sort_by_key(|planned| planned.at);
+    plan
+}
+
+fn connect(cluster: &Cluster) -> Result<Vec<Client>, Error> {
+    let clients = (0..CONNECTIONS).map(|_| {
+        // The first request completes the handshake.
+        let mut client = Client::connect(&cluster.target)?;
+        client.call(&Call::of("GET", "/livez/ping")).map(|_| client)
+    });
+    clients.collect()
+}
+
+/// Returns the user and audit ID of each request that was served.
+fn send(clients: Vec<Client>, plan: &[Planned]) -> Result<Vec<(&'static str, String)>, Error> {
+    let (start, next) = (now() + Duration::from_secs(1), AtomicUsize::new(0));
+    let work = |mut client: Client| {
+        let mut served = Vec::new();
+        while let Some(Planned { at, user, call }) = plan.get(next.fetch_add(1, Ordering::Relaxed))
+        {
+            std::thread::sleep((start + *at).saturating_duration_since(now()));
+            if now() > start + *at + LATE {
+                return Err(Error::program("the load", "a request could not be sent in time"));
+            }
+            let head = client.call(call)?.head;
+            match head.status {
+                200 | 201 => served.extend(head.header("audit-id").map(|id| (*user, id.into()))),
+                429 => {}
+                code => return Err(Error::program(&call.path, format!("status {code}"))),
+            }
+        }
+        Ok(served)
+    };
+    std::thread::scope(|scope| {
+        let threads: Vec<_> = clients.into_iter().map(|it| scope.spawn(|| work(it))).collect();
+        let joined = threads.into_iter().map(|thread| {
+            thread.join().unwrap_or_else(|_| Err(Error::program("a client", "it panicked")))
+        });
+        Ok(joined.collect::<Result<Vec<_>, Error>>()?.concat())
+    })
+}
+
+/// A request waited for its latency less its execution time.
+fn median_waits(served: &[(&str, String)], logged: &BTreeMap<String, String>) -> Value {
+    let seconds = |line: &str, name| {
+        let text = field(line, name)?;
+        let (number, unit) = text.strip_suffix("ms").map_or((text, 1.0), |number| (number, 1e-3));
+        Some(number.trim_end_matches('s').parse::<f64>().ok()? * unit)
+    };
+    let wait =
+        |line: &String| Some(seconds(line, "latency")? - seconds(line, "apf_execution_time")?);
+    let mut waits: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
+    for (user, id) in served {
+        waits.entry(user).or_default().extend(logged.get(id).and_then(wait));
+    }
+    Value::from_iter(waits.into_iter().map(|(user, mut waits)| {
+        waits.sort_by(f64::total_cmp);
+        (user, waits.get(waits.len() / 2).copied())
+    }))
+}

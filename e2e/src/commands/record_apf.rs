@@ -1,0 +1,72 @@
+//! `e2e record-apf`
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use e2e::apf::{Classification, Cluster, record_classification, record_load};
+use e2e::http::Address;
+use e2e::target::{TOKENS, Target};
+use e2e::{Error, binary};
+
+/// Records the flow control of a running kube-apiserver, whose configuration it replaces.
+#[derive(Debug, clap::Args)]
+pub(crate) struct RecordApf {
+    /// The server, as `https://host:port`.
+    #[arg(long)]
+    server: String,
+    /// Its standard error at `-v=3`.
+    #[arg(long)]
+    server_log: PathBuf,
+    /// Its audit log.
+    #[arg(long)]
+    audit_log: PathBuf,
+    /// The file for `classification`, the directory for `load`.
+    #[arg(long)]
+    output: PathBuf,
+    #[command(subcommand)]
+    recording: Recording,
+}
+
+#[derive(Debug, clap::Subcommand)]
+enum Recording {
+    /// The FlowSchema, level and seats of random requests and of lint's witnesses.
+    Classification {
+        /// The program whose lint names the witnesses; built where left out.
+        #[arg(long)]
+        server_binary: Option<PathBuf>,
+        /// How many random configurations.
+        #[arg(long, default_value_t = 20)]
+        configurations: u64,
+        /// How many random requests under each.
+        #[arg(long, default_value_t = 500)]
+        requests: usize,
+        /// More configurations, a file each.
+        manifests: Vec<PathBuf>,
+    },
+    /// The audit log of one load under two configurations.
+    Load {
+        /// `borrowing`, `wide-lists` or `watched-writes`.
+        scenario: String,
+        /// The port on loopback at which the server expects its authorization webhook.
+        #[arg(long)]
+        webhook_port: u16,
+    },
+}
+
+impl RecordApf {
+    pub(crate) fn run(self) -> Result<ExitCode, Error> {
+        let target = Target::new(Address::parse(&self.server)?, TOKENS);
+        let cluster = Cluster { target, server_log: self.server_log, audit_log: self.audit_log };
+        match self.recording {
+            Recording::Classification { server_binary, configurations, requests, manifests } => {
+                let program = server_binary.map_or_else(binary::server, Ok)?;
+                let plan = Classification { program, configurations, requests, manifests };
+                record_classification(&cluster, &plan, &self.output)?;
+            }
+            Recording::Load { scenario, webhook_port } => {
+                record_load(&cluster, &scenario, webhook_port, &self.output)?;
+            }
+        }
+        Ok(ExitCode::SUCCESS)
+    }
+}
