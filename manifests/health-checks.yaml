@@ -1,13 +1,13 @@
-# Health checks and metrics always get through, for those who are on call.
+# Health checks, flow control's dumps and metrics get through an overload, for those who are on call.
 #
-# The built-in schema `probes` lets everybody ask /healthz, /livez and /readyz without waiting, but
-# not the single checks below them, and monitoring should not be in `system:masters` to get at those.
-# Any schema may point to the built-in `exempt` level; what never waits must be cheap, so this one
-# names a few paths, and a group.
+# The built-in schema `probes` already lets everybody ask /healthz, /livez, /readyz and the single
+# checks below them without waiting. The dumps say who overloads the server, and monitoring should
+# not be in `system:masters` to get at them. Any schema may point to the built-in `exempt` level; what
+# never waits must be cheap, so this one names one path, and a group.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: FlowSchema
 metadata:
-  name: monitoring-health-checks
+  name: monitoring-dumps
 spec:
   matchingPrecedence: 20
   priorityLevelConfiguration:
@@ -20,9 +20,7 @@ spec:
       nonResourceRules:
         - verbs: ["get"]
           nonResourceURLs:
-            - /healthz/*
-            - /livez/*
-            - /readyz/*
+            - /debug/api_priority_and_fairness/*
 ---
 # Scraping /metrics takes time and memory, so it is not exempt but has a few seats of its own.
 apiVersion: flowcontrol.apiserver.k8s.io/v1

@@ -10,9 +10,10 @@ metadata:
 spec:
   type: Limited
   limited:
-    nominalConcurrencyShares: 30
-    # All of it may be lent: batch work can wait.
-    lendablePercent: 100
+    nominalConcurrencyShares: 20
+    # Most of it may be lent: batch work can wait. With all of it lent, the first requests after a
+    # pause would wait up to ten seconds for a seat.
+    lendablePercent: 90
     limitResponse:
       type: Queue
       queuing:
@@ -44,3 +45,7 @@ spec:
           resources: ["*"]
           namespaces: ["*"]
           clusterScope: true
+      nonResourceRules:
+        # Discovery, which every client starts with.
+        - verbs: ["get"]
+          nonResourceURLs: ["/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version"]

@@ -39,6 +39,8 @@ spec:
             namespace: sandbox
             name: "*"
       # Expensive reads and all writes. Reads of single objects go on to the schemas below.
+      # `apiserver apf lint` notes that lease renewals are among the writes: a jailed controller may
+      # lose its leadership, which is meant.
       resourceRules:
         - verbs: ["list", "watch", "create", "update", "patch", "delete", "deletecollection"]
           apiGroups: ["*"]

@@ -20,8 +20,8 @@ spec:
     limitResponse:
       type: Queue
       queuing:
-        # One flow only (there is no distinguisher below), so a few queues are enough.
-        queues: 8
+        # One flow only (there is no distinguisher below), so one hand of queues is enough.
+        queues: 4
         handSize: 4
         queueLengthLimit: 100
 ---
@@ -47,3 +47,30 @@ spec:
           resources: ["*"]
           namespaces: ["*"]
           clusterScope: true
+      nonResourceRules:
+        # Discovery, which every client starts with.
+        - verbs: ["get"]
+          nonResourceURLs: ["/api", "/api/*", "/apis", "/apis/*", "/openapi/*", "/version"]
+---
+# Its lease must not wait behind its own work, or it loses the leadership when it is busiest.
+apiVersion: flowcontrol.apiserver.k8s.io/v1
+kind: FlowSchema
+metadata:
+  name: database-operator-leases
+spec:
+  matchingPrecedence: 200
+  priorityLevelConfiguration:
+    name: leader-election
+  distinguisherMethod:
+    type: ByUser
+  rules:
+    - subjects:
+        - kind: ServiceAccount
+          serviceAccount:
+            namespace: databases
+            name: operator
+      resourceRules:
+        - verbs: ["get", "create", "update"]
+          apiGroups: ["coordination.k8s.io"]
+          resources: ["leases"]
+          namespaces: ["databases"]
