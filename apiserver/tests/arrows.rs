@@ -38,7 +38,7 @@ const CRATES: &[&str] = &[
     "expressions patch",
     "auth custom",
     "audit kinds",
-    "codec",
+    "codec insight",
     "https",
     "registry",
     "admission",

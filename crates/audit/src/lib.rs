@@ -1,13 +1,15 @@
 //! The audit log of Kubernetes: which requests are told of, and in which words.
 //!
 //! [`policy`] decides how much of a request is told, [`Event`] is what is told of it at one stage,
-//! and [`line`](mod@line) how that is written. Everything here is pure: no files, no clock, no waiting.
+//! and [`line`](mod@line) how that is written. [`read`](mod@read) reads such logs back. Everything here
+//! is pure: no files, no clock, no waiting.
 
 mod compact;
 mod event;
 pub mod line;
 mod managed_fields;
 pub mod policy;
+pub mod read;
 mod source;
 mod stage;
 

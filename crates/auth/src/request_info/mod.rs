@@ -110,6 +110,13 @@ impl RequestInfo {
         self.verb == "watch" || !self.is_long_running()
     }
 
+    /// The value that the field selector requires a field to equal, if it does.
+    #[must_use]
+    pub fn required_field(&self, field: &str) -> Option<String> {
+        let requirements = query::field_requirements(&self.field_selector)?;
+        requirements.into_iter().find(|(name, _)| name == field).map(|(_, value)| value)
+    }
+
     /// The in-flight limit that the request counts against.
     #[must_use]
     pub fn mutating_kind(&self) -> MutatingKind {

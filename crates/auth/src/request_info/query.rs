@@ -39,7 +39,7 @@ fn is_path_segment(name: &str) -> bool {
 
 /// The fields that a selector requires to equal a value, sorted as kube-apiserver sorts them; `None`
 /// if it is no selector.
-fn field_requirements(selector: &str) -> Option<Vec<(String, String)>> {
+pub(super) fn field_requirements(selector: &str) -> Option<Vec<(String, String)>> {
     let mut terms = split_terms(selector);
     terms.sort_unstable();
     let mut requirements = Vec::new();

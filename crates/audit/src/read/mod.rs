@@ -1,0 +1,196 @@
+//! Reads audit logs as a stream, whichever envelope they come in: kube-apiserver's own lines,
+//! an `EventList`, must-gather, CloudWatch (EKS), Azure Monitor (AKS) and Cloud Logging (GKE).
+//!
+//! The envelope is recognised by content, record by record. gzip and UTF-16 are undone first.
+
+mod document;
+mod envelope;
+mod gke;
+
+use std::borrow::Cow;
+use std::io::{self, BufRead, BufReader, Cursor, Read};
+
+use flate2::read::MultiGzDecoder;
+
+use crate::Stage;
+
+/// The longest line. A longer first line is streamed as a document.
+pub const LINE_BYTES_MAX: u64 = 64 << 20;
+/// The largest log in UTF-16 or UTF-32, which is converted in memory.
+pub const WIDE_BYTES_MAX: u64 = 512 << 20;
+const BUFFER_BYTES: usize = 256 << 10;
+const GZIP: [u8; 2] = [0x1f, 0x8b];
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+
+/// What an event says about its request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Record<'a> {
+    /// The kube-apiserver that wrote it, if the envelope names one.
+    pub server: Option<&'a str>,
+    /// `auditID`
+    pub id: &'a str,
+    /// `stage`
+    pub stage: Stage,
+    /// `verb`
+    pub verb: &'a str,
+    /// `requestURI`
+    pub uri: &'a str,
+    /// The name of `impersonatedUser`, else of `user`.
+    pub user: &'a str,
+    /// That user's groups; `None` if the envelope drops them.
+    pub groups: Option<&'a [Text<'a>]>,
+    /// The first of `sourceIPs`.
+    pub source: &'a str,
+    /// The status code; 0 if there is none.
+    pub code: u16,
+    /// Whether the status has a reason. A 429 of flow control has none.
+    pub has_reason: bool,
+    /// Whether it got as far as authorization, which follows flow control.
+    pub reached_authorization: bool,
+    /// The annotated wait in a queue, in microseconds.
+    pub queue_wait: Option<u64>,
+    /// `requestReceivedTimestamp`, in microseconds since 1970.
+    pub received: i64,
+    /// `stageTimestamp` likewise; `None` if the envelope drops it.
+    pub stage_time: Option<i64>,
+}
+
+/// A JSON string, borrowed unless it has escapes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, serde::Deserialize)]
+pub struct Text<'a>(#[serde(borrow)] pub Cow<'a, str>);
+
+/// Why a record is no audit event.
+#[derive(Debug, thiserror::Error)]
+pub enum RecordError {
+    /// It is not JSON, or a field has the wrong type.
+    #[error("{}", without_position(.0))]
+    Json(#[from] serde_json::Error),
+    /// It has no `{`.
+    #[error("not JSON")]
+    NotJson,
+    /// It is JSON of no known envelope.
+    #[error("not an audit event: {0} is missing")]
+    Missing(&'static str),
+    /// A field has a value that it cannot have.
+    #[error("invalid {0}: {1:?}")]
+    Invalid(&'static str, String),
+    /// The line is longer than [`LINE_BYTES_MAX`].
+    #[error("the line is longer than the limit of {} MiB", LINE_BYTES_MAX >> 20)]
+    TooLong,
+    /// Compressed data ends early.
+    #[error("the file is cut off")]
+    Cut,
+}
+
+fn without_position(error: &serde_json::Error) -> String {
+    error.to_string().split(" at line ").next().unwrap_or_default().to_owned()
+}
+
+/// Where a record is, from 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Position {
+    /// On this line.
+    Line(u64),
+    /// This element of a document that spans lines.
+    Record(u64),
+}
+
+/// Takes what is read.
+pub trait Sink {
+    /// Takes an event. An error makes it count as unreadable.
+    ///
+    /// # Errors
+    ///
+    /// [`RecordError`] if it makes no sense.
+    fn record(&mut self, record: &Record<'_>) -> Result<(), RecordError>;
+
+    /// Takes note of something that is no event.
+    fn unreadable(&mut self, position: Position, error: RecordError, text: &[u8]);
+
+    /// Whether reading should stop.
+    fn is_full(&self) -> bool;
+}
+
+/// Reads a whole log.
+///
+/// # Errors
+///
+/// Those of `input` and of gzip, except for an early end.
+pub fn read(input: impl Read, sink: &mut dyn Sink) -> io::Result<()> {
+    let mut number = 0;
+    match plain_text(input).and_then(|mut input| read_lines(&mut input, &mut number, sink)) {
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            sink.unreadable(Position::Line(number.max(1)), RecordError::Cut, b"");
+            Ok(())
+        }
+        other => other,
+    }
+}
+
+/// The content of a file as UTF-8, be it compressed or in another encoding.
+///
+/// # Errors
+///
+/// Those of `input`, and [`io::ErrorKind::FileTooLarge`] above [`WIDE_BYTES_MAX`].
+pub fn plain_text<'r>(input: impl Read + 'r) -> io::Result<Box<dyn BufRead + 'r>> {
+    let (mut head, mut input) = peek(Box::new(input))?;
+    if head.starts_with(&GZIP) {
+        (head, input) = peek(Box::new(MultiGzDecoder::new(input)))?;
+    }
+    if !head.contains(&0) {
+        return Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, input)));
+    }
+    let mut bytes = Vec::new();
+    if input.take(WIDE_BYTES_MAX + 1).read_to_end(&mut bytes)? as u64 > WIDE_BYTES_MAX {
+        let why = format!("above {} MiB a log must be UTF-8", WIDE_BYTES_MAX >> 20);
+        return Err(io::Error::new(io::ErrorKind::FileTooLarge, why));
+    }
+    Ok(Box::new(Cursor::new(api::text::decode_lossy(&bytes).into_owned())))
+}
+
+fn peek<'r>(mut input: Box<dyn Read + 'r>) -> io::Result<(Vec<u8>, Box<dyn Read + 'r>)> {
+    let mut head = Vec::new();
+    input.by_ref().take(4).read_to_end(&mut head)?;
+    Ok((head.clone(), Box::new(Cursor::new(head).chain(input))))
+}
+
+fn read_lines(input: &mut dyn BufRead, number: &mut u64, sink: &mut dyn Sink) -> io::Result<()> {
+    let (mut line, mut is_first) = (Vec::new(), true);
+    while !sink.is_full() {
+        line.clear();
+        *number += 1;
+        let length = input.take(LINE_BYTES_MAX).read_until(b'\n', &mut line)? as u64;
+        if length == 0 {
+            break;
+        }
+        let unmarked = line.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&line);
+        let (text, is_cut) = (unmarked.trim_ascii(), length == LINE_BYTES_MAX);
+        if text.is_empty() {
+            continue;
+        }
+        if std::mem::take(&mut is_first) && opens_document(text, is_cut) {
+            return document::read(unmarked.chain(input), *number, sink);
+        }
+        let position = Position::Line(*number);
+        if is_cut {
+            sink.unreadable(position, RecordError::TooLong, text);
+            input.skip_until(b'\n')?;
+        } else if text.ends_with(b"}") {
+            envelope::read_line(text, position, sink);
+        } else {
+            // Lines that end in a lone CR, or a cut one.
+            text.split(|byte| *byte == b'\r')
+                .for_each(|it| envelope::read_line(it, position, sink));
+        }
+    }
+    Ok(())
+}
+
+fn opens_document(line: &[u8], is_cut: bool) -> bool {
+    match line {
+        [b'[', rest @ ..] => matches!(rest.trim_ascii().first(), None | Some(b'{' | b']')),
+        [b'{'] | [b'{', .., b'[' | b','] => true,
+        [b'{', ..] => is_cut,
+        _ => false,
+    }
+}

@@ -1,0 +1,112 @@
+//! Objects as a server would take them into use.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::classify::{DistinguisherMethod, Route, Router};
+use apf::config;
+use apf::digest::RequestDigest;
+use apf::integrator::SeatDemandStatistics;
+use apf::queue_wait_limit::QueueWaitLimit;
+use apf::seating::{Allotment, Seating};
+use api::flowcontrol::v1::FlowSchema;
+
+use crate::Objects;
+
+/// The flags of kube-apiserver that flow control depends on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Server {
+    /// `--max-requests-inflight` plus `--max-mutating-requests-inflight`.
+    pub seats: u64,
+    /// `--request-timeout`
+    pub request_timeout: Duration,
+}
+
+impl Default for Server {
+    fn default() -> Self {
+        Self { seats: 600, request_timeout: Duration::from_mins(1) }
+    }
+}
+
+/// The FlowSchemas in matching order, and the seats of the levels on an idle server.
+pub struct Configuration {
+    pub(crate) objects: Objects,
+    pub(crate) server: Server,
+    pub(crate) seating: Seating,
+    router: Router,
+    /// For each FlowSchema, its level's position in `seating`, and its seats.
+    levels: Vec<(usize, Allotment)>,
+}
+
+/// Where a request goes under a configuration.
+#[derive(Clone, Copy)]
+pub(crate) struct Placed<'c> {
+    pub(crate) route: Route,
+    pub(crate) schema: &'c FlowSchema,
+    pub(crate) level_index: usize,
+    pub(crate) allotment: &'c Allotment,
+}
+
+impl Configuration {
+    /// Takes objects into use.
+    #[must_use]
+    pub fn new(objects: Objects, server: Server) -> Self {
+        let schemas = objects.schemas.values().map(|entry| Arc::clone(&entry.object)).collect();
+        let levels = objects.levels.values().map(|entry| Arc::clone(&entry.object)).collect();
+        let digested = config::digest(schemas, levels, &BTreeMap::new(), |_| true);
+        let mut seating = Seating::new(server.seats);
+        seating.configure(&digested.levels);
+        seating.adjust(|_| SeatDemandStatistics::default());
+        let by_name = seating.levels().iter().enumerate();
+        let by_name: BTreeMap<_, _> =
+            by_name.map(|(index, (name, level))| (name.as_str(), (index, *level))).collect();
+        let levels =
+            digested.flow_schemas.iter().map(|schema| by_name[level_name(schema)]).collect();
+        let router = Router::new(digested.flow_schemas, &digested.levels);
+        Self { objects, server, seating, router, levels }
+    }
+
+    /// Those that have a level, in matching order.
+    pub(crate) fn schemas(&self) -> &[Arc<FlowSchema>] {
+        self.router.schemas()
+    }
+
+    #[expect(clippy::expect_used, reason = "a digest always has the catch-all FlowSchema")]
+    pub(crate) fn place(&self, digest: &RequestDigest<'_>) -> Placed<'_> {
+        let route = self.router.route(digest).expect("catch-all takes the rest");
+        let (level_index, allotment) = &self.levels[route.position];
+        Placed {
+            route,
+            schema: &self.schemas()[route.position],
+            level_index: *level_index,
+            allotment,
+        }
+    }
+
+    /// How long a request may wait that asks for this `timeout`.
+    pub(crate) fn wait_limit(&self, timeout: Option<Duration>) -> Duration {
+        let most = self.server.request_timeout;
+        QueueWaitLimit::longest_wait(timeout.map_or(most, |timeout| timeout.min(most)))
+    }
+}
+
+impl<'c> Placed<'c> {
+    pub(crate) fn schema_name(&self) -> &'c str {
+        &self.schema.metadata.name
+    }
+
+    pub(crate) fn level_name(&self) -> &'c str {
+        level_name(self.schema)
+    }
+
+    /// What the FlowSchema tells the request's flow by, whether or not its level has queues.
+    pub(crate) fn distinguisher<'d>(&self, digest: &RequestDigest<'d>) -> &'d str {
+        DistinguisherMethod::from_api(self.schema.spec.distinguisher_method.as_ref())
+            .distinguisher(digest)
+    }
+}
+
+pub(crate) fn level_name(schema: &FlowSchema) -> &str {
+    &schema.spec.priority_level_configuration.name
+}

@@ -1,0 +1,134 @@
+//! Why one FlowSchema does or does not match a request.
+
+use apf::classify::{ResourceField, SubjectMatcher, list_matches, path_matches};
+use apf::digest::{RequestDigest, ResourceTarget, Target};
+use api::flowcontrol::v1::{FlowSchema, PolicyRulesWithSubjects, Subject};
+use serde::Serialize;
+
+use crate::configuration::level_name;
+
+/// A FlowSchema, held against a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Attempt {
+    /// Its `matchingPrecedence`.
+    pub precedence: i32,
+    /// Its name.
+    pub schema: String,
+    /// Its level.
+    pub level: String,
+    /// The result.
+    pub verdict: Verdict,
+    /// The rule that matches or comes closest, such as `rules[0].resourceRules[1]`.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub rule: String,
+    /// The fields of that rule that fail.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_fields: Vec<&'static str>,
+    /// The subject that matches, or what the rule lacks.
+    pub detail: String,
+}
+
+/// Whether a FlowSchema takes a request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Verdict {
+    /// It does.
+    Match,
+    /// It matches, but so does an earlier one.
+    Later,
+    /// It matches, but is ignored because its level is missing.
+    Dangling,
+    /// It is about this user, but not about this request.
+    NoMatch,
+    /// It is about other users.
+    OtherSubjects,
+}
+
+/// A field that fails, and what it would have to hold.
+type Lack = (&'static str, String);
+
+/// A FlowSchema that matches gets `if_matching` as its verdict.
+pub(super) fn attempt(
+    schema: &FlowSchema,
+    digest: &RequestDigest<'_>,
+    if_matching: Verdict,
+) -> Attempt {
+    let is_user = |it: &&Subject| SubjectMatcher::new(it).matches(digest.user_name, digest.groups);
+    let about_user = schema.spec.rules.iter().enumerate().filter_map(|(number, rule)| {
+        let subject = rule.subjects.iter().find(is_user)?;
+        let (path, lacks) = closest(rule, &digest.target);
+        Some((format!("rules[{number}]{path}"), lacks, subject, path.is_empty()))
+    });
+    let closest = about_user.min_by_key(|(_, lacks, _, has_no_rules)| (*has_no_rules, lacks.len()));
+    let (verdict, rule, failed_fields, detail) = match closest {
+        None => (Verdict::OtherSubjects, String::new(), Vec::new(), "other subjects".to_owned()),
+        Some((rule, lacks, subject, _)) if lacks.is_empty() => {
+            (if_matching, rule, Vec::new(), describe(subject))
+        }
+        Some((rule, lacks, ..)) => {
+            let (fields, lacks): (_, Vec<_>) = lacks.into_iter().unzip();
+            (Verdict::NoMatch, rule, fields, format!("lacks {}", lacks.join(", ")))
+        }
+    };
+    Attempt {
+        precedence: schema.spec.matching_precedence,
+        schema: schema.metadata.name.clone(),
+        level: level_name(schema).to_owned(),
+        verdict,
+        rule,
+        failed_fields,
+        detail,
+    }
+}
+
+/// The part of a rule with the fewest failing fields.
+fn closest(rule: &PolicyRulesWithSubjects, target: &Target<'_>) -> (String, Vec<Lack>) {
+    let (list, lacks): (_, Vec<Vec<Lack>>) = match target {
+        Target::Resource(target) => {
+            let lacks = rule.resource_rules.iter().map(|rule| {
+                let fields = ResourceField::ALL.into_iter();
+                let failing = fields.filter(|field| !field.matches(rule, target));
+                failing.map(|field| lack(field, target)).collect()
+            });
+            ("resourceRules", lacks.collect())
+        }
+        Target::NonResource { verb, path } => {
+            let lacks = rule.non_resource_rules.iter().map(|rule| {
+                let has_path = rule.non_resource_urls.iter().any(|url| path_matches(url, path));
+                let verb =
+                    (!list_matches(&rule.verbs, verb)).then(|| ("verbs", format!("verb {verb}")));
+                let path = (!has_path).then(|| ("nonResourceURLs", format!("path {path}")));
+                verb.into_iter().chain(path).collect()
+            });
+            ("nonResourceRules", lacks.collect())
+        }
+    };
+    match lacks.into_iter().enumerate().min_by_key(|(_, lacks)| lacks.len()) {
+        Some((number, lacks)) => (format!(".{list}[{number}]"), lacks),
+        None => (String::new(), vec![(list, list.to_owned())]),
+    }
+}
+
+fn lack(field: ResourceField, target: &ResourceTarget<'_>) -> Lack {
+    let ResourceTarget { verb, api_group, resource, subresource, namespace, .. } = target;
+    match field {
+        ResourceField::Scope if namespace.is_empty() => ("clusterScope", "clusterScope".to_owned()),
+        ResourceField::Scope => ("namespaces", format!("namespace {namespace}")),
+        ResourceField::Verbs => ("verbs", format!("verb {verb}")),
+        ResourceField::ApiGroups => ("apiGroups", format!("API group {api_group:?}")),
+        ResourceField::Resources if subresource.is_empty() => {
+            ("resources", format!("resource {resource}"))
+        }
+        ResourceField::Resources => ("resources", format!("resource {resource}/{subresource}")),
+    }
+}
+
+fn describe(subject: &Subject) -> String {
+    match (&subject.user, &subject.group, &subject.service_account) {
+        (Some(user), ..) => format!("user {}", user.name),
+        (_, Some(group), _) => format!("group {}", group.name),
+        (.., Some(account)) => format!("service account {}/{}", account.namespace, account.name),
+        (None, None, None) => String::new(),
+    }
+}

@@ -1,0 +1,172 @@
+//! The way of one request through a configuration.
+
+use std::fmt;
+
+use apf::config::{LevelKind, LimitResponse};
+use serde::Serialize;
+
+use super::attempt::{Attempt, Verdict, attempt};
+use crate::configuration::level_name;
+use crate::request::{describe, timeout};
+use crate::text::{line, row, seconds, table};
+use crate::{Configuration, Metrics, Request};
+
+/// What flow control does with a request.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Explanation {
+    /// The request in words.
+    pub request: String,
+    /// The user's name.
+    pub user: String,
+    /// All the user's groups.
+    pub groups: Vec<String>,
+    /// The FlowSchemas in matching order.
+    pub attempts: Vec<Attempt>,
+    /// `None` if the request bypasses flow control.
+    pub placement: Option<Placement>,
+}
+
+/// Where a request goes and what it costs.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Placement {
+    /// The FlowSchema.
+    pub schema: String,
+    /// The priority level.
+    pub level: String,
+    /// What tells its flow from others of the FlowSchema; may be empty.
+    pub flow: String,
+    /// `Exempt`, `Reject` or `Queue`.
+    pub response: &'static str,
+    /// The level's nominal limit.
+    pub level_seats: u64,
+    /// The queues that the flow is dealt.
+    pub queues: Vec<u32>,
+    /// How long it may wait in one of them.
+    pub wait_limit_seconds: f64,
+    /// Seats while it is served.
+    pub seats: u64,
+    /// Seats for telling watchers of a write.
+    pub final_seats: u64,
+    /// How long it keeps its seats after the response.
+    pub additional_latency_seconds: f64,
+    /// What the seats depend on that is not known: `sizes` or `watchers`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unknown: Option<&'static str>,
+}
+
+/// Explains a request.
+#[must_use]
+pub fn request(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Explanation {
+    let is_classified = request.info.is_subject_to_flow_control();
+    let placement = is_classified.then(|| placement(configuration, metrics, request));
+    let attempts = placement.as_ref().map(|it| attempts(configuration, request, &it.schema));
+    Explanation {
+        request: describe(&request.info),
+        user: request.user.name.clone(),
+        groups: request.user.groups.clone(),
+        attempts: attempts.unwrap_or_default(),
+        placement,
+    }
+}
+
+fn attempts(configuration: &Configuration, request: &Request, winner: &str) -> Vec<Attempt> {
+    let digest = request.digest();
+    let in_use = configuration.schemas().iter().map(|schema| {
+        let verdict = if schema.metadata.name == winner { Verdict::Match } else { Verdict::Later };
+        attempt(schema, &digest, verdict)
+    });
+    let dangling = (configuration.objects.schemas.values())
+        .filter(|entry| !configuration.seating.levels().contains_key(level_name(&entry.object)))
+        .map(|entry| attempt(&entry.object, &digest, Verdict::Dangling));
+    let mut attempts: Vec<_> = in_use.chain(dangling).collect();
+    attempts.sort_by(|a, b| (a.precedence, &a.schema).cmp(&(b.precedence, &b.schema)));
+    attempts
+}
+
+fn placement(configuration: &Configuration, metrics: &Metrics, request: &Request) -> Placement {
+    let Request { info, query, .. } = request;
+    let digest = request.digest();
+    let placed = configuration.place(&digest);
+    let stored = metrics.of(&info.api_group, &info.resource);
+    // Most watches of pods are those of kubelets, which do not count.
+    let watchers = if info.resource == "pods" { 0 } else { stored.watches };
+    let work = metrics.estimate(placed.allotment, &digest.target, query, watchers);
+    let (response, queues, wait_limit) = match placed.allotment.spec.kind {
+        LevelKind::Exempt => ("Exempt", Vec::new(), 0.0),
+        LevelKind::Limited { response: LimitResponse::Reject, .. } => ("Reject", Vec::new(), 0.0),
+        LevelKind::Limited { response: LimitResponse::Queue(queuing), .. } => (
+            "Queue",
+            queuing.dealer.deal(placed.route.flow_hash).cards().to_vec(),
+            configuration.wait_limit(timeout(info, query)).as_secs_f64(),
+        ),
+    };
+    let unknown = match info.verb.as_str() {
+        _ if !info.is_resource_request => None,
+        "list" | "watch" if !metrics.knows_objects() => Some("sizes"),
+        "create" | "update" | "patch" | "delete" if !metrics.knows_objects() => Some("watchers"),
+        _ => None,
+    };
+    Placement {
+        schema: placed.schema_name().to_owned(),
+        level: placed.level_name().to_owned(),
+        flow: placed.distinguisher(&digest).to_owned(),
+        response,
+        level_seats: placed.allotment.limits.nominal,
+        queues,
+        wait_limit_seconds: wait_limit,
+        seats: work.initial_seats,
+        final_seats: work.final_seats,
+        additional_latency_seconds: work.additional_latency.as_secs_f64(),
+        unknown,
+    }
+}
+
+/// The alternate form, `{:#}`, also lists the FlowSchemas about other subjects.
+impl fmt::Display for Explanation {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        line(out, &self.request)?;
+        line(out, &format!("as {}, in {}", self.user, self.groups.join(", ")))?;
+        let Some(placement) = &self.placement else {
+            return line(out, "bypasses flow control: it is long-running, and not a watch");
+        };
+        let shown = |it: &&Attempt| out.alternate() || it.verdict != Verdict::OtherSubjects;
+        let rows = self.attempts.iter().filter(shown).map(|attempt| {
+            let Attempt { precedence, schema, level, rule, detail, .. } = attempt;
+            let verdict = match attempt.verdict {
+                Verdict::Match => format!("MATCH: {detail}"),
+                Verdict::Later => "would match, comes later".to_owned(),
+                Verdict::Dangling => format!("would match, but its level {level} does not exist"),
+                Verdict::NoMatch => format!("no: {rule} {detail}"),
+                Verdict::OtherSubjects => format!("no: {detail}"),
+            };
+            row![precedence, schema, verdict]
+        });
+        let rows: Vec<_> = rows.collect();
+        table(out, "><<", &rows)?;
+        placement.fmt(out)
+    }
+}
+
+impl fmt::Display for Placement {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { schema, level, flow, level_seats, seats, final_seats, .. } = self;
+        let flow = if flow.is_empty() { format!("all of {schema}") } else { flow.clone() };
+        let when_full = match self.response {
+            "Exempt" => return line(out, &format!("level {level}: never waits, never rejected")),
+            "Reject" => "rejected at once if it is full".to_owned(),
+            _ => format!("flow {flow}, waits {} at most", seconds(self.wait_limit_seconds)),
+        };
+        line(out, &format!("level {level} (nominal seats: {level_seats}), {when_full}"))?;
+        let more = match self.unknown {
+            Some(unknown) => format!(" ({unknown} unknown; give --metrics)"),
+            None if *final_seats == 0 => String::new(),
+            None => format!(
+                ", and {final_seats} for its watchers until {} after the response",
+                seconds(self.additional_latency_seconds)
+            ),
+        };
+        line(out, &format!("seats: {seats}{more}"))
+    }
+}

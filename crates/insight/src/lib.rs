@@ -1,0 +1,33 @@
+//! Answers questions about API Priority and Fairness without a server: where a request goes and why
+//! ([`explain`]), what is wrong with a configuration ([`lint`]), and what it would do to some
+//! traffic ([`simulate`]).
+//!
+//! All decisions are made by the classifier, estimator, queue sets and borrowing of [`apf`], which
+//! the server runs too. Nothing here opens a file or reads a clock. Each report is `Serialize`, and
+//! its `Display` is the text for a terminal.
+//!
+//! ```
+//! use insight::{Configuration, Metrics, Objects, Request};
+//!
+//! let configuration = Configuration::new(Objects::bootstrap(), insight::Server::default());
+//! let request = Request::new("alice", &[], "GET", "/api/v1/pods")?;
+//! let explanation = insight::explain::request(&configuration, &Metrics::default(), &request);
+//! assert_eq!(explanation.placement.unwrap().level, "global-default");
+//! # Ok::<(), insight::RequestError>(())
+//! ```
+
+mod configuration;
+pub mod explain;
+pub mod lint;
+mod metrics;
+mod objects;
+pub mod page;
+mod request;
+pub mod simulate;
+mod text;
+pub mod trace;
+
+pub use configuration::{Configuration, Server};
+pub use metrics::{Metrics, MetricsError};
+pub use objects::{Entry, Objects, Origin};
+pub use request::{Request, RequestError, target};

@@ -1,0 +1,64 @@
+//! The least identities that a subject implies. Whoever else it stands for matches all the
+//! subjects that they match.
+
+use std::collections::BTreeSet;
+
+use apf::classify::SubjectMatcher;
+use api::flowcontrol::v1::{PolicyRulesWithSubjects, Subject};
+use auth::User;
+use auth::user::{
+    ANONYMOUS, AUTHENTICATED_GROUP, NODES_GROUP, SERVICE_ACCOUNTS_GROUP, ServiceAccountName,
+    UNAUTHENTICATED_GROUP,
+};
+
+use super::values::is_possible_subject;
+use crate::Objects;
+use crate::request::least_user;
+
+/// The users that stand for all subjects of a rule.
+pub(super) fn of_rule(rule: &PolicyRulesWithSubjects, unnamed: &str) -> Vec<User> {
+    let subjects = rule.subjects.iter().filter(|subject| is_possible_subject(subject));
+    subjects.flat_map(|subject| of_subject(subject, unnamed)).collect()
+}
+
+fn of_subject(subject: &Subject, unnamed: &str) -> Vec<User> {
+    let account = |namespace| ServiceAccountName { namespace, name: unnamed }.user_name();
+    let user = |name: &str| vec![least_user(name, &[])];
+    match SubjectMatcher::new(subject) {
+        SubjectMatcher::Nobody => Vec::new(),
+        SubjectMatcher::Everybody => [user(unnamed), user(ANONYMOUS)].concat(),
+        SubjectMatcher::User(name) => user(&name),
+        SubjectMatcher::UserNamePrefix(prefix) => user(&(prefix + unnamed)),
+        SubjectMatcher::Group(group) => {
+            let name = match group.as_str() {
+                AUTHENTICATED_GROUP => unnamed.to_owned(),
+                UNAUTHENTICATED_GROUP => ANONYMOUS.to_owned(),
+                NODES_GROUP => format!("system:node:{unnamed}"),
+                SERVICE_ACCOUNTS_GROUP => account(unnamed),
+                _ => group.strip_prefix("system:serviceaccounts:").map_or(unnamed.into(), account),
+            };
+            vec![least_user(&name, std::slice::from_ref(&group))]
+        }
+    }
+}
+
+/// A word that no rule names: as a user, namespace, group, resource or part of a path.
+pub(super) fn unnamed(objects: &Objects) -> String {
+    const STEM: &str = "other";
+    let mut named = BTreeSet::new();
+    for rule in objects.schemas.values().flat_map(|entry| &entry.object.spec.rules) {
+        let subjects = rule.subjects.iter().flat_map(|subject| {
+            let account = subject.service_account.iter().flat_map(|it| [&it.namespace, &it.name]);
+            let user = subject.user.iter().map(|user| &user.name);
+            account.chain(user).chain(subject.group.iter().map(|group| &group.name))
+        });
+        let resources = rule.resource_rules.iter();
+        let resources = resources.flat_map(|it| [&it.api_groups, &it.resources, &it.namespaces]);
+        let paths = rule.non_resource_rules.iter().map(|rule| &rule.non_resource_urls);
+        let words = resources.chain(paths).flatten().chain(subjects);
+        named.extend(words.flat_map(|it| it.split([':', '/'])).filter(|it| it.starts_with(STEM)));
+    }
+    let numbered = (2..named.len() + 3).map(|number| format!("{STEM}{number}"));
+    let mut words = [STEM.to_owned()].into_iter().chain(numbered);
+    words.find(|word| !named.contains(word.as_str())).unwrap_or_default()
+}

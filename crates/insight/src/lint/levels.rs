@@ -1,0 +1,111 @@
+//! The seats of the levels, and what is wrong with them.
+
+use std::collections::BTreeSet;
+
+use apf::config::{LevelKind, LimitResponse};
+use apf::seating::Allotment;
+
+use super::report::{About, LEVEL};
+use super::{Finding, LevelSeats, Rule};
+use crate::Configuration;
+use crate::text::counted;
+
+const SHARES: &str = "spec.limited.nominalConcurrencyShares";
+
+pub(super) fn table(configuration: &Configuration, before: &Configuration) -> Vec<LevelSeats> {
+    let row = |(name, level): (&String, &Allotment)| LevelSeats {
+        name: name.clone(),
+        shares: level.spec.nominal_concurrency_shares,
+        least: level.limits.min,
+        idle: level.current,
+        nominal: level.limits.nominal,
+        most: level.limits.max,
+        nominal_before: before.seating.levels().get(name).map(|level| level.limits.nominal),
+    };
+    configuration.seating.levels().iter().map(row).collect()
+}
+
+/// `used` are the levels that some request reaches.
+pub(super) fn check(
+    configuration: &Configuration,
+    before: &Configuration,
+    used: &BTreeSet<&str>,
+) -> Vec<Finding> {
+    let own = configuration.seating.levels().iter().filter_map(|(name, level)| {
+        let entry = configuration.objects.levels.get(name).filter(|entry| !entry.is_built_in)?;
+        Some((About { kind: LEVEL, name, origin: entry.origin.as_ref() }, level))
+    });
+    let own: Vec<_> = own.collect();
+    let each = own.iter().flat_map(|(about, level)| {
+        let unused = (!used.contains(about.name)).then(|| unused(*about, level));
+        [cap_borrows(*about, level), starved(*about, level), unused]
+    });
+    each.chain([dilution(configuration, before, &own)]).flatten().collect()
+}
+
+fn cap_borrows(about: About<'_>, level: &Allotment) -> Option<Finding> {
+    let unlimited =
+        LevelKind::Limited { borrowing_limit_percent: None, response: LimitResponse::Reject };
+    (level.spec.kind == unlimited).then(|| {
+        let more = match level.current > level.limits.nominal {
+            true => format!("{} on an idle server", level.current),
+            false => "borrows all that others lend".to_owned(),
+        };
+        let seats = counted(level.limits.nominal, "seat");
+        let message = format!("level {} has {seats}, but {more}", about.name);
+        about.finding(Rule::CapBorrows, "spec.limited", message, "set borrowingLimitPercent: 0")
+    })
+}
+
+fn starved(about: About<'_>, level: &Allotment) -> Option<Finding> {
+    (level.spec.queuing().is_some() && level.limits.min == 0).then(|| {
+        let (field, until, fix) = match level.limits.nominal {
+            0 => (SHARES, "it can borrow", "give it at least one share".to_owned()),
+            seats => (
+                "spec.limited.lendablePercent",
+                "the next adjustment, up to 10s",
+                format!("set lendablePercent to {} or less", (100 * seats - 51) / seats),
+            ),
+        };
+        let message =
+            format!("level {} can fall to 0 seats: requests then wait until {until}", about.name);
+        about.finding(Rule::Starved, field, message, &fix)
+    })
+}
+
+fn unused(about: About<'_>, level: &Allotment) -> Finding {
+    let seats = counted(level.limits.min, "seat");
+    let message =
+        format!("no request reaches level {}, which keeps {seats} from others", about.name);
+    about.finding(
+        Rule::UnusedLevel,
+        "metadata.name",
+        message,
+        "refer to it in a FlowSchema, or remove it",
+    )
+}
+
+/// Reported once, at the level that adds the most shares.
+fn dilution(
+    configuration: &Configuration,
+    before: &Configuration,
+    own: &[(About<'_>, &Allotment)],
+) -> Option<Finding> {
+    let losses = configuration.seating.levels().iter().filter_map(|(name, level)| {
+        configuration.objects.levels.get(name).filter(|entry| entry.is_built_in)?;
+        let (was, is) = (before.seating.levels().get(name)?.limits.nominal, level.limits.nominal);
+        (is * 10 < was * 9).then_some((was - is, name, was, is))
+    });
+    let (_, name, was, is) = losses.max()?;
+    let shares = |level: &Allotment| i64::from(level.spec.nominal_concurrency_shares);
+    let added = |(about, level): &(About<'_>, &Allotment)| {
+        shares(level) - before.seating.levels().get(about.name).map_or(0, shares)
+    };
+    let (about, _) = own.iter().max_by_key(|level| added(level))?;
+    let sum: i64 = own.iter().map(added).sum();
+    let message = format!(
+        "{sum} more shares take over a tenth of the built-in levels' seats: {name} falls from {was} to {is}"
+    );
+    let fix = "add fewer shares and let the levels borrow, or raise --max-requests-inflight";
+    Some(about.finding(Rule::Dilution, SHARES, message, fix))
+}

@@ -1,0 +1,99 @@
+//! Objects that the server does not use as they are written.
+
+use apf::bootstrap::{self, AUTOUPDATE_ANNOTATION, BootstrapObject, BootstrapSpec};
+use api::flowcontrol::v1::{FlowSchema, VERSION};
+use api::meta::ObjectMeta;
+
+use super::prober::Prober;
+use super::report::{About, LEVEL, SCHEMA};
+use super::{Finding, Rule, clause, identity};
+use crate::Entry;
+use crate::configuration::level_name;
+use crate::objects::autoupdate;
+
+pub(super) fn check(prober: &Prober<'_>) -> Vec<Finding> {
+    let objects = &prober.configuration.objects;
+    let mut findings = Vec::new();
+    for (name, entry) in &objects.schemas {
+        let about = About { kind: SCHEMA, name, origin: entry.origin.as_ref() };
+        let FlowSchema { metadata, spec, .. } = &*entry.object;
+        findings.push(removed_version(about));
+        findings.push(reverted(about, entry, (metadata, spec), bootstrap::flow_schemas()));
+        findings.push(dangling(prober, about, &entry.object).filter(|_| !entry.is_built_in));
+    }
+    for (name, entry) in &objects.levels {
+        let about = About { kind: LEVEL, name, origin: entry.origin.as_ref() };
+        let object = (&entry.object.metadata, &entry.object.spec);
+        findings.push(removed_version(about));
+        findings.push(reverted(about, entry, object, bootstrap::priority_levels()));
+    }
+    findings.into_iter().flatten().collect()
+}
+
+fn removed_version(about: About<'_>) -> Option<Finding> {
+    let (group, version) = about.origin?.api_version.split_once('/')?;
+    let removed_in = match version {
+        VERSION => return None,
+        "v1beta3" => "1.32",
+        "v1beta2" => "1.29",
+        _ => "1.26",
+    };
+    let About { kind, name, .. } = about;
+    let message = format!("{kind} {name} is in {version}, which Kubernetes {removed_in} removed");
+    let fix = format!("run apiserver convert --output-version {group}/{VERSION}");
+    Some(about.finding(Rule::RemovedVersion, "apiVersion", message, &fix))
+}
+
+fn reverted<T, Spec: BootstrapSpec>(
+    about: About<'_>,
+    entry: &Entry<T>,
+    (metadata, spec): (&ObjectMeta, &Spec),
+    mut bootstrap: impl Iterator<Item = BootstrapObject<Spec>>,
+) -> Option<Finding> {
+    let About { kind, name, .. } = about;
+    let original = bootstrap.find(|object| object.name == name);
+    if entry.is_built_in || original.as_ref().is_some_and(|it| it.spec.is_current(name, spec)) {
+        return None;
+    }
+    // A manifest without the annotation leaves the stored one as it is.
+    if !autoupdate(metadata).unwrap_or(entry.replaces_built_in) {
+        return None;
+    }
+    let (field, fate, fix) = if original.is_some() || entry.replaces_built_in {
+        (
+            "metadata",
+            "restores its spec",
+            format!("set the annotation {AUTOUPDATE_ANNOTATION}: \"false\""),
+        )
+    } else {
+        (
+            "metadata.annotations",
+            "deletes it as obsolete",
+            format!("remove the annotation {AUTOUPDATE_ANNOTATION}"),
+        )
+    };
+    let message = format!("{kind} {name} has autoupdate on: kube-apiserver {fate} within a minute");
+    Some(about.finding(Rule::Reverted, field, message, &fix))
+}
+
+fn dangling(prober: &Prober<'_>, about: About<'_>, schema: &FlowSchema) -> Option<Finding> {
+    let (name, level) = (about.name, level_name(schema));
+    if prober.configuration.seating.levels().contains_key(level) {
+        return None;
+    }
+    let witness = schema.spec.rules.iter().find_map(|rule| {
+        let users = identity::of_rule(rule, &prober.unnamed);
+        clause::of(rule)
+            .find_map(|(_, clause)| Some(prober.probes(&users, &clause).next()?.witness()))
+    });
+    let (why, fix) = match prober.configuration.objects.levels.contains_key(level) {
+        true => ("is not usable", "give the exempt level its field exempt; no other may be Exempt"),
+        false => (
+            "does not exist",
+            "create the level or correct its name; if the cluster has it, give --base",
+        ),
+    };
+    let message = format!("schema {name} is ignored: its level {level} {why}");
+    let field = "spec.priorityLevelConfiguration.name";
+    Some(about.finding(Rule::Dangling, field, message, fix).shown_by(witness))
+}

@@ -1,0 +1,146 @@
+//! Tries requests on a configuration, up to a limit.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use api::flowcontrol::v1::FlowSchema;
+use auth::User;
+use auth::request_info::RequestInfo;
+
+use super::clause::{Candidate, Clause};
+use super::report::{About, SCHEMA};
+use super::{Witness, identity};
+use crate::configuration::{Placed, level_name};
+use crate::request::{digest, resolve, target};
+use crate::{Configuration, Entry};
+
+/// The most requests that are tried for one configuration.
+pub(super) const PROBES_MAX: u64 = 5_000_000;
+
+pub(super) struct Prober<'c> {
+    pub(super) configuration: &'c Configuration,
+    /// A word that no rule names.
+    pub(super) unnamed: String,
+    probes: Cell<u64>,
+}
+
+/// A FlowSchema in use.
+#[derive(Clone, Copy)]
+pub(super) struct Schema<'c> {
+    pub(super) position: usize,
+    pub(super) object: &'c FlowSchema,
+    /// `None` for the stand-in of a mandatory one.
+    entry: Option<&'c Entry<FlowSchema>>,
+}
+
+/// A request that was tried.
+pub(super) struct Probe<'p> {
+    user: &'p User,
+    candidate: Candidate<'p>,
+    pub(super) info: RequestInfo,
+    pub(super) placed: Placed<'p>,
+}
+
+impl<'c> Prober<'c> {
+    pub(super) fn new(configuration: &'c Configuration) -> Self {
+        let unnamed = identity::unnamed(&configuration.objects);
+        Self { configuration, unnamed, probes: Cell::new(0) }
+    }
+
+    pub(super) fn schemas(&self) -> impl Iterator<Item = Schema<'c>> + use<'c> {
+        let Self { configuration, .. } = *self;
+        configuration.schemas().iter().map(Arc::as_ref).enumerate().map(|(position, object)| {
+            Schema {
+                position,
+                object,
+                entry: configuration.objects.schemas.get(&object.metadata.name),
+            }
+        })
+    }
+
+    /// Counts a try, and says whether it may be made.
+    pub(super) fn may_try(&self) -> bool {
+        self.probes.set(self.probes.get() + 1);
+        !self.is_exhausted()
+    }
+
+    pub(super) fn is_exhausted(&self) -> bool {
+        self.probes.get() > PROBES_MAX
+    }
+
+    /// `None` if the server would reject the request before flow control.
+    pub(super) fn send<'p>(
+        &'p self,
+        user: &'p User,
+        candidate: Candidate<'p>,
+    ) -> Option<Probe<'p>> {
+        let (info, _) = resolve(candidate.0, &candidate.1).ok()?;
+        let placed = self.configuration.place(&digest(user, &info));
+        Some(Probe { user, candidate, info, placed })
+    }
+
+    /// The requests that stand for all that a clause matches for these users.
+    pub(super) fn probes<'p>(
+        &'p self,
+        users: &'p [User],
+        clause: &'p Clause<'_>,
+    ) -> impl Iterator<Item = Probe<'p>> {
+        // What could use up the limit alone is refused before it is tried.
+        if clause.combinations().saturating_mul(users.len() as u64) > PROBES_MAX {
+            self.probes.set(PROBES_MAX + 1);
+        }
+        let candidates = users.iter().flat_map(move |user| {
+            clause.candidates(&self.unnamed).map(move |candidate| (user, candidate))
+        });
+        let probes = candidates.take_while(|_| self.may_try());
+        probes.filter_map(|(user, candidate)| self.send(user, candidate)).filter(|probe| {
+            probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info))
+        })
+    }
+}
+
+impl<'c> Schema<'c> {
+    pub(super) fn name(self) -> &'c str {
+        &self.object.metadata.name
+    }
+
+    pub(super) fn level(self) -> &'c str {
+        level_name(self.object)
+    }
+
+    pub(super) fn is_built_in(self) -> bool {
+        self.entry.is_none_or(|entry| entry.is_built_in)
+    }
+
+    pub(super) fn about(self) -> About<'c> {
+        let origin = self.entry.and_then(|entry| entry.origin.as_ref());
+        About { kind: SCHEMA, name: self.name(), origin }
+    }
+
+    pub(super) fn takes(self, probe: &Probe<'_>) -> bool {
+        probe.placed.route.position == self.position
+    }
+
+    /// Whether a request gets past this schema to another level.
+    pub(super) fn misses(self, probe: &Probe<'_>) -> bool {
+        probe.placed.route.position > self.position && probe.placed.level_name() != self.level()
+    }
+}
+
+impl<'p> Probe<'p> {
+    pub(super) fn user(&self) -> &'p User {
+        self.user
+    }
+
+    pub(super) fn witness(&self) -> Witness {
+        let placed = self.info.is_subject_to_flow_control().then_some(self.placed);
+        Witness {
+            user: self.user.name.clone(),
+            groups: self.user.groups.clone(),
+            method: self.candidate.0.to_ascii_uppercase(),
+            uri: self.candidate.1.clone(),
+            schema: placed.map(|placed| placed.schema_name().to_owned()),
+            level: placed.map(|placed| placed.level_name().to_owned()),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! `shadowed`: whether any request reaches a FlowSchema, and each of its rules.
+
+use std::collections::BTreeSet;
+
+use super::prober::{Prober, Schema};
+use super::{Finding, Rule, Witness, clause, identity};
+
+/// So many of the FlowSchemas that shadow another are named.
+const NAMED: usize = 3;
+
+/// A rule all of whose requests go to earlier FlowSchemas.
+struct Shadowed {
+    number: usize,
+    /// The positions of those.
+    by: BTreeSet<usize>,
+    witness: Witness,
+}
+
+/// Returns whether any request reaches the FlowSchema.
+pub(super) fn check(prober: &Prober<'_>, schema: Schema<'_>, findings: &mut Vec<Finding>) -> bool {
+    let (mut is_reached, mut shadowed) = (false, Vec::new());
+    'rules: for (number, rule) in schema.object.spec.rules.iter().enumerate() {
+        let users = identity::of_rule(rule, &prober.unnamed);
+        let (mut by, mut witness) = (BTreeSet::new(), None);
+        for (_, clause) in clause::of(rule) {
+            for probe in prober.probes(&users, &clause) {
+                if schema.takes(&probe) {
+                    is_reached = true;
+                    continue 'rules;
+                }
+                by.insert(probe.placed.route.position);
+                witness.get_or_insert_with(|| probe.witness());
+            }
+        }
+        shadowed.extend(witness.map(|witness| Shadowed { number, by, witness }));
+    }
+    if is_reached {
+        findings.extend(shadowed.into_iter().map(|Shadowed { number, by, witness }| {
+            let what = format!("rules[{number}] of schema {}", schema.name());
+            finding(prober, schema, &format!("spec.rules[{number}]"), &what, &by).shown_by(witness)
+        }));
+    } else if let Some(first) = shadowed.first() {
+        let by = shadowed.iter().flat_map(|rule| &rule.by).copied().collect();
+        let what = format!("schema {}", schema.name());
+        let finding = finding(prober, schema, "spec.matchingPrecedence", &what, &by);
+        findings.push(finding.shown_by(first.witness.clone()));
+    }
+    is_reached
+}
+
+fn finding(
+    prober: &Prober<'_>,
+    schema: Schema<'_>,
+    field: &str,
+    what: &str,
+    by: &BTreeSet<usize>,
+) -> Finding {
+    let earlier = || by.iter().map(|position| &prober.configuration.schemas()[*position]);
+    let names =
+        earlier().map(|it| format!("{} ({})", it.metadata.name, it.spec.matching_precedence));
+    let mut names = names.take(NAMED).collect::<Vec<_>>().join(", ");
+    if by.len() > NAMED {
+        names += &format!(" and {} more", by.len() - NAMED);
+    }
+    let fix = match earlier().next().map(|first| first.spec.matching_precedence) {
+        Some(precedence @ 3..) => {
+            format!("set matchingPrecedence below {precedence}, or remove it")
+        }
+        _ => "remove it, or narrow the earlier schema if that is your own".to_owned(),
+    };
+    let message = format!("{what} gets no request: all go to {names}");
+    schema.about().finding(Rule::Shadowed, field, message, &fix)
+}

@@ -1,0 +1,176 @@
+//! Findings, and their text.
+
+use std::fmt;
+
+use serde::Serialize;
+
+use super::{Rule, Severity};
+use crate::text::{counted, line, row, shell_word, table};
+use crate::{Origin, Request};
+
+/// All that lint found.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Report {
+    /// By file and line.
+    pub findings: Vec<Finding>,
+    /// By name.
+    pub levels: Vec<LevelSeats>,
+}
+
+/// Something that is wrong with an object.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Finding {
+    /// Which rule found it.
+    pub rule: Rule,
+    /// How much it matters.
+    pub severity: Severity,
+    /// The object's file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub file: Option<String>,
+    /// The line of the field, or of the nearest one around it that is written.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub line: Option<usize>,
+    /// `FlowSchema` or `PriorityLevelConfiguration`.
+    pub kind: &'static str,
+    /// The object's name.
+    pub name: String,
+    /// The field's path.
+    pub field: String,
+    /// What goes wrong.
+    pub message: String,
+    /// What to do about it.
+    pub fix: String,
+    /// A request that shows it, for findings about matching.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub witness: Option<Witness>,
+}
+
+/// A request, and where it goes.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Witness {
+    /// The user's name.
+    pub user: String,
+    /// All the user's groups.
+    pub groups: Vec<String>,
+    /// The HTTP method.
+    pub method: String,
+    /// Path and query.
+    pub uri: String,
+    /// Its FlowSchema; `None` if it bypasses flow control.
+    pub schema: Option<String>,
+    /// That schema's level.
+    pub level: Option<String>,
+}
+
+/// The seats of a level.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct LevelSeats {
+    /// The level.
+    pub name: String,
+    /// `nominalConcurrencyShares`
+    pub shares: u32,
+    /// What it keeps when it has lent all it lends.
+    pub least: u64,
+    /// What it has on an idle server.
+    pub idle: u64,
+    /// Its part of the server's seats.
+    pub nominal: u64,
+    /// What it has when it has borrowed all it may.
+    pub most: u64,
+    /// `nominal` before the change; `None` if the level is new.
+    pub nominal_before: Option<u64>,
+}
+
+/// The object that findings are about.
+#[derive(Clone, Copy)]
+pub(super) struct About<'a> {
+    pub(super) kind: &'static str,
+    pub(super) name: &'a str,
+    pub(super) origin: Option<&'a Origin>,
+}
+
+pub(super) const SCHEMA: &str = "FlowSchema";
+pub(super) const LEVEL: &str = "PriorityLevelConfiguration";
+
+impl About<'_> {
+    pub(super) fn finding(self, rule: Rule, field: &str, message: String, fix: &str) -> Finding {
+        Finding {
+            rule,
+            severity: rule.severity(),
+            file: self.origin.map(|origin| origin.file.clone()),
+            line: self.origin.map(|origin| (origin.line_of)(field)),
+            kind: self.kind,
+            name: self.name.to_owned(),
+            field: field.to_owned(),
+            message,
+            fix: fix.to_owned(),
+            witness: None,
+        }
+    }
+}
+
+impl Finding {
+    pub(super) fn shown_by(self, witness: impl Into<Option<Witness>>) -> Self {
+        Self { witness: witness.into(), ..self }
+    }
+}
+
+impl Report {
+    /// Whether there are no errors and no warnings.
+    #[must_use]
+    pub fn passes(&self) -> bool {
+        self.findings.iter().all(|finding| finding.severity == Severity::Note)
+    }
+}
+
+impl Witness {
+    /// The arguments of `apf explain` for it.
+    fn arguments(&self) -> String {
+        let implied = Request::new(&self.user, &[], "GET", "/").map(|request| request.user.groups);
+        let needs_groups = implied.is_ok_and(|implied| implied != self.groups);
+        let groups = self.groups.iter().filter(|_| needs_groups);
+        let groups = groups.filter(|group| *group != auth::user::AUTHENTICATED_GROUP);
+        let groups: String = groups.map(|it| format!(" --as-group {}", shell_word(it))).collect();
+        format!("--as {}{groups} {} {}", shell_word(&self.user), self.method, shell_word(&self.uri))
+    }
+}
+
+impl fmt::Display for Finding {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let place = self.file.as_ref().zip(self.line).map(|(file, line)| format!("{file}:{line} "));
+        let severity = format!("{:?}", self.severity).to_lowercase();
+        let (place, id) = (place.unwrap_or_default(), self.rule.id());
+        line(out, &format!("{place}{severity} {id}: {}", self.message))?;
+        if let Some(witness) = &self.witness {
+            line(out, &format!("  witness: {}", witness.arguments()))?;
+            match witness.schema.as_ref().zip(witness.level.as_ref()) {
+                Some((schema, level)) => line(out, &format!("  goes to: {schema}, level {level}"))?,
+                None => line(out, "  goes to: no schema; it bypasses flow control")?,
+            }
+        }
+        line(out, &format!("  fix: {}", self.fix))
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.findings.iter().try_for_each(|finding| writeln!(out, "{finding}"))?;
+        let mut rows = vec![row!["LEVEL", "SHARES", "LEAST", "IDLE", "NOMINAL", ""]];
+        rows.extend(self.levels.iter().map(|level| {
+            let change = match level.nominal_before {
+                None => "(new)".to_owned(),
+                Some(before) if before == level.nominal => String::new(),
+                Some(before) => format!("(was {before})"),
+            };
+            row![level.name, level.shares, level.least, level.idle, level.nominal, change]
+        }));
+        table(out, "<>>>><", &rows)?;
+        let count = |severity, noun| {
+            counted(self.findings.iter().filter(|it| it.severity == severity).count() as u64, noun)
+        };
+        let (errors, warnings) =
+            (count(Severity::Error, "error"), count(Severity::Warning, "warning"));
+        writeln!(out, "\n{errors}, {warnings}, {}", count(Severity::Note, "note"))
+    }
+}

@@ -1,0 +1,110 @@
+//! The rules, and how much each matters.
+
+use std::str::FromStr;
+
+use serde::{Serialize, Serializer};
+
+/// How much a finding matters. Errors and warnings fail a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Severity {
+    /// It cannot work as written.
+    Error,
+    /// It probably does not do what was meant.
+    Warning,
+    /// It is worth a look.
+    Note,
+}
+
+macro_rules! rules {
+    ($($name:ident $id:literal $severity:ident $about:literal)*) => {
+        /// A kind of finding. `docs/apf-lint.md` describes each.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Rule {
+            $(#[doc = $about] $name,)*
+        }
+
+        impl Rule {
+            /// All rules, the most severe first.
+            pub const ALL: &[Self] = &[$(Self::$name),*];
+
+            /// Its name in reports and flags.
+            #[must_use]
+            pub const fn id(self) -> &'static str {
+                match self {
+                    $(Self::$name => $id,)*
+                }
+            }
+
+            /// Its severity, unless a [`Policy`] says otherwise.
+            #[must_use]
+            pub const fn severity(self) -> Severity {
+                match self {
+                    $(Self::$name => Severity::$severity,)*
+                }
+            }
+        }
+    };
+}
+
+rules! {
+    Shadowed "shadowed" Error "Earlier FlowSchemas take all that a schema or rule matches."
+    Dangling "dangling" Error "A FlowSchema's level is missing."
+    NeverMatches "never-matches" Error "A value that no request has."
+    Reverted "reverted" Error "kube-apiserver will undo the object."
+    RemovedVersion "removed-version" Error "It is written in v1beta3 or older."
+    ScopeGap "scope-gap" Warning "Lists and watches over all namespaces escape."
+    ListWithoutWatch "list-without-watch" Warning "Streaming lists escape."
+    Tie "tie" Warning "Names decide between two FlowSchemas."
+    CapBorrows "cap-borrows" Warning "A level that rejects has no borrowing limit."
+    Starved "starved" Warning "A level that queues can fall to no seats."
+    Dilution "dilution" Warning "A built-in level loses over a tenth of its seats."
+    WideExempt "wide-exempt" Warning "All resources are exempt for somebody."
+    LeasesInBulk "leases-in-bulk" Note "A controller's leases queue with its other work."
+    DiscoveryGap "discovery-gap" Note "All resources match, but no paths."
+    OneFlow "one-flow" Note "Queues without a distinguisher."
+    UnusedLevel "unused-level" Note "No request reaches a level."
+}
+
+/// No rule has this id.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("unknown rule {0:?}: the rules are {ids}", ids = ids())]
+pub struct UnknownRule(String);
+
+fn ids() -> String {
+    Rule::ALL.iter().map(|rule| rule.id()).collect::<Vec<_>>().join(", ")
+}
+
+impl FromStr for Rule {
+    type Err = UnknownRule;
+
+    fn from_str(id: &str) -> Result<Self, UnknownRule> {
+        let rule = Self::ALL.iter().find(|rule| rule.id() == id.trim());
+        rule.copied().ok_or_else(|| UnknownRule(id.to_owned()))
+    }
+}
+
+impl Serialize for Rule {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.id())
+    }
+}
+
+/// Departures from the rules' own severities.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Policy {
+    /// Not reported.
+    pub allowed: Vec<Rule>,
+    /// Reported as errors, even if allowed too.
+    pub denied: Vec<Rule>,
+}
+
+impl Policy {
+    pub(super) fn severity(&self, rule: Rule) -> Option<Severity> {
+        match self.denied.contains(&rule) {
+            true => Some(Severity::Error),
+            false => (!self.allowed.contains(&rule)).then(|| rule.severity()),
+        }
+    }
+}

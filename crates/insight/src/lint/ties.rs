@@ -1,0 +1,158 @@
+//! `tie`: FlowSchemas of equal precedence and different levels that match the same request.
+//!
+//! Thousands may share the default precedence, so they are not compared pair by pair.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use apf::classify::{ALL, SubjectMatcher};
+use auth::User;
+use auth::user::ServiceAccountName;
+
+use super::clause::{self, Clause};
+use super::prober::{Prober, Schema};
+use super::{Finding, Rule, identity};
+use crate::request::target;
+
+pub(super) struct Ties<'c> {
+    prober: &'c Prober<'c>,
+    peers: BTreeMap<(i32, SubjectMatcher), Peers<'c>>,
+    /// The positions of the pairs that were reported.
+    reported: BTreeSet<(usize, usize)>,
+}
+
+/// The clauses of one precedence and subject.
+#[derive(Default)]
+struct Peers<'c> {
+    clauses: Vec<(Schema<'c>, Clause<'c>)>,
+    levels: BTreeSet<&'c str>,
+    /// For each of [`keys`], the clauses by value.
+    by_key: [BTreeMap<String, Vec<usize>>; 4],
+}
+
+impl<'c> Ties<'c> {
+    pub(super) fn new(prober: &'c Prober<'c>) -> Self {
+        let mut peers: BTreeMap<_, Peers<'c>> = BTreeMap::new();
+        for schema in prober.schemas() {
+            for rule in &schema.object.spec.rules {
+                for subject in rule.subjects.iter().take_while(|_| !prober.is_exhausted()) {
+                    let key =
+                        (schema.object.spec.matching_precedence, SubjectMatcher::new(subject));
+                    let peers = peers.entry(key).or_default();
+                    let clauses = clause::of(rule).take_while(|_| prober.may_try());
+                    clauses.for_each(|(_, clause)| peers.add(schema, clause));
+                }
+            }
+        }
+        Self { prober, peers, reported: BTreeSet::new() }
+    }
+
+    /// The first tie of a FlowSchema, unless that was reported for the other one.
+    pub(super) fn check(&mut self, schema: Schema<'c>) -> Option<Finding> {
+        let (pair, finding) = schema.object.spec.rules.iter().find_map(|rule| {
+            identity::of_rule(rule, &self.prober.unnamed).iter().find_map(|user| {
+                let precedence = schema.object.spec.matching_precedence;
+                let peers = subjects_of(user).filter_map(|it| self.peers.get(&(precedence, it)));
+                let mut peers = peers.filter(|it| it.levels.iter().any(|it| *it != schema.level()));
+                peers.find_map(|peers| {
+                    clause::of(rule).find_map(|(_, clause)| self.tie(schema, user, &clause, peers))
+                })
+            })
+        })?;
+        self.reported.insert(pair).then_some(finding)
+    }
+
+    fn tie(
+        &self,
+        schema: Schema<'c>,
+        user: &User,
+        clause: &Clause<'c>,
+        peers: &Peers<'c>,
+    ) -> Option<((usize, usize), Finding)> {
+        let others = peers.that_may_overlap(clause).take_while(|_| self.prober.may_try());
+        let mut others = others.filter(|(other, _)| {
+            other.level() != schema.level() && !(other.is_built_in() && schema.is_built_in())
+        });
+        others.find_map(|(other, other_clause)| {
+            let mut pair = [schema, *other];
+            pair.sort_by_key(|schema| schema.position);
+            let [winner, loser] = pair;
+            let both = clause.meet(other_clause)?;
+            let probe = self.prober.probes(std::slice::from_ref(user), &both).find(|probe| {
+                let target = target(&probe.info);
+                winner.takes(probe) && clause.matches(&target) && other_clause.matches(&target)
+            })?;
+            let finding = finding(winner, loser).shown_by(probe.witness());
+            Some(((winner.position, loser.position), finding))
+        })
+    }
+}
+
+fn finding(winner: Schema<'_>, loser: Schema<'_>) -> Finding {
+    let precedence = winner.object.spec.matching_precedence;
+    let message = format!(
+        "schema {} (level {}) loses requests to {} (level {}) by its name alone: both have precedence {precedence}",
+        loser.name(),
+        loser.level(),
+        winner.name(),
+        winner.level(),
+    );
+    let about = if loser.is_built_in() { winner.about() } else { loser.about() };
+    let fix = "give the one that should win a lower matchingPrecedence than the other";
+    about.finding(Rule::Tie, "spec.matchingPrecedence", message, fix)
+}
+
+/// All subjects that stand for a user.
+fn subjects_of(user: &User) -> impl Iterator<Item = SubjectMatcher> {
+    let account = ServiceAccountName::from_user_name(&user.name);
+    let prefix = account.map(|account| ServiceAccountName { name: "", ..account }.user_name());
+    [SubjectMatcher::Everybody, SubjectMatcher::User(user.name.clone())]
+        .into_iter()
+        .chain(prefix.map(SubjectMatcher::UserNamePrefix))
+        .chain(user.groups.iter().cloned().map(SubjectMatcher::Group))
+}
+
+/// Four lists of values. Clauses overlap only if in each they share a value, or one has `*`.
+fn keys<'a>(clause: &'a Clause<'_>) -> [Vec<&'a str>; 4] {
+    let all = |list: &'a [String]| list.iter().map(String::as_str).collect::<Vec<_>>();
+    match clause {
+        Clause::Resource(rule) => {
+            let mut scopes = all(&rule.namespaces);
+            scopes.extend(rule.cluster_scope.then_some(""));
+            [all(&rule.verbs), all(&rule.api_groups), all(&rule.resources), scopes]
+        }
+        Clause::Path(rule) => {
+            let segment = |number| {
+                let of = |url: &'a String| url.split('/').nth(number).filter(|it| !it.is_empty());
+                rule.non_resource_urls.iter().map(|url| of(url).unwrap_or(ALL)).collect()
+            };
+            [all(&rule.verbs), vec!["/"], segment(1), segment(2)]
+        }
+    }
+}
+
+impl<'c> Peers<'c> {
+    fn add(&mut self, schema: Schema<'c>, clause: Clause<'c>) {
+        for (lists, keys) in self.by_key.iter_mut().zip(keys(&clause)) {
+            for key in keys {
+                lists.entry(key.to_owned()).or_default().push(self.clauses.len());
+            }
+        }
+        self.levels.insert(schema.level());
+        self.clauses.push((schema, clause));
+    }
+
+    /// Those that agree with a clause in the field in which the fewest do.
+    fn that_may_overlap(
+        &self,
+        clause: &Clause<'_>,
+    ) -> Box<dyn Iterator<Item = &(Schema<'c>, Clause<'c>)> + '_> {
+        let named = self.by_key.iter().zip(keys(clause)).filter(|(_, keys)| !keys.contains(&ALL));
+        let lists = named.map(|(lists, keys)| {
+            keys.into_iter().chain([ALL]).filter_map(|key| lists.get(key)).collect::<Vec<_>>()
+        });
+        match lists.min_by_key(|lists| lists.iter().map(|list| list.len()).sum::<usize>()) {
+            Some(lists) => Box::new(lists.into_iter().flatten().map(|at| &self.clauses[*at])),
+            None => Box::new(self.clauses.iter()),
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! What a scrape of kube-apiserver's `/metrics` says that no log does.
+
+use std::collections::BTreeMap;
+
+use apf::config::EXEMPT;
+use apf::digest::Target;
+use apf::estimate::{
+    Estimator, EstimatorConfig, ObjectStatistics, ObjectStatisticsSource, WorkEstimate,
+};
+use apf::seating::Allotment;
+
+/// Numbers of a cluster. The default knows nothing.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub struct Metrics {
+    /// By group, then resource.
+    resources: BTreeMap<String, BTreeMap<String, Stored>>,
+    /// Before 1.34 lists cost by their objects, not by their bytes.
+    costs_by_count: bool,
+    nominal_seats: BTreeMap<String, f64>,
+    exempt_upper_seats: Option<f64>,
+    /// The sum in seconds and the count, by FlowSchema.
+    executions: BTreeMap<String, (f64, f64)>,
+}
+
+/// What is known about a resource.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct Stored {
+    pub(crate) count: Option<u64>,
+    /// Of all objects together.
+    pub(crate) bytes: u64,
+    /// Watches over all namespaces.
+    pub(crate) watches: u64,
+}
+
+/// Why a text is no scrape of kube-apiserver.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum MetricsError {
+    /// A sample that is needed cannot be read. Lines count from 1.
+    #[error("line {0}: not a sample in Prometheus' text format")]
+    Sample(usize),
+    /// None of the metrics that are needed is there.
+    #[error("no metrics of kube-apiserver: save the output of `kubectl get --raw /metrics`")]
+    Empty,
+}
+
+const READ: [&str; 8] = [
+    "resource_objects",
+    "resource_size_estimate_bytes",
+    "storage_objects",
+    "longrunning_requests",
+    "flowcontrol_nominal_limit_seats",
+    "flowcontrol_upper_limit_seats",
+    "flowcontrol_request_execution_seconds_sum",
+    "flowcontrol_request_execution_seconds_count",
+];
+
+impl Metrics {
+    /// Reads Prometheus' text format. A last line that is cut off is left out.
+    ///
+    /// # Errors
+    ///
+    /// [`MetricsError`]
+    pub fn parse(text: &str) -> Result<Self, MetricsError> {
+        let (mut metrics, mut has_sizes) = (Self::default(), false);
+        for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+            let sample = line.trim().strip_prefix("apiserver_").and_then(|it| it.split_once('{'));
+            let Some((name, rest)) = sample.filter(|(name, _)| READ.contains(name)) else {
+                continue;
+            };
+            let sample = rest.rsplit_once('}').and_then(|(labels, rest)| {
+                Some((labels, rest.split_whitespace().next()?.parse().ok()?))
+            });
+            match sample {
+                Some((labels, value)) => metrics.take(name, labels, value),
+                None if line.ends_with('\n') => return Err(MetricsError::Sample(number)),
+                None => {}
+            }
+            has_sizes |= name == "resource_size_estimate_bytes";
+        }
+        if metrics == Self::default() {
+            return Err(MetricsError::Empty);
+        }
+        Ok(Self { costs_by_count: !has_sizes, ..metrics })
+    }
+
+    fn take(&mut self, name: &str, labels: &str, value: f64) {
+        // These labels hold names of Kubernetes, which have neither commas nor escapes.
+        let label = |name: &str| {
+            let mut pairs = labels.split(',').filter_map(|pair| pair.split_once('='));
+            pairs
+                .find(|(key, _)| key.trim() == name)
+                .map_or("", |(_, value)| value.trim_matches('"'))
+        };
+        let (group, resource) = (label("group"), label("resource"));
+        let count = (value >= 0.0).then_some(value as u64);
+        match name {
+            "resource_objects" => self.stored(group, resource).count = count,
+            "resource_size_estimate_bytes" => self.stored(group, resource).bytes = value as u64,
+            "storage_objects" => {
+                let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
+                self.stored(group, resource).count = count;
+            }
+            "longrunning_requests" if (label("verb"), label("scope")) == ("WATCH", "cluster") => {
+                let watches = &mut self.stored(group, resource).watches;
+                *watches = watches.saturating_add(value as u64);
+            }
+            "flowcontrol_nominal_limit_seats" => {
+                self.nominal_seats.insert(label("priority_level").to_owned(), value);
+            }
+            "flowcontrol_upper_limit_seats" if label("priority_level") == EXEMPT => {
+                self.exempt_upper_seats = Some(value);
+            }
+            _ if name.contains("execution_seconds") => {
+                let (sum, count) =
+                    self.executions.entry(label("flow_schema").to_owned()).or_default();
+                *(if name.ends_with("_sum") { sum } else { count }) += value;
+            }
+            _ => {}
+        }
+    }
+
+    pub(crate) fn stored(&mut self, group: &str, resource: &str) -> &mut Stored {
+        self.resources.entry(group.to_owned()).or_default().entry(resource.to_owned()).or_default()
+    }
+
+    pub(crate) fn of(&self, group: &str, resource: &str) -> Stored {
+        let stored = self.resources.get(group).and_then(|resources| resources.get(resource));
+        stored.copied().unwrap_or_default()
+    }
+
+    /// The server's seats. The exempt level may borrow exactly that many; the nominal limits sum up
+    /// to a little more.
+    #[must_use]
+    pub fn seats(&self) -> Option<u64> {
+        let exact = self.exempt_upper_seats.zip(self.nominal_seats.get(EXEMPT));
+        let sum = || self.nominal_seats.values().sum();
+        Some(exact.map_or_else(sum, |(upper, nominal)| upper - nominal) as u64).filter(|it| *it > 0)
+    }
+
+    pub(crate) fn knows_objects(&self) -> bool {
+        self.resources.values().flat_map(BTreeMap::values).any(|stored| stored.count.is_some())
+    }
+
+    pub(crate) fn mean_execution_seconds(&self, flow_schema: &str) -> Option<f64> {
+        let (sum, count) = self.executions.get(flow_schema)?;
+        (*count > 0.0).then(|| sum / count)
+    }
+
+    /// The server's estimate for a request that so many watches hear of.
+    pub(crate) fn estimate(
+        &self,
+        level: &Allotment,
+        target: &Target<'_>,
+        query: &str,
+        watchers: u64,
+    ) -> WorkEstimate {
+        let size_based_list_cost_estimate = !self.costs_by_count;
+        let estimator = Estimator {
+            config: EstimatorConfig { size_based_list_cost_estimate, ..EstimatorConfig::default() },
+            level_max_seats: level.max_seats,
+            objects: self,
+            interested_watches: &|_| watchers,
+        };
+        estimator.estimate(target, query).work
+    }
+}
+
+impl ObjectStatisticsSource for Metrics {
+    fn object_statistics(&self, api_group: &str, resource: &str) -> ObjectStatistics {
+        match self.of(api_group, resource) {
+            Stored { count: Some(count), bytes, .. } => {
+                ObjectStatistics::Known { count, average_bytes: bytes / count.max(1) }
+            }
+            Stored { count: None, .. } => ObjectStatistics::Unknown,
+        }
+    }
+}

@@ -1,0 +1,121 @@
+//! FlowSchemas and priority levels, and where each was written.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use apf::bootstrap::{self, AUTOUPDATE_ANNOTATION};
+use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::meta::ObjectMeta;
+
+/// A set of objects, by name.
+#[derive(Clone, Default)]
+pub struct Objects {
+    /// The FlowSchemas.
+    pub schemas: BTreeMap<String, Entry<FlowSchema>>,
+    /// The PriorityLevelConfigurations.
+    pub levels: BTreeMap<String, Entry<PriorityLevelConfiguration>>,
+}
+
+/// An object in v1, valid and with its defaults.
+#[derive(Clone)]
+pub struct Entry<T> {
+    /// The object.
+    pub object: Arc<T>,
+    /// Where it was written, if in a file.
+    pub origin: Option<Origin>,
+    /// Whether kube-apiserver itself maintains it, and nothing has changed it.
+    pub(crate) is_built_in: bool,
+    /// Whether it has replaced such an object.
+    pub(crate) replaces_built_in: bool,
+}
+
+/// The place of an object in a file.
+#[derive(Clone)]
+pub struct Origin {
+    /// The file as it was named.
+    pub file: String,
+    /// The `apiVersion` that it was written in.
+    pub api_version: String,
+    /// The line of a field such as `spec.rules[0]`, or of the nearest one around it; from 1.
+    pub line_of: Arc<dyn Fn(&str) -> usize + Send + Sync>,
+}
+
+impl<T> Entry<T> {
+    fn new(object: T, origin: Option<Origin>) -> Self {
+        Self { object: Arc::new(object), origin, is_built_in: false, replaces_built_in: false }
+    }
+}
+
+impl Objects {
+    /// The objects that every server starts with.
+    #[must_use]
+    pub fn bootstrap() -> Self {
+        let mut objects = Self::default();
+        bootstrap::flow_schemas().for_each(|schema| objects.add_schema(schema.build(), None));
+        bootstrap::priority_levels().for_each(|level| objects.add_level(level.build(), None));
+        objects.into_cluster()
+    }
+
+    /// Adds a FlowSchema, in place of one of its name.
+    pub fn add_schema(&mut self, schema: FlowSchema, origin: Option<Origin>) {
+        self.schemas.insert(schema.metadata.name.clone(), Entry::new(schema, origin));
+    }
+
+    /// Adds a level, in place of one of its name.
+    pub fn add_level(&mut self, level: PriorityLevelConfiguration, origin: Option<Origin>) {
+        self.levels.insert(level.metadata.name.clone(), Entry::new(level, origin));
+    }
+
+    /// Whether there are none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.schemas.is_empty() && self.levels.is_empty()
+    }
+
+    /// These objects as the dump of a cluster. What has autoupdate on there is built in, whichever
+    /// version the cluster runs.
+    #[must_use]
+    pub fn into_cluster(mut self) -> Self {
+        for entry in self.schemas.values_mut() {
+            entry.is_built_in = has_autoupdate(&entry.object.metadata);
+        }
+        for entry in self.levels.values_mut() {
+            entry.is_built_in = has_autoupdate(&entry.object.metadata);
+        }
+        self
+    }
+
+    /// The objects after `changes` were applied.
+    #[must_use]
+    pub fn with(&self, changes: &Self) -> Self {
+        Self {
+            schemas: applied(&self.schemas, &changes.schemas, |a, b| a.spec == b.spec),
+            levels: applied(&self.levels, &changes.levels, |a, b| a.spec == b.spec),
+        }
+    }
+}
+
+fn applied<T: Clone>(
+    base: &BTreeMap<String, Entry<T>>,
+    changes: &BTreeMap<String, Entry<T>>,
+    is_same: impl Fn(&T, &T) -> bool,
+) -> BTreeMap<String, Entry<T>> {
+    let mut all = base.clone();
+    for (name, change) in changes {
+        let mut entry = change.clone();
+        if let Some(built_in) = base.get(name).filter(|entry| entry.is_built_in) {
+            entry.is_built_in = is_same(&built_in.object, &change.object);
+            entry.replaces_built_in = !entry.is_built_in;
+        }
+        all.insert(name.clone(), entry);
+    }
+    all
+}
+
+fn has_autoupdate(metadata: &ObjectMeta) -> bool {
+    autoupdate(metadata) == Some(true)
+}
+
+pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
+    api::strconv::parse_bool(metadata.annotations.get(AUTOUPDATE_ANNOTATION)?).ok()
+}

@@ -1,0 +1,193 @@
+//! A level's seats, queues and rejections over time.
+
+use super::escape;
+use crate::simulate::{LevelTimeline, Point};
+
+const WIDTH: f64 = 520.0;
+const HEIGHT: f64 = 118.0;
+/// The plot within that.
+const LEFT: f64 = 40.0;
+const RIGHT: f64 = WIDTH - 20.0;
+const TOP: f64 = 8.0;
+const BOTTOM: f64 = HEIGHT - 20.0;
+/// The distances that labels of time may have, in seconds.
+const TICKS: [u64; 16] =
+    [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 10_800, 21_600, 86_400, 604_800];
+
+/// When the points of a timeline are.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct TimeAxis {
+    /// The length of a step.
+    pub step_seconds: f64,
+    /// The second of the day, in UTC, of the first step. Without it time counts from zero.
+    pub start: Option<u64>,
+}
+
+/// What one chart shows.
+struct Measure {
+    class: &'static str,
+    title: &'static str,
+    value: fn(&Point, TimeAxis) -> f64,
+    has_limit: bool,
+}
+
+const MEASURES: [Measure; 3] = [
+    Measure { class: "seats", title: "Seats in use", value: |it, _| it.seats, has_limit: true },
+    Measure {
+        class: "waiting",
+        title: "Requests in queues",
+        value: |it, _| it.waiting,
+        has_limit: false,
+    },
+    Measure {
+        class: "rejected",
+        title: "429s per second",
+        value: |point, time| point.rejected as f64 / time.step_seconds,
+        has_limit: false,
+    },
+];
+
+/// The three charts of each timeline, on common scales. A chart that would be empty for all of them
+/// is left out, except that of seats.
+#[must_use]
+pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String> {
+    let mut charts = vec![String::new(); timelines.len()];
+    for measure in &MEASURES {
+        let values = timelines.iter().flat_map(|timeline| {
+            let limit =
+                |point: &Point| if measure.shows_limit(timeline) { point.limit } else { 0.0 };
+            timeline.points.iter().map(move |point| (measure.value)(point, time).max(limit(point)))
+        });
+        let most = values.fold(0.0, f64::max);
+        for (html, timeline) in charts.iter_mut().zip(timelines) {
+            if most > 0.0 || measure.has_limit {
+                *html += &Chart { measure, timeline, time, top: round_up(most) }.figure();
+            }
+        }
+    }
+    charts
+}
+
+impl Measure {
+    fn shows_limit(&self, timeline: &LevelTimeline) -> bool {
+        self.has_limit && !timeline.exempt
+    }
+}
+
+/// A round number above a value, whose half is round too.
+fn round_up(value: f64) -> f64 {
+    let value = value.max(0.01);
+    let unit = 10_f64.powf(value.log10().floor());
+    let round = [1.2, 1.6, 2.0, 3.0, 4.0, 6.0, 8.0, 10.0].into_iter().find(|it| it * unit > value);
+    round.unwrap_or(10.0) * unit
+}
+
+fn number(value: f64) -> String {
+    let digits = if value < 1.0 { 3 } else { usize::from(value < 100.0) };
+    let text = format!("{value:.digits$}");
+    if digits > 0 { text.trim_end_matches('0').trim_end_matches('.').to_owned() } else { text }
+}
+
+struct Chart<'a> {
+    measure: &'a Measure,
+    timeline: &'a LevelTimeline,
+    time: TimeAxis,
+    /// The value at the top of the plot.
+    top: f64,
+}
+
+impl Chart<'_> {
+    fn figure(&self) -> String {
+        let Measure { class, title, value, .. } = self.measure;
+        let steps = self.steps(|point| value(point, self.time));
+        let (limit, legend) = match self.measure.shows_limit(self.timeline) {
+            true => (
+                format!(
+                    "<path class=\"limit\" d=\"M{LEFT} {}\"/>",
+                    self.steps(|point| point.limit)
+                ),
+                "<span class=\"key\">current limit</span>",
+            ),
+            false => (String::new(), ""),
+        };
+        format!(
+            "<figure class=\"{class}\"><figcaption>{title}{legend}</figcaption>\
+             <svg viewBox=\"0 0 {WIDTH} {HEIGHT}\" role=\"img\" aria-label=\"{title}, level {}\">{}\
+             <path class=\"area\" d=\"M{LEFT} {steps}V{BOTTOM}H{LEFT}z\"/>\
+             <path class=\"line\" d=\"M{LEFT} {steps}\"/>{limit}{}</svg></figure>\n",
+            escape(&self.timeline.level),
+            self.axes(),
+            self.tooltips(),
+        )
+    }
+
+    fn x(&self, step: f64) -> f64 {
+        LEFT + (RIGHT - LEFT) * step / self.timeline.points.len().max(1) as f64
+    }
+
+    fn y(&self, value: f64) -> f64 {
+        BOTTOM - (BOTTOM - TOP) * value / self.top
+    }
+
+    /// Path data that continues `M x`.
+    fn steps(&self, value: impl Fn(&Point) -> f64) -> String {
+        let steps = self.timeline.points.iter().enumerate().map(|(step, point)| {
+            let (y, x) = (self.y(value(point)), self.x(step as f64 + 1.0));
+            format!("{}{y:.1}H{x:.1}", if step == 0 { "" } else { "V" })
+        });
+        steps.collect()
+    }
+
+    fn axes(&self) -> String {
+        let lines = [0.0, self.top / 2.0, self.top].map(|value| {
+            format!(
+                "<path class=\"grid\" d=\"M{LEFT} {y:.1}H{RIGHT}\"/>\
+                 <text class=\"y\" x=\"{}\" y=\"{y:.1}\">{}</text>",
+                LEFT - 6.0,
+                number(value),
+                y = self.y(value),
+            )
+        });
+        let span = (self.time.step_seconds * self.timeline.points.len() as f64) as u64;
+        let tick = TICKS.into_iter().find(|tick| span <= tick * 6).unwrap_or(span);
+        let first = self.time.start.map_or(0, |start| (tick - start % tick) % tick);
+        let first = if tick > 86_400 { 0 } else { first };
+        let labels = (first..=span).step_by(tick as usize).map(|second| {
+            let x = self.x(second as f64 / self.time.step_seconds);
+            let label = self.time.label(second, tick);
+            format!("<text class=\"x\" x=\"{x:.1}\" y=\"{}\">{label}</text>", HEIGHT - 5.0)
+        });
+        lines.into_iter().chain(labels).collect()
+    }
+
+    fn tooltips(&self) -> String {
+        let width = self.x(1.0) - LEFT;
+        let columns = self.timeline.points.iter().enumerate().map(|(step, point)| {
+            let time = self.time.label((step as f64 * self.time.step_seconds) as u64, 1);
+            let mut value = number((self.measure.value)(point, self.time));
+            if self.measure.shows_limit(self.timeline) {
+                value += &format!(" of {}", number(point.limit));
+            }
+            format!(
+                "<rect x=\"{:.1}\" width=\"{width:.1}\" height=\"{BOTTOM}\"><title>{time}: {value}</title></rect>",
+                self.x(step as f64)
+            )
+        });
+        columns.collect()
+    }
+}
+
+impl TimeAxis {
+    /// As exact as labels that are `tick` seconds apart need it.
+    fn label(self, elapsed: u64, tick: u64) -> String {
+        let time = elapsed + self.start.unwrap_or(0);
+        let (hours, minutes, seconds) = (time / 3600, time / 60 % 60, time % 60);
+        match self.start {
+            _ if tick >= 86_400 => format!("day {}", hours / 24 + 1),
+            Some(_) if tick >= 60 => format!("{:02}:{minutes:02}", hours % 24),
+            Some(_) => format!("{:02}:{minutes:02}:{seconds:02}", hours % 24),
+            None if hours > 0 => format!("{hours}:{minutes:02}:{seconds:02}"),
+            None => format!("{minutes}:{seconds:02}"),
+        }
+    }
+}

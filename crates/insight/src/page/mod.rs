@@ -1,0 +1,32 @@
+//! Reports as HTML: one file, with inline SVG and no script.
+//!
+//! [`document`], [`STYLE`] and [`level_charts`] know nothing of simulations, so that any page about
+//! levels over time can use them.
+
+mod chart;
+mod simulation;
+
+use api::text::printable;
+
+pub use chart::{TimeAxis, level_charts};
+pub use simulation::simulation;
+
+/// The style sheet of all pages, light and dark.
+pub const STYLE: &str = include_str!("style.css");
+
+/// A whole page around a body. Its content policy lets it load and run nothing.
+#[must_use]
+pub fn document(title: &str, body: &str) -> String {
+    format!(
+        "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n\
+         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+         <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'\">\n\
+         <title>{}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<main>\n{body}</main>\n</body>\n</html>\n",
+        escape(title)
+    )
+}
+
+/// Text for an element or a quoted attribute.
+fn escape(text: &str) -> String {
+    quick_xml::escape::escape(printable(text)).into_owned()
+}

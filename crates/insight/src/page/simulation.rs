@@ -1,0 +1,149 @@
+//! The page of a simulation.
+
+use std::cmp::Ordering;
+
+use super::{TimeAxis, document, escape, level_charts};
+use crate::simulate::{FlowRow, LevelRow, LevelTimeline, Outcomes, Report};
+use crate::text::{counted, seconds};
+
+const TITLE: &str = "Priority and Fairness simulation";
+/// The page shows the worst so many.
+const LEVELS: usize = 24;
+const FLOWS: usize = 200;
+
+/// A report as a self-contained page.
+#[must_use]
+pub fn simulation(report: &Report) -> String {
+    let start = report.start.as_ref().map(|start| format!(", from {start}")).unwrap_or_default();
+    let mut body = format!("<h1>{TITLE}</h1>\n<p class=\"scope\">{}{start}</p>\n", report.scope());
+    for why in &report.distrust {
+        body += &format!("<p class=\"alert\"><b>Cannot be trusted:</b> {}</p>\n", escape(why));
+    }
+    for judged in &report.expectations {
+        let (class, verdict) = if judged.met { ("met", "Met") } else { ("alert", "Not met") };
+        let (expectation, found) = (escape(&judged.expectation), escape(&judged.found));
+        body += &format!(
+            "<p class=\"{class}\"><b>{verdict}:</b> <code>{expectation}</code> ({found})</p>\n"
+        );
+    }
+    body += &figures(report);
+    body += &format!("<p class=\"note\">{}.</p>\n", report.sensitivity_sentence());
+    body += "<h2>Levels</h2>\n";
+    body.extend(report.levels.iter().take(LEVELS).map(|row| level(report, row)));
+    body += &omitted(report.levels.len(), LEVELS, "more level");
+    body += &format!("<h2>Flows</h2>\n{}", flows(report));
+    body += &omitted(report.flows.len(), FLOWS, "more flow");
+    for (heading, items) in
+        [("Input", &report.remarks()), ("Limits of this simulation", &report.limits)]
+    {
+        let items: String =
+            items.iter().map(|item| format!("<li>{}</li>\n", escape(item))).collect();
+        body.extend(
+            (!items.is_empty()).then(|| format!("<h2>{heading}</h2>\n<ul>\n{items}</ul>\n")),
+        );
+    }
+    document(TITLE, &body)
+}
+
+fn omitted(all: usize, shown: usize, noun: &str) -> String {
+    match all.saturating_sub(shown) {
+        0 => String::new(),
+        more => {
+            format!("<p class=\"note\">{} in the JSON report.</p>\n", counted(more as u64, noun))
+        }
+    }
+}
+
+fn change(base: f64, new: f64) -> &'static str {
+    match new.total_cmp(&base) {
+        Ordering::Less => "better",
+        Ordering::Equal => "same",
+        Ordering::Greater => "worse",
+    }
+}
+
+fn figures(report: &Report) -> String {
+    let FlowRow { base, new, logged_rejected, .. } = &report.total;
+    let figure = |name: &str, value: fn(&Outcomes) -> f64, text: fn(f64) -> String| {
+        let after = new.iter().map(|new| {
+            format!(
+                " → <span class=\"{}\">{}</span>",
+                change(value(base), value(new)),
+                text(value(new))
+            )
+        });
+        let sides = if new.is_some() { "base → new" } else { "base" };
+        let after: String = after.collect();
+        format!(
+            "<div><dt>{name} <small>{sides}</small></dt><dd>{}{after}</dd></div>\n",
+            text(value(base))
+        )
+    };
+    let logged = logged_rejected
+        .map(|it| format!("<div><dt>429s <small>logged</small></dt><dd>{it}</dd></div>\n"));
+    format!(
+        "<dl>\n{}{}{}{}</dl>\n",
+        logged.unwrap_or_default(),
+        figure("429s", |side| side.rejected as f64, |count| count.to_string()),
+        figure("Median wait", |side| side.median_wait_seconds, seconds),
+        figure("p99 wait", |side| side.p99_wait_seconds, seconds),
+    )
+}
+
+fn level(report: &Report, row: &LevelRow) -> String {
+    let timelines = &report.timelines;
+    let start = report.start.as_ref().and_then(|start| start.parse::<jiff::Timestamp>().ok());
+    let start = start.map(|start| start.as_second().rem_euclid(86_400).cast_unsigned());
+    let new = timelines.new.as_ref().map(|timelines| ("new", row.new, timelines));
+    let sides: Vec<_> = [("base", row.base, &timelines.base)].into_iter().chain(new).collect();
+    let drawn = sides.iter().filter(|(_, outcomes, _)| outcomes.is_some());
+    let drawn: Vec<&LevelTimeline> = drawn
+        .filter_map(|(.., all)| all.iter().find(|timeline| timeline.level == row.level))
+        .collect();
+    let time = TimeAxis { step_seconds: timelines.step_seconds, start };
+    let mut charts = level_charts(&drawn, time).into_iter();
+    let columns = sides.iter().map(|(name, outcomes, _)| match outcomes {
+        None => format!("<div><h4>{name}<span>no requests</span></h4></div>\n"),
+        Some(outcomes) => format!(
+            "<div><h4>{name}<span>{}; 429s: {}; p99 wait {}</span></h4>\n{}</div>\n",
+            counted(outcomes.requests, "request"),
+            outcomes.reasons(),
+            seconds(outcomes.p99_wait_seconds),
+            charts.next().unwrap_or_default(),
+        ),
+    });
+    let columns: String = columns.collect();
+    let layout = if sides.len() == 1 { "single" } else { "sides" };
+    format!(
+        "<section><h3>{}</h3><div class=\"{layout}\">\n{columns}</div></section>\n",
+        escape(&row.level)
+    )
+}
+
+fn flows(report: &Report) -> String {
+    let columns = report.columns();
+    let groups = columns.chunk_by(|a, b| a.0 == b.0);
+    let groups: String =
+        groups.map(|it| format!("<th colspan=\"{}\">{}</th>", it.len(), it[0].0)).collect();
+    let names: String =
+        columns.iter().map(|(_, name)| format!("<th>{}</th>", name.to_lowercase())).collect();
+    let row = |flow: &FlowRow| {
+        let cells = flow.cells().into_iter().zip(&columns).map(|(cell, column)| {
+            let (base, new) = (flow.base, flow.new.unwrap_or(flow.base));
+            let class = match column {
+                ("429s", "new") => change(base.rejected as f64, new.rejected as f64),
+                ("median wait", "new") => change(base.median_wait_seconds, new.median_wait_seconds),
+                ("p99 wait", "new") => change(base.p99_wait_seconds, new.p99_wait_seconds),
+                _ => "same",
+            };
+            format!("<td class=\"{class}\">{}</td>", escape(&cell))
+        });
+        format!("<tr>{}</tr>\n", cells.collect::<String>())
+    };
+    format!(
+        "<section class=\"table\"><table>\n<thead><tr class=\"groups\">{groups}</tr><tr>{names}</tr></thead>\n\
+         <tbody>\n{}</tbody>\n<tfoot>{}</tfoot></table></section>\n",
+        report.flows.iter().take(FLOWS).map(row).collect::<String>(),
+        row(&report.total),
+    )
+}

@@ -1,0 +1,155 @@
+//! A request that somebody describes, read as the server would read it.
+
+use std::time::Duration;
+
+use apf::digest::{RequestDigest, ResourceTarget, Target};
+use auth::User;
+use auth::authorize::{AlwaysAllow, Attributes};
+use auth::impersonate::{ConstrainedImpersonation, impersonate};
+use auth::request_info::{RequestInfo, RequestInfoError};
+
+const METHODS: [&str; 7] = ["GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"];
+
+/// Who asks for what.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    pub(crate) user: User,
+    pub(crate) info: RequestInfo,
+    pub(crate) query: String,
+}
+
+/// Why a description is no request.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum RequestError {
+    /// The method is not one of HTTP's.
+    #[error("unknown method {0:?}: use one of {list}; a list is a GET", list = METHODS.join(", "))]
+    Method(String),
+    /// The path has no leading slash.
+    #[error("{0:?} is no path such as /api/v1/pods")]
+    Path(String),
+    /// The user has no name.
+    #[error("the user's name is empty")]
+    NoUser,
+    /// The server would reject it before flow control.
+    #[error(transparent)]
+    Unresolvable(#[from] RequestInfoError),
+}
+
+impl Request {
+    /// A request with the groups that impersonation would give the user. `uri` may be a whole URL,
+    /// as `kubectl -v=6` prints it.
+    ///
+    /// # Errors
+    ///
+    /// [`RequestError`]
+    pub fn new(
+        user: &str,
+        groups: &[String],
+        method: &str,
+        uri: &str,
+    ) -> Result<Self, RequestError> {
+        if user.is_empty() {
+            return Err(RequestError::NoUser);
+        }
+        let known = METHODS.iter().find(|known| known.eq_ignore_ascii_case(method));
+        let method = known.ok_or_else(|| RequestError::Method(method.to_owned()))?;
+        let url = uri.strip_prefix("https://").or_else(|| uri.strip_prefix("http://"));
+        let uri = url.map_or(uri, |url| url.find('/').map_or("/", |start| &url[start..]));
+        if !uri.starts_with('/') {
+            return Err(RequestError::Path(uri.to_owned()));
+        }
+        let (info, query) = resolve(method, uri)?;
+        Ok(Self { user: impersonated(user, groups), info, query: query.to_owned() })
+    }
+
+    pub(crate) fn digest(&self) -> RequestDigest<'_> {
+        digest(&self.user, &self.info)
+    }
+}
+
+/// What flow control looks at in a request.
+#[must_use]
+#[inline]
+pub fn target(info: &RequestInfo) -> Target<'_> {
+    if info.is_resource_request {
+        Target::Resource(ResourceTarget {
+            verb: &info.verb,
+            api_group: &info.api_group,
+            resource: &info.resource,
+            subresource: &info.subresource,
+            namespace: &info.namespace,
+            name: &info.name,
+        })
+    } else {
+        Target::NonResource { verb: &info.verb, path: &info.path }
+    }
+}
+
+pub(crate) fn digest<'a>(user: &'a User, info: &'a RequestInfo) -> RequestDigest<'a> {
+    RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) }
+}
+
+/// Also returns the query.
+pub(crate) fn resolve<'u>(
+    method: &str,
+    uri: &'u str,
+) -> Result<(RequestInfo, &'u str), RequestInfoError> {
+    let (path, query) =
+        uri.split_once('?').map_or((uri, None), |(path, query)| (path, Some(query)));
+    Ok((RequestInfo::resolve(method, path, query)?, query.unwrap_or_default()))
+}
+
+/// The HTTP method behind a verb.
+pub(crate) fn method_of(verb: &str) -> &str {
+    match verb {
+        "get" | "list" | "watch" => "GET",
+        "create" | "post" => "POST",
+        "update" | "put" => "PUT",
+        "patch" => "PATCH",
+        "delete" | "deletecollection" => "DELETE",
+        other => other,
+    }
+}
+
+/// The `timeout` that a request asks for. A watch has no deadline.
+pub(crate) fn timeout(info: &RequestInfo, query: &str) -> Option<Duration> {
+    let text = api::query::first(query, "timeout").filter(|_| !info.is_long_running())?;
+    let nanos = u64::try_from(api::time::parse_go_duration(&text).ok()?).ok()?;
+    (nanos > 0).then(|| Duration::from_nanos(nanos))
+}
+
+fn impersonated(name: &str, groups: &[String]) -> User {
+    let wanted = User::new(name).with_groups(groups);
+    let (anybody, anything) = (User::default(), RequestInfo::default());
+    let attributes = Attributes::of_request(&anybody, &anything);
+    impersonate(&AlwaysAllow, ConstrainedImpersonation::Disabled, &attributes, &wanted)
+        .map_or(wanted, |impersonated| impersonated.user)
+}
+
+/// A user with the groups that every credential of that name has, and these.
+pub(crate) fn least_user(name: &str, groups: &[String]) -> User {
+    let mut user = impersonated(name, &[]);
+    if auth::user::node_name(name).is_some() {
+        user.ensure_group(auth::user::NODES_GROUP);
+    }
+    groups.iter().for_each(|group| user.ensure_group(group));
+    user
+}
+
+/// A request in words: `list pods, all namespaces`.
+pub(crate) fn describe(info: &RequestInfo) -> String {
+    let RequestInfo { verb, api_group, resource, subresource, namespace, name, .. } = info;
+    if !info.is_resource_request {
+        return format!("{verb} {}", info.path);
+    }
+    let after = |mark: &str, part: &str| {
+        if part.is_empty() { String::new() } else { [mark, part].concat() }
+    };
+    let scope = match (namespace.as_str(), verb.as_str()) {
+        ("", "list" | "watch") => "all namespaces".to_owned(),
+        ("", _) => "cluster scope".to_owned(),
+        _ => format!("namespace {namespace}"),
+    };
+    let (group, subresource) = (after(".", api_group), after("/", subresource));
+    format!("{verb} {resource}{group}{subresource}{}, {scope}", after(" ", name))
+}

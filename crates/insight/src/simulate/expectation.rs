@@ -1,0 +1,112 @@
+//! `level=tight,rejected<20`: what a configuration has to meet.
+
+use std::str::FromStr;
+
+use serde::Serialize;
+
+use super::plan::Plan;
+use super::selector::{Selector, SyntaxError};
+use super::tally::Run;
+use super::{Error, Outcomes};
+use crate::text::seconds;
+
+/// Bounds on the outcomes of some requests.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Expectation {
+    text: String,
+    selector: Selector,
+    bounds: Vec<Bound>,
+}
+
+/// An expectation and what came of it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+pub struct Judged {
+    /// As it was written.
+    pub expectation: String,
+    /// Whether all its bounds hold.
+    pub met: bool,
+    /// The values that they were held against.
+    pub found: String,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+struct Bound {
+    measure: Measure,
+    is_upper: bool,
+    admits_equal: bool,
+    value: f64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Measure {
+    Rejected,
+    RejectedPercent,
+    Median,
+    P99,
+}
+
+impl FromStr for Expectation {
+    type Err = SyntaxError;
+
+    fn from_str(text: &str) -> Result<Self, SyntaxError> {
+        let (mut selector, mut bounds) = (Selector::default(), Vec::new());
+        for term in text.split(',') {
+            let is_bound =
+                ["rejected", "median", "p99"].iter().any(|it| term.trim().starts_with(it));
+            match is_bound || term.contains(['<', '>']) {
+                true => {
+                    bounds.push(Bound::parse(term).ok_or_else(|| SyntaxError::Bound(term.into()))?);
+                }
+                false => selector.add(term)?,
+            }
+        }
+        if bounds.is_empty() {
+            return Err(SyntaxError::Bound(text.to_owned()));
+        }
+        Ok(Self { text: text.to_owned(), selector, bounds })
+    }
+}
+
+impl Expectation {
+    pub(super) fn judge(&self, plan: &Plan<'_>, run: &Run) -> Result<Judged, Error> {
+        let outcomes = run.outcomes(&self.selector.classes(plan, &self.text)?);
+        let (met, found): (Vec<_>, Vec<_>) =
+            self.bounds.iter().map(|it| it.judge(&outcomes)).unzip();
+        Ok(Judged {
+            expectation: self.text.clone(),
+            met: !met.contains(&false),
+            found: found.join(", "),
+        })
+    }
+}
+
+impl Bound {
+    fn parse(term: &str) -> Option<Self> {
+        let (name, rest) = term.split_once(['<', '>'])?;
+        let text = rest.strip_prefix('=').unwrap_or(rest).trim();
+        let duration = || Some(api::time::parse_go_duration(text).ok()? as f64 / 1e9);
+        let (measure, value) = match (name.trim(), text.strip_suffix('%')) {
+            ("rejected", None) => (Measure::Rejected, text.parse().ok()?),
+            ("rejected", Some(percent)) => (Measure::RejectedPercent, percent.parse().ok()?),
+            ("median", _) => (Measure::Median, duration()?),
+            ("p99", _) => (Measure::P99, duration()?),
+            _ => return None,
+        };
+        let (is_upper, admits_equal) = (term.contains('<'), rest.starts_with('='));
+        (value >= 0.0).then_some(Self { measure, is_upper, admits_equal, value })
+    }
+
+    fn judge(&self, outcomes: &Outcomes) -> (bool, String) {
+        let Outcomes { rejected, median_wait_seconds: median, p99_wait_seconds: p99, .. } =
+            *outcomes;
+        let percent = 100.0 * rejected as f64 / outcomes.requests.max(1) as f64;
+        let (found, text) = match self.measure {
+            Measure::Rejected => (rejected as f64, format!("rejected {rejected}")),
+            Measure::RejectedPercent => (percent, format!("rejected {percent:.2}%")),
+            Measure::Median => (median, format!("median {}", seconds(median))),
+            Measure::P99 => (p99, format!("p99 {}", seconds(p99))),
+        };
+        let is_within = if self.is_upper { found < self.value } else { found > self.value };
+        (is_within || (self.admits_equal && found == self.value), text)
+    }
+}

@@ -1,0 +1,103 @@
+//! `user=alice,verb=list`: which requests a scale or an expectation is about.
+
+use std::str::FromStr;
+
+use super::Error;
+use super::plan::Plan;
+
+/// Why a scale or an expectation cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum SyntaxError {
+    /// A term selects by something unknown.
+    #[error("{0:?} is not KEY=VALUE with one of the keys {keys}", keys = KEYS.map(|(name, _)| name).join(", "))]
+    Term(String),
+    /// The factor is missing, negative or no number.
+    #[error("{0:?} is no factor: write user=alice:3, or 3 for all requests")]
+    Factor(String),
+    /// A bound is missing or malformed.
+    #[error("{0:?} is no bound such as rejected<20, rejected<=1%, median<100ms or p99<2s")]
+    Bound(String),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Key {
+    Level,
+    Schema,
+    User,
+    Group,
+    Namespace,
+    Verb,
+    Resource,
+}
+
+const KEYS: [(&str, Key); 7] = [
+    ("level", Key::Level),
+    ("schema", Key::Schema),
+    ("user", Key::User),
+    ("group", Key::Group),
+    ("namespace", Key::Namespace),
+    ("verb", Key::Verb),
+    ("resource", Key::Resource),
+];
+
+/// Terms that must all hold.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(super) struct Selector(Vec<(Key, String)>);
+
+impl Selector {
+    pub(super) fn add(&mut self, term: &str) -> Result<(), SyntaxError> {
+        let known = term.split_once('=').and_then(|(name, value)| {
+            Some((KEYS.iter().find(|(key, _)| *key == name.trim())?.1, value.trim().to_owned()))
+        });
+        self.0.push(known.ok_or_else(|| SyntaxError::Term(term.to_owned()))?);
+        Ok(())
+    }
+
+    /// The classes that it selects. `text` names it if there are none.
+    pub(super) fn classes(&self, plan: &Plan<'_>, text: &str) -> Result<Vec<usize>, Error> {
+        let selects = |number: &usize| {
+            let (class, placed) = (&plan.classes[*number], plan.routes[*number].placed);
+            self.0.iter().all(|(key, value)| match key {
+                Key::Level => placed.level_name() == value,
+                Key::Schema => placed.schema_name() == value,
+                Key::User => class.user.name == *value,
+                Key::Group => class.user.is_in(value),
+                Key::Namespace => class.shape.namespace == *value,
+                Key::Verb => class.shape.verb == *value,
+                Key::Resource => class.shape.resource == *value,
+            })
+        };
+        let classes: Vec<_> = (0..plan.classes.len()).filter(selects).collect();
+        if classes.is_empty() { Err(Error::SelectsNothing(text.to_owned())) } else { Ok(classes) }
+    }
+}
+
+/// `user=alice:3`: three times as many of these requests.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Scale {
+    text: String,
+    selector: Selector,
+    factor: f64,
+}
+
+impl FromStr for Scale {
+    type Err = SyntaxError;
+
+    fn from_str(text: &str) -> Result<Self, SyntaxError> {
+        let (terms, factor) = text.rsplit_once(':').unwrap_or(("", text));
+        let number = factor.trim().parse().ok().filter(|it: &f64| it.is_finite() && *it >= 0.0);
+        let factor = number.ok_or_else(|| SyntaxError::Factor(factor.to_owned()))?;
+        let mut selector = Selector::default();
+        terms.split_terminator(',').try_for_each(|term| selector.add(term))?;
+        Ok(Self { text: text.to_owned(), selector, factor })
+    }
+}
+
+/// The factor of each class; `None` without scales.
+pub(super) fn factors(scales: &[Scale], plan: &Plan<'_>) -> Result<Option<Vec<f64>>, Error> {
+    let mut factors = vec![1.0; plan.classes.len()];
+    for Scale { text, selector, factor } in scales {
+        selector.classes(plan, text)?.into_iter().for_each(|class| factors[class] *= factor);
+    }
+    Ok((!scales.is_empty()).then_some(factors))
+}

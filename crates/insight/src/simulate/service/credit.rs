@@ -1,0 +1,180 @@
+//! How much of each logged duration was service.
+//!
+//! The served requests go through the base configuration's levels again, and end when the log says.
+//! That shows when each was dispatched. Where the order differs from the true one, requests of equal
+//! width trade places, so the seat time of a level is right even if that of one request is not.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeSet, BinaryHeap};
+
+use apf::level::Level;
+use apf::queueset::{self, Arrived, Configuration, Effect, Effects, Finished, Intake, RequestId};
+use apf::seating::{Allotment, Seating};
+
+use crate::simulate::engine::{FIRST_ADJUSTMENT, PERIOD, micros, moment};
+use crate::simulate::plan::Plan;
+use crate::simulate::replay::Arrival;
+use crate::trace::{Logged, Outcome};
+
+/// What the replay says about a served request.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Credit {
+    /// From its dispatch to its end; `None` if it was never dispatched.
+    pub(super) micros: Option<u32>,
+    /// Whether the level had room at its arrival, so that it did not wait.
+    pub(super) had_room: bool,
+}
+
+/// A request in its level.
+#[derive(Debug, Clone, Copy)]
+struct Place {
+    level: usize,
+    id: RequestId,
+    seats: u64,
+    dispatched: Option<u64>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Event {
+    /// Of the request with this number.
+    End(usize),
+    /// Of this level.
+    FreeLingeringSeats(usize),
+}
+
+struct Replay {
+    seating: Seating,
+    /// They keep the number of each request.
+    levels: Vec<Level<usize>>,
+    places: indexmap::IndexMap<usize, Place, foldhash::fast::RandomState>,
+    /// The level, seats, dispatch and number of those that execute after a wait.
+    tradable: BTreeSet<(usize, u64, u64, usize)>,
+    events: BinaryHeap<Reverse<(u64, Event)>>,
+    adjustment: u64,
+    credits: Vec<Credit>,
+}
+
+/// A credit for each request of one server.
+pub(super) fn credits(plan: &Plan<'_>, logged: &[Logged], arrivals: &[Arrival]) -> Vec<Credit> {
+    let seating = plan.configuration.seating.clone();
+    let levels = seating.levels().values().map(|it| Level::new(moment(0), without_rejections(it)));
+    let mut replay = Replay {
+        levels: levels.collect(),
+        seating,
+        places: indexmap::IndexMap::default(),
+        tradable: BTreeSet::new(),
+        events: BinaryHeap::new(),
+        adjustment: FIRST_ADJUSTMENT,
+        credits: vec![Credit::default(); logged.len()],
+    };
+    for (number, (request, (now, job))) in logged.iter().zip(arrivals).enumerate() {
+        if let (Outcome::Served, Some(duration)) = (request.outcome, request.duration) {
+            replay.advance(Some(*now));
+            let placed = plan.route(job.class).placed;
+            let (work, hash) = (plan.work(job), placed.route.flow_hash);
+            replay.arrive(*now, placed.level_index, queueset::Arrival { work, hash, data: number });
+            replay.events.push(Reverse((now + u64::from(duration), Event::End(number))));
+        }
+    }
+    replay.advance(None);
+    replay.credits
+}
+
+/// The log says that all these requests were served.
+fn without_rejections(level: &Allotment) -> Configuration {
+    let configuration = level.configuration();
+    let intake = match configuration.intake {
+        Intake::Queue { dealer, .. } => Intake::Queue { dealer, queue_length_limit: u64::MAX },
+        Intake::Exempt | Intake::Reject => Intake::Exempt,
+    };
+    Configuration { intake, ..configuration }
+}
+
+impl Replay {
+    fn arrive(&mut self, now: u64, level: usize, arrival: queueset::Arrival<usize>) {
+        let (number, seats, mut effects) = (arrival.data, arrival.work.max_seats(), Effects::new());
+        let arrived = self.levels[level].arrive(moment(now), arrival, &mut effects);
+        self.credits[number].had_room = matches!(arrived, Arrived::Executing(_));
+        if let Arrived::Executing(id) | Arrived::Queued(id) = arrived {
+            self.places.insert(number, Place { level, id, seats, dispatched: None });
+        }
+        self.settle(now, level, &effects);
+    }
+
+    /// Up to a time, or to the last event.
+    fn advance(&mut self, until: Option<u64>) {
+        loop {
+            let event = self.events.peek().map(|Reverse(event)| *event);
+            let event = event.filter(|(at, _)| until.is_none_or(|until| *at <= until));
+            if event.map(|(at, _)| at).or(until).is_some_and(|next| self.adjustment < next) {
+                self.adjust();
+                continue;
+            }
+            let Some((now, event)) = event else { return };
+            self.events.pop();
+            match event {
+                Event::End(number) => self.end(now, number),
+                Event::FreeLingeringSeats(level) => {
+                    let mut effects = Effects::new();
+                    self.levels[level].advance(moment(now), &mut effects);
+                    self.settle(now, level, &effects);
+                }
+            }
+        }
+    }
+
+    fn end(&mut self, now: u64, number: usize) {
+        let Some(place) = self.places.swap_remove(&number) else { return };
+        let (place, holder) = self.trade(place).unwrap_or((place, number));
+        let (level, mut effects) = (&mut self.levels[place.level], Effects::new());
+        if let Some(dispatched) = place.dispatched {
+            self.tradable.remove(&(place.level, place.seats, dispatched, holder));
+            self.credits[number].micros = u32::try_from(now - dispatched).ok();
+            if let Finished::Lingering { until } = level.finish(moment(now), place.id, &mut effects)
+            {
+                self.events.push(Reverse((micros(until), Event::FreeLingeringSeats(place.level))));
+            }
+        } else {
+            level.cancel(moment(now), place.id, &mut effects);
+        }
+        self.settle(now, place.level, &effects);
+    }
+
+    /// A request that ends while it waits here was dispatched in place of another. That one goes
+    /// back into the queue; its place and number are returned.
+    fn trade(&mut self, own: Place) -> Option<(Place, usize)> {
+        let Place { level, seats, dispatched: None, .. } = own else { return None };
+        let alike = (level, seats, 0, 0)..(level, seats + 1, 0, 0);
+        let (.., other) = *self.tradable.range(alike).next_back()?;
+        *self.levels[level].data_mut(own.id)? = other;
+        Some((self.places.insert(other, own)?, other))
+    }
+
+    fn adjust(&mut self) {
+        let now = self.adjustment;
+        let mut demands = self.levels.iter_mut().map(|level| level.end_period(moment(now)));
+        self.seating.adjust(|_| demands.next().unwrap_or_default());
+        let configurations: Vec<_> =
+            self.seating.levels().values().map(without_rejections).collect();
+        for (level, configuration) in configurations.into_iter().enumerate() {
+            let mut effects = Effects::new();
+            self.levels[level].reconfigure(moment(now), configuration, &mut effects);
+            self.settle(now, level, &effects);
+        }
+        self.adjustment += PERIOD;
+    }
+
+    fn settle(&mut self, now: u64, level: usize, effects: &Effects<usize>) {
+        for effect in effects {
+            if let Effect::Dispatched { id, .. } = *effect
+                && let Some(&mut number) = self.levels[level].data_mut(id)
+                && let Some(place) = self.places.get_mut(&number)
+            {
+                place.dispatched = Some(now);
+                if !self.credits[number].had_room {
+                    self.tradable.insert((level, place.seats, now, number));
+                }
+            }
+        }
+    }
+}

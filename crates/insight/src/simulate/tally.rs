@@ -1,0 +1,76 @@
+//! What became of the requests of one run.
+
+use apf::queueset::RejectReason;
+
+use super::Outcomes;
+use super::plan::Plan;
+use super::timeline::Recorder;
+use crate::trace::SECOND;
+
+pub(super) struct Run {
+    /// By class.
+    pub(super) tallies: Vec<Tally>,
+    pub(super) timeline: Recorder,
+    pub(super) requests: usize,
+}
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Tally {
+    /// Of the served requests, how many did not wait, and the others' waits in microseconds.
+    immediate: usize,
+    waits: Vec<u32>,
+    /// In the order of [`RejectReason::ALL`].
+    rejected: [u64; 3],
+}
+
+impl Run {
+    pub(super) fn new(plan: &Plan<'_>, span: u64) -> Self {
+        let tallies = vec![Tally::default(); plan.classes.len()];
+        Self { tallies, timeline: Recorder::new(plan, span), requests: 0 }
+    }
+
+    pub(super) fn rejected(&self) -> u64 {
+        self.tallies.iter().flat_map(|tally| tally.rejected).sum()
+    }
+
+    /// Of these classes together.
+    pub(super) fn outcomes(&self, classes: &[usize]) -> Outcomes {
+        let tallies = || classes.iter().map(|class| &self.tallies[*class]);
+        let immediate: usize = tallies().map(|tally| tally.immediate).sum();
+        let mut waits: Vec<u32> = tallies().flat_map(|tally| &tally.waits).copied().collect();
+        let served = immediate + waits.len();
+        let mut percentile = |percent: usize| match (served * percent / 100).checked_sub(immediate)
+        {
+            Some(rank) if rank < waits.len() => {
+                f64::from(*waits.select_nth_unstable(rank).1) / SECOND as f64
+            }
+            _ => 0.0,
+        };
+        let rejected =
+            |reason: RejectReason| tallies().map(|it| it.rejected[reason as usize]).sum();
+        let [queue_full, concurrency_limit, time_out]: [u64; 3] = RejectReason::ALL.map(rejected);
+        let rejected = queue_full + concurrency_limit + time_out;
+        Outcomes {
+            requests: served as u64 + rejected,
+            rejected,
+            queue_full,
+            concurrency_limit,
+            time_out,
+            median_wait_seconds: percentile(50),
+            p99_wait_seconds: percentile(99),
+        }
+    }
+}
+
+impl Tally {
+    pub(super) fn serve(&mut self, wait: u64) {
+        match wait {
+            0 => self.immediate += 1,
+            _ => self.waits.push(u32::try_from(wait).unwrap_or(u32::MAX)),
+        }
+    }
+
+    pub(super) fn reject(&mut self, reason: RejectReason) {
+        self.rejected[reason as usize] += 1;
+    }
+}

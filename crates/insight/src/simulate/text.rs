@@ -1,0 +1,144 @@
+//! A report for a terminal, and the words that the page shares with it.
+
+use std::fmt;
+
+use super::{FlowRow, LevelTimeline, Outcomes, Report, Sensitivity};
+use crate::text::{counted, line, row, seconds, table};
+
+/// Without the alternate form, so many flows are listed.
+const FLOWS: usize = 20;
+
+impl Report {
+    /// `1 server of 600 seats, 80s, 910 requests`
+    pub(crate) fn scope(&self) -> String {
+        let (servers, seats) =
+            (counted(self.servers as u64, "server"), counted(self.seats, "seat"));
+        let requests = counted(self.total.base.requests, "request");
+        format!("{servers} of {seats}, {}, {requests}", seconds(self.seconds))
+    }
+
+    /// What the input was like.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let service_times = self.service_times.map(|times| {
+            let sources = [
+                (times.server_log, "from the server's log"),
+                (times.annotated, "from annotated waits"),
+                (times.without_wait, "of requests that did not wait"),
+                (times.inferred, "inferred"),
+                (times.drawn, "drawn from similar requests"),
+                (times.from_metrics, "from metrics"),
+            ];
+            let used = sources.iter().filter(|(count, _)| *count > 0);
+            let used: Vec<_> = used.map(|(count, source)| format!("{count} {source}")).collect();
+            format!("service times: {}", used.join(", "))
+        });
+        service_times.into_iter().chain(self.log.iter().flat_map(|log| log.remarks())).collect()
+    }
+
+    pub(crate) fn sensitivity_sentence(&self) -> String {
+        let Sensitivity { shorter, longer } = self.sensitivity;
+        let which = if self.total.new.is_some() { "new" } else { "base" };
+        format!("429s ({which}) with service times 20% shorter: {shorter}; 20% longer: {longer}")
+    }
+
+    /// The heads of the columns of [`FlowRow::cells`]: a group, and a name within it.
+    pub(crate) fn columns(&self) -> Vec<(&'static str, &'static str)> {
+        let sides = &["base", "new"][..1 + usize::from(self.total.new.is_some())];
+        let mut columns = vec![("", "FLOW"), ("", "LEVEL")];
+        for group in ["requests", "429s", "median wait", "p99 wait"] {
+            let logged = (group == "429s" && self.log.is_some()).then_some(&"logged");
+            columns.extend(logged.into_iter().chain(sides).map(|side| (group, *side)));
+        }
+        columns
+    }
+}
+
+impl FlowRow {
+    pub(crate) fn cells(&self) -> Vec<String> {
+        let level = match self.level == self.base_level {
+            true => self.level.clone(),
+            false => format!("{} (was {})", self.level, self.base_level),
+        };
+        let sides = || [self.base].into_iter().chain(self.new);
+        let mut cells = row![self.name(), level];
+        cells.extend(sides().map(|side| side.requests.to_string()));
+        let rejected = self.logged_rejected.into_iter().chain(sides().map(|side| side.rejected));
+        cells.extend(rejected.map(|count| count.to_string()));
+        cells.extend(sides().map(|side| seconds(side.median_wait_seconds)));
+        cells.extend(sides().map(|side| seconds(side.p99_wait_seconds)));
+        cells
+    }
+}
+
+impl Outcomes {
+    /// `12 queue-full, 3 time-out`
+    pub(crate) fn reasons(&self) -> String {
+        let counts = [self.queue_full, self.concurrency_limit, self.time_out];
+        let reasons = apf::queueset::RejectReason::ALL.iter().zip(counts).filter(|(_, it)| *it > 0);
+        let reasons: Vec<_> =
+            reasons.map(|(why, count)| format!("{count} {}", why.as_str())).collect();
+        if reasons.is_empty() { "none".to_owned() } else { reasons.join(", ") }
+    }
+}
+
+/// The least and the greatest limit over time.
+fn limits(timelines: &[LevelTimeline], level: &str) -> String {
+    let found = timelines.binary_search_by(|timeline| timeline.level.as_str().cmp(level));
+    let Some(timeline) = found.ok().map(|at| &timelines[at]).filter(|it| !it.exempt) else {
+        return "-".to_owned();
+    };
+    let limits = || timeline.points.iter().map(|point| point.limit.round() as u64);
+    match (limits().min().unwrap_or(0), limits().max().unwrap_or(0)) {
+        (least, most) if least == most => least.to_string(),
+        (least, most) => format!("{least}..{most}"),
+    }
+}
+
+/// The alternate form, `{:#}`, lists all flows.
+impl fmt::Display for Report {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.distrust.iter().try_for_each(|why| line(out, &format!("CANNOT BE TRUSTED: {why}")))?;
+        line(out, &self.scope())?;
+        self.remarks().iter().try_for_each(|remark| line(out, remark))?;
+        writeln!(out)?;
+        self.write_flows(out)?;
+        writeln!(out)?;
+        self.write_levels(out)?;
+        writeln!(out, "\n{}", self.sensitivity_sentence())?;
+        for judged in &self.expectations {
+            let verdict = if judged.met { "met" } else { "NOT MET" };
+            line(out, &format!("{verdict}: {} ({})", judged.expectation, judged.found))?;
+        }
+        writeln!(out, "\nLimits of this simulation:")?;
+        self.limits.iter().try_for_each(|limit| line(out, &format!("- {limit}")))
+    }
+}
+
+impl Report {
+    fn write_flows(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let columns = self.columns();
+        let groups = columns.iter().map(|(group, _)| group.trim_end_matches(" wait").to_owned());
+        let mut rows =
+            vec![groups.collect(), columns.iter().map(|(_, name)| (*name).to_owned()).collect()];
+        let shown = if out.alternate() { self.flows.len() } else { self.flows.len().min(FLOWS) };
+        rows.extend(self.flows[..shown].iter().chain([&self.total]).map(FlowRow::cells));
+        table(out, &format!("<<{}", ">".repeat(columns.len() - 2)), &rows)?;
+        if shown < self.flows.len() {
+            let hidden = counted((self.flows.len() - shown) as u64, "more flow");
+            writeln!(out, "{hidden}; --all shows them")?;
+        }
+        Ok(())
+    }
+
+    fn write_levels(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut rows = vec![row!["LEVEL", "", "SEATS", "429s"]];
+        let new = self.timelines.new.as_deref().unwrap_or_default();
+        for level in &self.levels {
+            let sides = [("base", level.base, &*self.timelines.base), ("new", level.new, new)];
+            rows.extend(sides.into_iter().filter_map(|(side, outcomes, timelines)| {
+                Some(row![level.level, side, limits(timelines, &level.level), outcomes?.reasons()])
+            }));
+        }
+        table(out, "<<><", &rows)
+    }
+}

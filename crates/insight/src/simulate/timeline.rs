@@ -1,0 +1,152 @@
+//! The levels over time, summed over the servers.
+
+use std::collections::BTreeSet;
+
+use apf::queueset::Totals;
+use serde::Serialize;
+
+use super::plan::Plan;
+use crate::trace::SECOND;
+
+/// The most steps of a timeline.
+const STEPS_MAX: u64 = 150;
+/// The lengths that a step may have, in milliseconds.
+const STEPS: [u64; 14] = [
+    100, 500, 1000, 2000, 5000, 10_000, 30_000, 60_000, 120_000, 300_000, 600_000, 1_800_000,
+    3_600_000, 21_600_000,
+];
+
+/// The levels that get requests, in steps of equal length.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Timelines {
+    /// The length of a step.
+    pub step_seconds: f64,
+    /// Under the base configuration.
+    pub base: Vec<LevelTimeline>,
+    /// Under the new one, if there is one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub new: Option<Vec<LevelTimeline>>,
+}
+
+/// One level.
+#[derive(Debug, Clone, PartialEq, Serialize)]
+pub struct LevelTimeline {
+    /// Its name.
+    pub level: String,
+    /// Whether it has no limit.
+    pub exempt: bool,
+    /// A point for each step.
+    pub points: Vec<Point>,
+}
+
+/// A level during one step.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
+pub struct Point {
+    /// Its mean current limit.
+    pub limit: f64,
+    /// The mean of the seats in use.
+    pub seats: f64,
+    /// The mean of the requests in its queues.
+    pub waiting: f64,
+    /// How many requests it rejected.
+    pub rejected: u64,
+}
+
+pub(super) struct Recorder {
+    step: u64,
+    end: u64,
+    /// By level; `None` for those that get no request.
+    tracks: Vec<Option<Track>>,
+}
+
+struct Track {
+    /// Each server adds its part to the means.
+    timeline: LevelTimeline,
+    /// What holds on the current server, and since when.
+    state: Point,
+    since: u64,
+}
+
+impl Recorder {
+    pub(super) fn new(plan: &Plan<'_>, span: u64) -> Self {
+        let step =
+            STEPS.into_iter().map(|millis| millis * 1000).find(|step| span <= step * STEPS_MAX);
+        let step = step.unwrap_or(span.div_ceil(STEPS_MAX));
+        // The last step takes the remainder too, so that no mean is of a moment only.
+        let (end, steps) = (span.max(1), (span / step).max(1) as usize);
+        let used: BTreeSet<_> = plan.routes.iter().map(|route| route.placed.level_index).collect();
+        let levels = plan.configuration.seating.levels().iter().enumerate();
+        let tracks = levels.map(|(index, (name, level))| {
+            used.contains(&index).then(|| {
+                let (exempt, points) = (level.spec.is_exempt(), vec![Point::default(); steps]);
+                let timeline = LevelTimeline { level: name.clone(), exempt, points };
+                Track { timeline, state: Point::default(), since: 0 }
+            })
+        });
+        Self { step, end, tracks: tracks.collect() }
+    }
+
+    pub(super) fn span_seconds(&self) -> f64 {
+        self.end as f64 / SECOND as f64
+    }
+
+    pub(super) fn step_seconds(&self) -> f64 {
+        self.step as f64 / SECOND as f64
+    }
+
+    pub(super) fn start_server(&mut self, limits: impl Iterator<Item = u64>) {
+        for (track, limit) in self.tracks.iter_mut().zip(limits) {
+            let Some(track) = track else { continue };
+            (track.state, track.since) = (Point { limit: limit as f64, ..Point::default() }, 0);
+        }
+    }
+
+    pub(super) fn end_server(&mut self) {
+        (0..self.tracks.len()).for_each(|level| self.change(level, self.end, |_| {}));
+    }
+
+    pub(super) fn set_limit(&mut self, level: usize, now: u64, limit: u64) {
+        self.change(level, now, |state| state.limit = limit as f64);
+    }
+
+    pub(super) fn set_totals(&mut self, level: usize, now: u64, totals: &Totals) {
+        let (seats, waiting) = (totals.seats_in_use as f64, totals.waiting as f64);
+        self.change(level, now, |state| (state.seats, state.waiting) = (seats, waiting));
+    }
+
+    pub(super) fn reject(&mut self, level: usize, now: u64) {
+        if let Some(Track { timeline: LevelTimeline { points, .. }, .. }) = &mut self.tracks[level]
+        {
+            let last = points.len() - 1;
+            points[last.min((now / self.step) as usize)].rejected += 1;
+        }
+    }
+
+    fn change(&mut self, level: usize, now: u64, change: impl FnOnce(&mut Point)) {
+        let Some(Track { timeline, state, since }) = &mut self.tracks[level] else { return };
+        let (now, last) = (now.min(self.end), timeline.points.len() as u64 - 1);
+        while *since < now {
+            let index = last.min(*since / self.step);
+            let start = index * self.step;
+            let end = if index == last { self.end } else { start + self.step };
+            let share = (now.min(end) - *since) as f64 / (end - start) as f64;
+            let point = &mut timeline.points[index as usize];
+            point.limit += state.limit * share;
+            point.seats += state.seats * share;
+            point.waiting += state.waiting * share;
+            *since = now.min(end);
+        }
+        change(state);
+    }
+
+    pub(super) fn timelines(&self) -> Vec<LevelTimeline> {
+        let round = |mean: &mut f64| *mean = (*mean * 100.0).round() / 100.0;
+        let mut timelines: Vec<_> =
+            self.tracks.iter().flatten().map(|it| it.timeline.clone()).collect();
+        for point in timelines.iter_mut().flat_map(|timeline| &mut timeline.points) {
+            [&mut point.limit, &mut point.seats, &mut point.waiting].into_iter().for_each(round);
+        }
+        timelines
+    }
+}

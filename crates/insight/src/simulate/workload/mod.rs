@@ -1,0 +1,198 @@
+//! Traffic that is described instead of logged.
+
+mod clients;
+
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+pub(super) use self::clients::Clients;
+use crate::trace::{Class, SECOND, SPAN_DAYS_MAX, Shape};
+use crate::{Metrics, Request};
+
+/// Clients, and the objects that they ask for.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Workload {
+    /// In microseconds, as all times here.
+    pub(super) duration: u64,
+    objects: Vec<Stored>,
+    /// One for each client.
+    pub(super) classes: Vec<Class>,
+    clients: Vec<Client>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Stored {
+    /// `pods` or `deployments.apps`
+    resource: String,
+    count: u64,
+    bytes: u64,
+    watchers: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+struct Client {
+    service: RangeInclusive<u32>,
+    pace: Pace,
+    retries: bool,
+    start: u64,
+    end: u64,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum Pace {
+    /// An open loop of so many requests a second.
+    Rate(f64),
+    /// A closed loop of so many requests at a time.
+    Workers(u32),
+}
+
+/// A field of a workload is wrong.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{}{problem}", if field.is_empty() { String::new() } else { format!("{field}: ") })]
+pub struct WorkloadError {
+    /// Its path, such as `clients[0].rate`.
+    pub field: String,
+    problem: String,
+}
+
+/// A mapping of the document.
+struct Fields<'v> {
+    path: String,
+    value: &'v Value,
+}
+
+impl<'v> Fields<'v> {
+    fn new(path: String, value: &'v Value, known: &[&str]) -> Result<Self, WorkloadError> {
+        let (fields, known_list) = (Self { path, value }, known.join(", "));
+        let Some(object) = value.as_object() else {
+            return Err(
+                fields.error("", &format!("must be a mapping with the fields {known_list}"))
+            );
+        };
+        match object.keys().find(|name| !known.contains(&name.as_str())) {
+            Some(name) => {
+                Err(fields.error(name, &format!("unknown field; there are {known_list}")))
+            }
+            None => Ok(fields),
+        }
+    }
+
+    fn error(&self, name: &str, problem: &dyn std::fmt::Display) -> WorkloadError {
+        let field = format!("{}.{name}", self.path).trim_matches('.').to_owned();
+        WorkloadError { field, problem: problem.to_string() }
+    }
+
+    fn optional<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, WorkloadError> {
+        serde::Deserialize::deserialize(&self.value[name]).map_err(|why| self.error(name, &why))
+    }
+
+    fn required<T: DeserializeOwned>(&self, name: &str) -> Result<T, WorkloadError> {
+        self.optional(name)?.ok_or_else(|| self.error(name, &"is required"))
+    }
+
+    fn micros(&self, name: &str, text: &str, most: u64) -> Result<u64, WorkloadError> {
+        let nanos =
+            api::time::parse_go_duration(text.trim()).map_err(|why| self.error(name, &why))?;
+        let limit = api::time::go_duration(std::time::Duration::from_micros(most));
+        let micros = u64::try_from(nanos / 1000).ok().filter(|micros| *micros <= most);
+        micros.ok_or_else(|| self.error(name, &format!("must be from 0s to {limit}")))
+    }
+}
+
+impl Workload {
+    /// Reads the document that `docs/apf-simulate.md` describes.
+    ///
+    /// # Errors
+    ///
+    /// [`WorkloadError`] for the first field that is wrong.
+    pub fn from_json(document: &Value) -> Result<Self, WorkloadError> {
+        let fields = Fields::new(String::new(), document, &["duration", "objects", "clients"])?;
+        let duration: String = fields.required("duration")?;
+        let duration = fields.micros("duration", &duration, SPAN_DAYS_MAX * 86_400 * SECOND)?;
+        let objects: serde_json::Map<_, _> = fields.optional("objects")?.unwrap_or_default();
+        let clients: Vec<Value> = fields.required("clients")?;
+        if clients.is_empty() || duration == 0 {
+            let name = if duration == 0 { "duration" } else { "clients" };
+            return Err(fields.error(name, &"must not be empty or zero"));
+        }
+        let clients = clients.iter().enumerate().map(|(number, it)| client(number, it, duration));
+        let (classes, clients) = clients.collect::<Result<_, _>>()?;
+        let objects = objects.iter().map(|(resource, value)| stored(resource, value));
+        Ok(Self { duration, objects: objects.collect::<Result<_, _>>()?, classes, clients })
+    }
+
+    /// The metrics, with the workload's objects in place of theirs.
+    pub(super) fn objects_over(&self, metrics: &Metrics) -> Metrics {
+        let mut metrics = metrics.clone();
+        for Stored { resource, count, bytes, watchers } in &self.objects {
+            let (resource, group) = resource.split_once('.').unwrap_or((resource, ""));
+            let stored = metrics.stored(group, resource);
+            (stored.count, stored.bytes) = (Some(*count), bytes.saturating_mul(*count));
+            stored.watches = watchers.unwrap_or(stored.watches);
+        }
+        metrics
+    }
+}
+
+fn stored(resource: &str, value: &Value) -> Result<Stored, WorkloadError> {
+    let fields =
+        Fields::new(format!("objects.{resource}"), value, &["count", "bytes", "watchers"])?;
+    let count = fields.optional("count")?.unwrap_or(0);
+    let bytes = if count > 0 { fields.required("bytes")? } else { 0 };
+    Ok(Stored {
+        resource: resource.to_owned(),
+        count,
+        bytes,
+        watchers: fields.optional("watchers")?,
+    })
+}
+
+fn client(number: usize, value: &Value, duration: u64) -> Result<(Class, Client), WorkloadError> {
+    let known = ["as", "groups", "request", "service", "rate", "workers", "retry", "start", "end"];
+    let fields = Fields::new(format!("clients[{number}]"), value, &known)?;
+    let pace = match (fields.optional::<f64>("rate")?, fields.optional("workers")?) {
+        (Some(rate), None) if rate > 0.0 => Pace::Rate(rate),
+        (None, Some(workers @ 1..)) => Pace::Workers(workers),
+        _ => return Err(fields.error("", &"needs either rate or workers, above 0")),
+    };
+    let retries = match fields.optional::<String>("retry")?.as_deref() {
+        None | Some("none") => false,
+        Some("client-go") => true,
+        Some(_) => return Err(fields.error("retry", &"must be none or client-go")),
+    };
+    let time = |name, default| match fields.optional::<String>(name)? {
+        Some(text) => fields.micros(name, &text, duration),
+        None => Ok(default),
+    };
+    let (start, end) = (time("start", 0)?, time("end", duration)?);
+    if start >= end {
+        return Err(fields.error("start", &"must be before the end"));
+    }
+    Ok((class(&fields)?, Client { service: service(&fields)?, pace, retries, start, end }))
+}
+
+fn class(fields: &Fields<'_>) -> Result<Class, WorkloadError> {
+    let (user, text): (String, String) = (fields.required("as")?, fields.required("request")?);
+    let groups: Vec<String> = fields.optional("groups")?.unwrap_or_default();
+    let (method, uri) = text.trim().split_once(' ').unwrap_or(("GET", &text));
+    let Request { user, info, query } = Request::new(&user, &groups, method, uri.trim())
+        .map_err(|why| fields.error("request", &why))?;
+    if !info.is_subject_to_flow_control() {
+        return Err(fields.error("request", &"is long-running, and bypasses flow control"));
+    }
+    Ok(Class { user: Arc::new(user), shape: Arc::new(Shape::new(info, &query)) })
+}
+
+fn service(fields: &Fields<'_>) -> Result<RangeInclusive<u32>, WorkloadError> {
+    let text: String = fields.required("service")?;
+    let (least, most) = text.split_once("..").unwrap_or((&text, &text));
+    let micros = |text| fields.micros("service", text, 3600 * SECOND).map(|micros| micros as u32);
+    match (micros(least)?, micros(most)?) {
+        (least, most @ 1..) if least <= most => Ok(least..=most),
+        _ => Err(fields
+            .error("service", &"must be a duration such as 20ms, or a range such as 20ms..1s")),
+    }
+}

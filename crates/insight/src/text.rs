@@ -1,0 +1,69 @@
+//! Tables and numbers for a terminal. Names come from users, so all text is made printable here.
+
+use std::fmt;
+
+use api::text::printable;
+
+/// A longer cell pushes the rest of its row aside instead of widening the column.
+const COLUMN_WIDTH_MAX: usize = 72;
+
+/// Writes one line.
+pub(crate) fn line(out: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
+    writeln!(out, "{}", printable(text.trim_end()))
+}
+
+/// Writes aligned rows. `alignment` has `<` or `>` for each column.
+pub(crate) fn table(
+    out: &mut fmt::Formatter<'_>,
+    alignment: &str,
+    rows: &[Vec<String>],
+) -> fmt::Result {
+    let mut widths = vec![0; alignment.len()];
+    for (width, cell) in rows.iter().flat_map(|row| row.iter().enumerate()) {
+        widths[width] = widths[width].max(printable(cell).chars().count().min(COLUMN_WIDTH_MAX));
+    }
+    rows.iter().try_for_each(|row| {
+        let columns = row.iter().zip(&widths).zip(alignment.chars());
+        let cells = columns.map(|((cell, width), alignment)| match alignment {
+            '>' => format!("{:>width$}", printable(cell)),
+            _ => format!("{:<width$}", printable(cell)),
+        });
+        line(out, &cells.collect::<Vec<_>>().join("  "))
+    })
+}
+
+/// A row of anything that can be displayed.
+macro_rules! row {
+    ($($cell:expr),* $(,)?) => { vec![$($cell.to_string()),*] };
+}
+pub(crate) use row;
+
+/// `1 seat`, `2 seats`.
+pub(crate) fn counted(count: impl Into<u64>, noun: &str) -> String {
+    match count.into() {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
+/// A duration with two or three digits.
+pub(crate) fn seconds(seconds: f64) -> String {
+    match seconds {
+        0.0 => "0".to_owned(),
+        ..0.0095 => format!("{:.1}ms", seconds * 1e3),
+        ..0.9995 => format!("{:.0}ms", seconds * 1e3),
+        ..9.95 => format!("{seconds:.1}s"),
+        ..600.0 => format!("{seconds:.0}s"),
+        ..7200.0 => format!("{:.0}m", seconds / 60.0),
+        _ => format!("{:.1}h", seconds / 3600.0),
+    }
+}
+
+/// A word as a POSIX shell needs it.
+pub(crate) fn shell_word(word: &str) -> String {
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:@".contains(letter);
+    match !word.is_empty() && word.chars().all(is_plain) {
+        true => word.to_owned(),
+        false => format!("'{}'", word.replace('\'', r"'\''")),
+    }
+}

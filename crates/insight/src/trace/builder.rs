@@ -1,0 +1,270 @@
+//! From audit events to a [`Trace`].
+
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::Arc;
+
+use audit::Stage;
+use audit::read::{Position, Record, RecordError, Sink};
+use auth::User;
+use foldhash::fast::RandomState;
+use indexmap::{IndexMap, IndexSet};
+
+use super::server_log::ServerLog;
+use super::{Basis, Class, Logged, Outcome, Reading, SECOND, ServerTrace, Shape, Trace, watchers};
+use crate::Metrics;
+use crate::request::{least_user, method_of, resolve};
+
+/// The most requests of a trace or a simulation.
+pub const REQUESTS_MAX: usize = 20_000_000;
+/// The longest trace or simulation.
+pub const SPAN_DAYS_MAX: u64 = 31;
+/// So many characters of an unreadable record are shown.
+const EXCERPT: usize = 80;
+
+/// Why logs make no trace.
+#[derive(Debug, thiserror::Error)]
+pub enum TraceError {
+    /// A file cannot be read.
+    #[error("{0}: {1}")]
+    Unreadable(String, #[source] io::Error),
+    /// No event is of a request that flow control saw.
+    #[error("the log has no request that reached flow control{}", explained(.0))]
+    Empty(Reading),
+    /// There are more than [`REQUESTS_MAX`].
+    #[error("the log has more than the limit of {REQUESTS_MAX} requests: take a shorter time")]
+    TooMany,
+    /// It is longer than [`SPAN_DAYS_MAX`].
+    #[error("the log spans {0} days, more than the limit of {SPAN_DAYS_MAX}")]
+    TooLong(u64),
+    /// Servers are to be made up for a log that names them.
+    #[error("--servers is for a log without servers, and this one has {0}")]
+    HasServers(usize),
+    /// The server's log is of other requests.
+    #[error("no line of the server's log has an audit-ID of the audit log; it needs -v=3")]
+    UnrelatedServerLog,
+}
+
+fn explained(reading: &Reading) -> String {
+    reading.remarks().iter().map(|remark| format!("; {remark}")).collect()
+}
+
+/// Collects the events of any number of files.
+#[derive(Default)]
+pub struct Builder {
+    /// The groups to assume where a log has none, by user.
+    groups: Vec<(String, String)>,
+    /// By name and groups, each ended by a zero byte.
+    users: IndexMap<String, Arc<User>, RandomState>,
+    shapes: IndexSet<Arc<Shape>, RandomState>,
+    classes: IndexSet<(usize, usize), RandomState>,
+    servers: IndexMap<String, Vec<Logged>, RandomState>,
+    requests: usize,
+    server_log: Option<ServerLog>,
+    reading: Reading,
+    file: String,
+    server_of_file: String,
+    key: String,
+}
+
+impl Builder {
+    /// `groups` are pairs of a user and a group, for logs that have no groups.
+    #[must_use]
+    pub fn new(groups: Vec<(String, String)>) -> Self {
+        Self { groups, ..Self::default() }
+    }
+
+    /// Reads an audit log. Unless its envelope names a server, the file does: files of a directory
+    /// whose names agree up to `audit`, as rotated ones do, are of one server.
+    ///
+    /// # Errors
+    ///
+    /// [`TraceError::Unreadable`], [`TraceError::TooMany`]
+    pub fn read(&mut self, file: &str, input: impl Read) -> Result<(), TraceError> {
+        let name = Path::new(file).file_name().and_then(|name| name.to_str()).unwrap_or(file);
+        let rotation = name.find("audit").map_or(0, |start| name.len() - start - "audit".len());
+        self.server_of_file = file.get(..file.len() - rotation).unwrap_or(file).to_owned();
+        self.file = file.to_owned();
+        audit::read::read(input, self).map_err(|why| TraceError::Unreadable(file.into(), why))?;
+        if self.is_full() { Err(TraceError::TooMany) } else { Ok(()) }
+    }
+
+    /// Reads kube-apiserver's own log at `-v=3`, which has the true service times.
+    ///
+    /// # Errors
+    ///
+    /// [`TraceError::Unreadable`]
+    pub fn read_server_log(&mut self, file: &str, input: impl Read) -> Result<(), TraceError> {
+        let read = self.server_log.get_or_insert_default().read(input);
+        read.map_err(|why| TraceError::Unreadable(file.into(), why))
+    }
+
+    /// Joins and sorts the events. `servers` spreads the clients over so many servers, and
+    /// `metrics` adds the watches that the log misses.
+    ///
+    /// # Errors
+    ///
+    /// [`TraceError`]
+    pub fn finish(mut self, servers: Option<u16>, metrics: &Metrics) -> Result<Trace, TraceError> {
+        let classes = self.classes.iter().map(|(user, shape)| Class {
+            user: Arc::clone(&self.users[*user]),
+            shape: Arc::clone(&self.shapes[*shape]),
+        });
+        let classes: Vec<Class> = classes.collect();
+        self.servers.sort_keys();
+        let named = self.servers.into_iter().map(|(name, requests)| ServerTrace { name, requests });
+        let mut servers = match (servers, named.collect::<Vec<_>>()) {
+            (Some(_), named) if named.len() > 1 => return Err(TraceError::HasServers(named.len())),
+            (Some(count), named) => spread(named, count),
+            (None, named) => named,
+        };
+        servers.iter_mut().for_each(|server| join_stages(&mut server.requests));
+        let all = || servers.iter().flat_map(|server| &server.requests);
+        // A watch that only ends in the log began before it.
+        let is_timed =
+            |it: &&Logged| it.duration.is_some() || !classes[it.class as usize].shape.is_watch();
+        let start = all().filter(is_timed).map(|request| request.arrival).min();
+        let start = start.or_else(|| all().map(|request| request.arrival).min());
+        let Some(start) = start else { return Err(TraceError::Empty(self.reading)) };
+        let span = all().map(|request| request.arrival).max().unwrap_or(start) - start;
+        if span > SPAN_DAYS_MAX * 86_400 * SECOND {
+            return Err(TraceError::TooLong(span.div_ceil(86_400 * SECOND)));
+        }
+        for server in &mut servers {
+            watchers::count(&mut server.requests, &classes, metrics);
+            server.requests.retain(|request| request.arrival >= start);
+            server.requests.iter_mut().for_each(|request| request.arrival -= start);
+        }
+        let logged_schemas = match self.server_log {
+            Some(log) => log.apply(&mut servers).ok_or(TraceError::UnrelatedServerLog)?,
+            None => Vec::new(),
+        };
+        let (start, reading) = (start.cast_signed(), self.reading);
+        Ok(Trace { classes, servers, start, span, logged_schemas, reading })
+    }
+
+    fn user(&mut self, record: &Record<'_>) -> usize {
+        let groups = || record.groups.unwrap_or_default().iter().map(|group| &*group.0);
+        self.key.clear();
+        self.key.extend([record.user].into_iter().chain(groups()).flat_map(|part| [part, "\0"]));
+        self.reading.without_groups += u64::from(record.groups.is_none());
+        self.users.get_index_of(&self.key).unwrap_or_else(|| {
+            let user = if record.groups.is_some() {
+                User::new(record.user).with_groups(groups())
+            } else {
+                let given = self.groups.iter().filter(|(user, _)| user == record.user);
+                least_user(record.user, &given.map(|(_, group)| group.clone()).collect::<Vec<_>>())
+            };
+            self.users.insert_full(self.key.clone(), Arc::new(user)).0
+        })
+    }
+
+    fn class(&mut self, record: &Record<'_>, shape: Shape) -> u32 {
+        let known = self.shapes.get_index_of(&shape);
+        let shape = known.unwrap_or_else(|| self.shapes.insert_full(Arc::new(shape)).0);
+        let user = self.user(record);
+        self.classes.insert_full((user, shape)).0 as u32
+    }
+}
+
+impl Sink for Builder {
+    fn record(&mut self, record: &Record<'_>) -> Result<(), RecordError> {
+        // It lacks the impersonated user, and a later stage repeats the rest.
+        if record.stage == Stage::RequestReceived {
+            return Ok(());
+        }
+        let arrival = u64::try_from(record.received)
+            .map_err(|_| RecordError::Invalid("requestReceivedTimestamp", "before 1970".into()))?;
+        let is_turned_away =
+            record.code == 401 || (record.code == 403 && !record.reached_authorization);
+        let resolved = resolve(method_of(record.verb), record.uri).ok();
+        let Some((info, query)) =
+            resolved.filter(|(info, _)| info.is_subject_to_flow_control() && !is_turned_away)
+        else {
+            self.reading.bypassed += 1;
+            return Ok(());
+        };
+        let name = if info.name.is_empty() { 0 } else { hash(&info.name) as u32 | 1 };
+        let shape = Shape::new(info, query);
+        let is_rejected = record.code == 429 && !record.has_reason && !record.reached_authorization;
+        let elapsed = record.stage_time.map(|end| end.saturating_sub(record.received).max(0));
+        let small = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
+        let (duration, watch) = match (record.stage, elapsed) {
+            _ if is_rejected || !shape.is_watch() => (elapsed.map(small), 0),
+            (Stage::ResponseStarted, _) | (_, None) => (elapsed.map(small), u32::MAX),
+            (_, Some(elapsed)) => (None, small(elapsed / 1000)),
+        };
+        let waited = duration.zip(record.queue_wait).filter(|_| !is_rejected);
+        let service = waited.map(|(all, wait)| u64::from(all).saturating_sub(wait) as u32);
+        let request = Logged {
+            arrival,
+            id: hash(record.id),
+            class: self.class(record, shape),
+            duration,
+            service: service.unwrap_or_default(),
+            basis: if service.is_some() { Basis::Annotation } else { Basis::Unknown },
+            name,
+            watch,
+            client: hash(&(record.user, record.source)) as u16,
+            schema: 0,
+            seats: 0,
+            outcome: if is_rejected { Outcome::Rejected } else { Outcome::Served },
+        };
+        // GKE's export names no server, whichever file it is in.
+        let unnamed = if record.groups.is_none() { "" } else { &self.server_of_file };
+        let server = record.server.unwrap_or(unnamed);
+        match self.servers.get_mut(server) {
+            Some(requests) => requests.push(request),
+            None => drop(self.servers.insert(server.to_owned(), vec![request])),
+        }
+        self.requests += 1;
+        Ok(())
+    }
+
+    fn unreadable(&mut self, position: Position, error: RecordError, text: &[u8]) {
+        self.reading.unreadable += 1;
+        self.reading.first_unreadable.get_or_insert_with(|| {
+            let place = match position {
+                Position::Line(line) => format!("{}:{line}", self.file),
+                Position::Record(number) => format!("{}, record {number}", self.file),
+            };
+            let start = String::from_utf8_lossy(&text[..text.len().min(4 * EXCERPT)]);
+            let start: String = start.chars().take(EXCERPT).collect();
+            format!("{place}: {error}: {start}").trim_end_matches([':', ' ']).to_owned()
+        });
+    }
+
+    fn is_full(&self) -> bool {
+        self.requests > REQUESTS_MAX
+    }
+}
+
+/// The same on every machine, unlike that of the tables.
+pub(super) fn hash<T: Hash + ?Sized>(value: &T) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn spread(named: Vec<ServerTrace>, count: u16) -> Vec<ServerTrace> {
+    let new = |number| ServerTrace { name: format!("server {number}"), requests: Vec::new() };
+    let mut servers: Vec<_> = (1..=count.max(1)).map(new).collect();
+    for request in named.into_iter().flat_map(|server| server.requests) {
+        servers[usize::from(request.client % count.max(1))].requests.push(request);
+    }
+    servers
+}
+
+/// Makes one request of the two events of a watch, and of those that overlapping exports repeat.
+fn join_stages(requests: &mut Vec<Logged>) {
+    requests.sort_unstable_by_key(|request| (request.arrival, request.id, request.class));
+    requests.dedup_by(|later, kept| {
+        let is_same = (later.arrival, later.id, later.class) == (kept.arrival, kept.id, kept.class);
+        if is_same {
+            kept.duration = kept.duration.max(later.duration);
+            kept.watch = kept.watch.min(later.watch);
+        }
+        is_same
+    });
+}

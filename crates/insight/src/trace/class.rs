@@ -1,0 +1,105 @@
+//! Requests that flow control cannot tell apart. A million requests fall into a few thousand classes.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::digest::{RequestDigest, ResourceTarget, Target};
+use apf::estimate::ListQuery;
+use auth::User;
+use auth::request_info::RequestInfo;
+
+use crate::request::timeout;
+
+/// Who asks for what.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Class {
+    pub(crate) user: Arc<User>,
+    pub(crate) shape: Arc<Shape>,
+}
+
+/// What is asked for, without the object's name and the values that do not change the cost.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub(crate) struct Shape {
+    pub(crate) verb: String,
+    /// Only of requests that are not for a resource.
+    pub(crate) path: Option<String>,
+    pub(crate) api_group: String,
+    pub(crate) resource: String,
+    pub(crate) subresource: String,
+    pub(crate) namespace: String,
+    pub(crate) has_name: bool,
+    /// A watch of one node's pods.
+    pub(crate) is_of_one_node: bool,
+    pub(crate) query: String,
+    pub(crate) timeout: Option<Duration>,
+}
+
+impl Class {
+    pub(crate) fn digest(&self) -> RequestDigest<'_> {
+        let User { name, groups, .. } = &*self.user;
+        RequestDigest { user_name: name, groups, target: self.shape.target() }
+    }
+}
+
+impl Shape {
+    pub(crate) fn new(info: RequestInfo, query: &str) -> Self {
+        let is_watch = info.verb == "watch";
+        let node = is_watch.then(|| info.required_field("spec.nodeName")).flatten();
+        Self {
+            timeout: timeout(&info, query),
+            query: if is_watch || info.verb == "list" { plain_query(query) } else { String::new() },
+            is_of_one_node: node.is_some_and(|node| !node.is_empty()),
+            has_name: !info.name.is_empty(),
+            verb: info.verb,
+            path: (!info.is_resource_request).then_some(info.path),
+            api_group: info.api_group,
+            resource: info.resource,
+            subresource: info.subresource,
+            namespace: info.namespace,
+        }
+    }
+
+    pub(crate) fn is_watch(&self) -> bool {
+        self.path.is_none() && self.verb == "watch"
+    }
+
+    pub(crate) fn is_write(&self) -> bool {
+        self.path.is_none()
+            && matches!(self.verb.as_str(), "create" | "update" | "patch" | "delete")
+    }
+
+    pub(crate) fn target(&self) -> Target<'_> {
+        match &self.path {
+            Some(path) => Target::NonResource { verb: &self.verb, path },
+            None => Target::Resource(self.resource_target(if self.has_name { "name" } else { "" })),
+        }
+    }
+
+    pub(crate) fn resource_target<'a>(&'a self, name: &'a str) -> ResourceTarget<'a> {
+        let Self { verb, api_group, resource, subresource, namespace, .. } = self;
+        ResourceTarget { verb, api_group, resource, subresource, namespace, name }
+    }
+}
+
+/// A query that costs the same, without the tokens and versions that differ in every request.
+fn plain_query(query: &str) -> String {
+    let Ok(query) = ListQuery::decode(query) else { return "limit=invalid".to_owned() };
+    let version = match query.resource_version.as_str() {
+        "" => "",
+        "0" => "&resourceVersion=0",
+        _ => "&resourceVersion=1",
+    };
+    let version_match = match query.resource_version_match.as_str() {
+        "" => "",
+        "NotOlderThan" => "&resourceVersionMatch=NotOlderThan",
+        _ => "&resourceVersionMatch=Exact",
+    };
+    let flags = [
+        (query.continues, "&continue=1"),
+        (query.selects, "&labelSelector=a"),
+        (query.send_initial_events, "&sendInitialEvents=true"),
+    ];
+    let mut plain = format!("limit={}{version}{version_match}", query.limit);
+    plain.extend(flags.into_iter().filter_map(|(is_set, text)| is_set.then_some(text)));
+    plain
+}

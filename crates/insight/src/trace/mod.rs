@@ -1,0 +1,107 @@
+//! The requests of audit logs, in the order of their arrival and in 48 bytes each.
+
+mod builder;
+mod class;
+mod server_log;
+mod watchers;
+
+use serde::Serialize;
+
+pub use builder::{Builder, REQUESTS_MAX, SPAN_DAYS_MAX, TraceError};
+pub(crate) use class::{Class, Shape};
+
+use crate::text::counted;
+
+/// Times and durations are whole microseconds, as in audit events.
+pub(crate) const SECOND: u64 = 1_000_000;
+
+/// Requests that reached flow control.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Trace {
+    pub(crate) classes: Vec<Class>,
+    pub(crate) servers: Vec<ServerTrace>,
+    /// The first arrival, since 1970.
+    pub(crate) start: i64,
+    /// From the first arrival to the last.
+    pub(crate) span: u64,
+    /// The FlowSchemas that [`Logged::schema`] counts, from 1.
+    pub(crate) logged_schemas: Vec<String>,
+    pub(crate) reading: Reading,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct ServerTrace {
+    pub(crate) name: String,
+    pub(crate) requests: Vec<Logged>,
+}
+
+/// One request.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct Logged {
+    /// Since 1970 while logs are read, then since [`Trace::start`].
+    pub(crate) arrival: u64,
+    /// A hash of its audit ID.
+    id: u64,
+    pub(crate) class: u32,
+    /// From its arrival until it gave up its seats or its place in a queue.
+    pub(crate) duration: Option<u32>,
+    /// The part of that in which it executed.
+    pub(crate) service: u32,
+    pub(crate) basis: Basis,
+    /// A hash of its object's name; 0 without one.
+    name: u32,
+    /// Of a watch, the milliseconds until its end. Of a write, how many watches hear of it.
+    pub(crate) watch: u32,
+    /// A hash of its user and address.
+    client: u16,
+    /// The FlowSchema in the server's log; 0 if it is not known.
+    pub(crate) schema: u16,
+    /// The seats in the server's log; 0 if they are not known.
+    pub(crate) seats: u8,
+    pub(crate) outcome: Outcome,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Served,
+    Rejected,
+}
+
+/// How a service time is known.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Basis {
+    Unknown,
+    ServerLog,
+    Annotation,
+}
+
+/// What was left out of a trace.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Reading {
+    /// Events of requests that never reached flow control.
+    pub bypassed: u64,
+    /// Records that are no audit events.
+    pub unreadable: u64,
+    /// The place, cause and start of the first of those.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first_unreadable: Option<String>,
+    /// Events whose groups were derived from the user's name.
+    pub without_groups: u64,
+}
+
+impl Reading {
+    /// What a user should know about it.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let unreadable = self.first_unreadable.iter().map(|first| {
+            format!("{}; the first is {first}", counted(self.unreadable, "unreadable record"))
+        });
+        let bypassed = (self.bypassed > 0).then(|| {
+            format!("{} of requests that never reach flow control", counted(self.bypassed, "event"))
+        });
+        let groups = (self.without_groups > 0).then(|| {
+            "the log has no groups: they follow from the users' names and --groups".to_owned()
+        });
+        unreadable.chain(bypassed).chain(groups).collect()
+    }
+}

@@ -1,0 +1,84 @@
+//! kube-apiserver's own line about each request, in klog's text format or in JSON.
+
+use std::io::{self, BufRead as _, Read};
+
+use audit::read::{LINE_BYTES_MAX, plain_text};
+use foldhash::fast::RandomState;
+use indexmap::IndexSet;
+
+use super::builder::{REQUESTS_MAX, hash};
+use super::{Basis, Outcome, ServerTrace};
+
+#[derive(Default)]
+pub(super) struct ServerLog {
+    lines: Vec<Line>,
+    schemas: IndexSet<String, RandomState>,
+}
+
+struct Line {
+    id: u64,
+    service: Option<u32>,
+    schema: u16,
+    seats: u8,
+}
+
+impl ServerLog {
+    pub(super) fn read(&mut self, input: impl Read) -> io::Result<()> {
+        let (mut input, mut bytes) = (plain_text(input)?, Vec::new());
+        while self.lines.len() <= REQUESTS_MAX {
+            bytes.clear();
+            match input.by_ref().take(LINE_BYTES_MAX).read_until(b'\n', &mut bytes) {
+                Ok(0) => return Ok(()),
+                Ok(_) => {
+                    let line = self.parse(&String::from_utf8_lossy(&bytes));
+                    self.lines.extend(line);
+                }
+                Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(()),
+                Err(error) => return Err(error),
+            }
+        }
+        Err(io::Error::other(format!("more than the limit of {REQUESTS_MAX} requests")))
+    }
+
+    fn parse(&mut self, line: &str) -> Option<Line> {
+        let (id, schema) = (field(line, "audit-ID")?, field(line, "apf_fs")?);
+        let nanos = field(line, "apf_execution_time").map(api::time::parse_go_duration);
+        let number = self.schemas.get_index_of(schema);
+        let number = number.unwrap_or_else(|| self.schemas.insert_full(schema.to_owned()).0);
+        Some(Line {
+            id: hash(id),
+            service: nanos.and_then(|nanos| u32::try_from(nanos.ok()? / 1000).ok()),
+            schema: u16::try_from(number + 1).unwrap_or(0),
+            seats: field(line, "apf_iseats").and_then(|seats| seats.parse().ok()).unwrap_or(0),
+        })
+    }
+
+    /// Adds what it knows to the requests, and returns the names of the FlowSchemas. `None` if it
+    /// knows none of them.
+    pub(super) fn apply(mut self, servers: &mut [ServerTrace]) -> Option<Vec<String>> {
+        self.lines.sort_by_key(|line| line.id);
+        let mut knows_any = false;
+        for request in servers.iter_mut().flat_map(|server| &mut server.requests) {
+            let Ok(at) = self.lines.binary_search_by_key(&request.id, |it| it.id) else { continue };
+            let Line { service, schema, seats, .. } = self.lines[at];
+            (request.schema, request.seats, knows_any) = (schema, seats, true);
+            if let Some(service) = service.filter(|_| request.outcome == Outcome::Served) {
+                (request.service, request.basis) = (service, Basis::ServerLog);
+            }
+        }
+        knows_any.then(|| self.schemas.into_iter().collect())
+    }
+}
+
+/// The value of `name=value` or `"name":value`. The last one counts: the client's URI and user
+/// agent stand before these fields.
+fn field<'l>(line: &'l str, name: &str) -> Option<&'l str> {
+    let rest = line.rmatch_indices(name).find_map(|(at, _)| {
+        let rest = &line[at + name.len()..];
+        rest.strip_prefix('=').or_else(|| rest.strip_prefix("\":"))
+    })?;
+    match rest.strip_prefix('"') {
+        Some(quoted) => Some(quoted.split_once('"')?.0),
+        None => rest.split([' ', ',', '}', '\r', '\n']).next(),
+    }
+}

@@ -1,0 +1,59 @@
+//! How many watches hear of each logged write.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use apf::watch_tracker::WatchTracker;
+
+use super::{Class, Logged, Outcome, Shape};
+use crate::Metrics;
+
+/// Sets [`Logged::watch`] of the writes. The requests are in the order of their arrival.
+pub(super) fn count(requests: &mut [Logged], classes: &[Class], metrics: &Metrics) {
+    let logged = open_at_end(requests, classes);
+    let tracker = Arc::new(WatchTracker::default());
+    let mut open = BTreeMap::new();
+    for (number, request) in requests.iter_mut().enumerate() {
+        let shape = &*classes[request.class as usize].shape;
+        if !shape.is_watch() && !shape.is_write() {
+            continue;
+        }
+        while let Some(ended) = open.first_entry().filter(|it| *it.key() <= (request.arrival, 0)) {
+            drop(ended.remove());
+        }
+        let name = if request.name == 0 { String::new() } else { request.name.to_string() };
+        let target = shape.resource_target(&name);
+        if shape.is_write() {
+            let watchers = tracker.interested_watches(&target) + missed(shape, &logged, metrics);
+            request.watch = u32::try_from(watchers).unwrap_or(u32::MAX);
+        } else if request.outcome == Outcome::Served {
+            let node = shape.is_of_one_node.then_some("node");
+            open.insert((end(request), number), tracker.register(&target, node));
+        }
+    }
+}
+
+fn end(watch: &Logged) -> u64 {
+    watch.arrival + u64::from(watch.watch) * 1000
+}
+
+/// The log's watches over all namespaces at its end, when metrics are likely to be taken.
+fn open_at_end<'c>(requests: &[Logged], classes: &'c [Class]) -> BTreeMap<(&'c str, &'c str), u64> {
+    let last = requests.last().map_or(0, |request| request.arrival);
+    let mut open = BTreeMap::new();
+    for request in requests.iter().filter(|request| end(request) > last) {
+        let shape = &*classes[request.class as usize].shape;
+        if shape.is_watch() && shape.namespace.is_empty() && !shape.has_name {
+            *open.entry((&*shape.api_group, &*shape.resource)).or_default() += 1;
+        }
+    }
+    open
+}
+
+/// Watches that began before the log and outlast it, or that its policy drops. The metric cannot
+/// tell the kubelets' watches of pods, which do not count, from others.
+fn missed(shape: &Shape, logged: &BTreeMap<(&str, &str), u64>, metrics: &Metrics) -> u64 {
+    let Shape { api_group, resource, .. } = shape;
+    let all = if resource == "pods" { 0 } else { metrics.of(api_group, resource).watches };
+    all.saturating_sub(logged.get(&(api_group.as_str(), resource.as_str())).copied().unwrap_or(0))
+}

@@ -1,0 +1,141 @@
+//! Witnesses and seats against kube-apiserver, and the edges of lint.
+
+use std::collections::BTreeSet;
+
+use insight::lint::{Policy, Report, Rule, lint};
+use insight::{Configuration, Server};
+use serde_json::{Value, json};
+
+use crate::support::{cluster, json_lines, level, on_bootstrap, recording, schema};
+
+fn report(configuration: &Configuration) -> Report {
+    lint(configuration, &on_bootstrap(&[], Server::default()), &Policy::default()).unwrap()
+}
+
+fn recorded() -> impl Iterator<Item = (Value, Report)> {
+    let states = json_lines(&recording("classification.jsonl")).into_iter();
+    states.map(|state| (report(&cluster(&state).0), state)).map(|(report, state)| (state, report))
+}
+
+#[test]
+fn each_witness_goes_where_lint_says() {
+    let mut rules = BTreeSet::new();
+    for (state, report) in recorded() {
+        let witnesses =
+            report.findings.iter().filter_map(|it| Some((it.rule, it.witness.as_ref()?)));
+        let mut sent = state["witnesses"].as_array().unwrap().clone();
+        sent.iter_mut().for_each(|it| drop(it.as_object_mut().unwrap().remove("seats")));
+        for (rule, witness) in witnesses {
+            assert!(sent.contains(&json!(witness)), "{}: {witness:?}", state["name"]);
+            rules.insert(rule.id());
+        }
+    }
+    let about_matching = [
+        "dangling",
+        "discovery-gap",
+        "leases-in-bulk",
+        "list-without-watch",
+        "never-matches",
+        "scope-gap",
+        "shadowed",
+        "tie",
+        "wide-exempt",
+    ];
+    assert_eq!(rules, about_matching.into());
+}
+
+#[test]
+fn no_random_request_reaches_a_shadowed_schema() {
+    let mut checked = 0;
+    for (state, report) in recorded() {
+        let whole = report.findings.iter().filter(|it| it.field == "spec.matchingPrecedence");
+        let shadowed: Vec<_> =
+            whole.filter(|it| it.rule == Rule::Shadowed).map(|it| &it.name).collect();
+        checked += shadowed.len();
+        for sent in state["requests"].as_array().unwrap().iter().filter(|it| has_a_credential(it)) {
+            assert!(shadowed.iter().all(|name| sent["schema"] != **name), "{sent}");
+        }
+    }
+    assert!(checked > 50, "{checked}");
+}
+
+/// Impersonation can also make users that no authenticator does, such as a node outside its group.
+fn has_a_credential(sent: &Value) -> bool {
+    let (user, groups) = (sent["user"].as_str().unwrap(), sent["groups"].as_array().unwrap());
+    let is_built_in = |group: &Value| group.as_str().unwrap().starts_with("system:");
+    match user {
+        "system:node:n1" => groups == &[json!("system:nodes")],
+        _ if user.starts_with("system:") => groups.is_empty(),
+        _ => !groups.iter().any(is_built_in),
+    }
+}
+
+#[test]
+fn the_table_equals_the_gauges() {
+    for (state, report) in recorded() {
+        for level in &report.levels {
+            for (gauge, seats) in
+                [("nominal", level.nominal), ("lower", level.least), ("upper", level.most)]
+            {
+                let line =
+                    format!("_{gauge}_limit_seats{{priority_level=\"{}\"}} {seats}\n", level.name);
+                assert!(
+                    state["metrics"].as_str().unwrap().contains(&line),
+                    "{}: {line}",
+                    state["name"]
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn bootstrap_objects_get_no_findings() {
+    assert_eq!(report(&on_bootstrap(&[], Server::default())).findings, []);
+}
+
+#[test]
+fn a_schema_is_shadowed_by_several_together_but_not_by_most_of_them() {
+    let with_verbs = |name: &str, precedence: u32, verbs: &[&str]| {
+        let mut schema = schema(name, "workload-low", "*");
+        schema["spec"]["matchingPrecedence"] = json!(precedence);
+        schema["spec"]["rules"][0]["resourceRules"][0]["verbs"] = json!(verbs);
+        schema
+    };
+    let is_shadowed = |writes: &[&str]| {
+        let items = [
+            with_verbs("reads", 10, &["get", "list", "watch"]),
+            with_verbs("writes", 11, writes),
+            with_verbs("rest", 12, &["*"]),
+        ];
+        let findings = report(&on_bootstrap(&items, Server::default())).findings;
+        findings.iter().any(|finding| finding.rule == Rule::Shadowed)
+    };
+    assert!(is_shadowed(&["create", "update", "patch", "delete", "deletecollection"]));
+    assert!(!is_shadowed(&["create", "update", "patch", "delete"]));
+}
+
+#[test]
+fn among_thousands_of_schemas_of_one_precedence_the_one_tie_is_found() {
+    let tenants = (0..5000)
+        .map(|number| schema(&format!("t{number}"), ["a", "b"][number % 2], &format!("n{number}")));
+    let items: Vec<_> =
+        tenants.chain([level("a", 1, 0), level("b", 1, 0), schema("z", "b", "n4998")]).collect();
+    let findings = report(&on_bootstrap(&items, Server::default())).findings;
+    let ties: Vec<_> = findings.iter().filter(|finding| finding.rule == Rule::Tie).collect();
+    assert_eq!(ties.iter().map(|tie| &tie.name).collect::<Vec<_>>(), ["z"]);
+    assert_eq!(ties[0].witness.as_ref().unwrap().uri, "/api/v1/namespaces/n4998/pods");
+}
+
+#[test]
+fn a_rule_of_too_many_combinations_is_refused() {
+    let names = |stem: &str| (0..200).map(|number| format!("{stem}{number}")).collect::<Vec<_>>();
+    let mut large = schema("large", "workload-low", "*");
+    for field in ["apiGroups", "resources", "namespaces"] {
+        large["spec"]["rules"][0]["resourceRules"][0][field] = json!(names("n"));
+    }
+    let configuration =
+        on_bootstrap(&[schema("first", "workload-low", "*"), large], Server::default());
+    let refused = lint(&configuration, &configuration, &Policy::default()).unwrap_err();
+    assert_eq!(refused.0, "large");
+}

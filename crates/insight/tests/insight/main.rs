@@ -1,0 +1,12 @@
+//! The reports against kube-apiserver's recordings (`../data`), and against the server's own
+//! flow control.
+
+#![expect(clippy::unwrap_used, reason = "all of this is tests")]
+
+mod controller;
+mod envelopes;
+mod explain;
+mod lint;
+mod predictions;
+mod simulate;
+mod support;

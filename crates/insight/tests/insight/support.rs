@@ -1,0 +1,107 @@
+//! Recordings, and small configurations.
+
+use std::io::Read as _;
+use std::time::Duration;
+
+use insight::simulate::{self, Report, Simulation};
+use insight::trace::{Builder, Trace};
+use insight::{Configuration, Metrics, Objects, Request, Server};
+use serde_json::{Value, json};
+
+pub(crate) fn recording(name: &str) -> String {
+    let file = std::fs::File::open(format!("{}/tests/data/{name}.gz", env!("CARGO_MANIFEST_DIR")));
+    let mut text = String::new();
+    flate2::read::GzDecoder::new(file.unwrap()).read_to_string(&mut text).unwrap();
+    text
+}
+
+pub(crate) fn json_lines(text: &str) -> Vec<Value> {
+    text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+pub(crate) fn objects(items: &[Value]) -> Objects {
+    let mut objects = Objects::default();
+    for item in items.iter().cloned() {
+        match item["kind"] == "FlowSchema" {
+            true => objects.add_schema(serde_json::from_value(item).unwrap(), None),
+            false => objects.add_level(serde_json::from_value(item).unwrap(), None),
+        }
+    }
+    objects
+}
+
+/// The recorded `objects` and `metrics` of a cluster.
+pub(crate) fn cluster(state: &Value) -> (Configuration, Metrics) {
+    let metrics = Metrics::parse(state["metrics"].as_str().unwrap()).unwrap();
+    let server = Server { seats: metrics.seats().unwrap(), ..Server::default() };
+    let objects = objects(state["objects"]["items"].as_array().unwrap());
+    (Configuration::new(objects.into_cluster(), server), metrics)
+}
+
+pub(crate) fn request(recorded: &Value) -> Request {
+    let text = |name: &str| recorded[name].as_str().unwrap();
+    let groups: Vec<String> = serde_json::from_value(recorded["groups"].clone()).unwrap();
+    Request::new(text("user"), &groups, text("method"), text("uri")).unwrap()
+}
+
+pub(crate) fn level(name: &str, shares: u32, borrowing: u32) -> Value {
+    let queuing = json!({ "queues": 8, "handSize": 2, "queueLengthLimit": 5 });
+    json!({ "kind": "PriorityLevelConfiguration", "metadata": { "name": name }, "spec": {
+        "type": "Limited",
+        "limited": {
+            "nominalConcurrencyShares": shares, "lendablePercent": 0,
+            "borrowingLimitPercent": borrowing,
+            "limitResponse": { "type": "Queue", "queuing": queuing },
+        },
+    } })
+}
+
+/// All requests of the group `dev` for resources in these namespaces.
+pub(crate) fn schema(name: &str, level: &str, namespace: &str) -> Value {
+    json!({ "kind": "FlowSchema", "metadata": { "name": name }, "spec": {
+        "matchingPrecedence": 500,
+        "priorityLevelConfiguration": { "name": level },
+        "distinguisherMethod": { "type": "ByUser" },
+        "rules": [{
+            "subjects": [{ "kind": "Group", "group": { "name": "dev" } }],
+            "resourceRules": [{
+                "verbs": ["*"], "apiGroups": ["*"], "resources": ["*"],
+                "namespaces": [namespace], "clusterScope": namespace == "*",
+            }],
+        }],
+    } })
+}
+
+pub(crate) const SMALL: Server = Server { seats: 30, request_timeout: Duration::from_secs(20) };
+
+pub(crate) fn on_bootstrap(items: &[Value], server: Server) -> Configuration {
+    Configuration::new(Objects::bootstrap().with(&objects(items)), server)
+}
+
+/// The configuration of the `one-level` logs at 2, 3 or 4 seats.
+pub(crate) fn one_level(seats: usize) -> Configuration {
+    on_bootstrap(
+        &[level("tight", [12, 20, 33][seats - 2], 0), schema("tight", "tight", "*")],
+        SMALL,
+    )
+}
+
+pub(crate) fn trace(log: impl AsRef<[u8]>, metrics: &Metrics) -> Trace {
+    let mut builder = Builder::default();
+    builder.read("audit.log", log.as_ref()).unwrap();
+    builder.finish(None, metrics).unwrap()
+}
+
+pub(crate) fn simulation<'a>(
+    base: &'a Configuration,
+    new: Option<&'a Configuration>,
+    metrics: &'a Metrics,
+) -> Simulation<'a> {
+    Simulation { base, new, metrics, scales: &[], expectations: &[], seed: 0 }
+}
+
+/// The log at 3 seats, replayed at 3 and 4.
+pub(crate) fn replay(trace: &Trace) -> Report {
+    let (base, new) = (one_level(3), one_level(4));
+    simulate::log(&simulation(&base, Some(&new), &Metrics::default()), trace).unwrap()
+}
