@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use apf::config::ConditionUpdate;
 use apf::controller::{ADJUSTMENT_PERIOD, Admitted, FlowController, Options, Rejected, Request};
-use apf::digest::{RequestDigest, RequestKind, ResourceTarget, Target};
+use apf::digest::{RequestDigest, RequestKind, Target};
 use apf::dump::Detail;
 use apf::estimate::{EstimatorConfig, ObjectStatisticsSource};
 use apf::gate::{RequestDescription, RequestDetails};
@@ -18,6 +18,7 @@ use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::time::Clock;
 use auth::User;
 use auth::request_info::RequestInfo;
+use insight::target;
 
 use crate::config::Config;
 use crate::flow_state::Turn;
@@ -267,21 +268,6 @@ impl FlowControl {
             }
             _ => None,
         }
-    }
-}
-
-fn target(info: &RequestInfo) -> Target<'_> {
-    if info.is_resource_request {
-        Target::Resource(ResourceTarget {
-            verb: &info.verb,
-            api_group: &info.api_group,
-            resource: &info.resource,
-            subresource: &info.subresource,
-            namespace: &info.namespace,
-            name: &info.name,
-        })
-    } else {
-        Target::NonResource { verb: &info.verb, path: &info.path }
     }
 }
 

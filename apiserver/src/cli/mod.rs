@@ -2,12 +2,12 @@
 
 mod run;
 
-use std::io::Write as _;
+use std::io::{Write as _, stdin};
 use std::process::ExitCode;
 
 use tokio::runtime::Builder;
 
-use crate::commands::Subcommand;
+use crate::commands::{Findings, apf};
 use crate::config::Config;
 use crate::envtest::{Etcd, Parent};
 use crate::exit::Exit;
@@ -23,9 +23,17 @@ const OWN_THREADS: usize = 2;
 #[must_use]
 pub fn main() -> ExitCode {
     let parent = Parent::now();
-    match options::invocation(std::env::args_os().collect()) {
+    let arguments: Vec<_> = std::env::args_os().collect();
+    let failure = match arguments.get(1) {
+        Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
+        _ => ExitCode::FAILURE,
+    };
+    match options::invocation(arguments) {
         Ok(Invocation::Command(Command::Serve(config))) => serve(&config, parent),
-        Ok(Invocation::Command(Command::Run(subcommand))) => offline(&subcommand),
+        Ok(Invocation::Command(Command::Run(subcommand))) => {
+            offline(subcommand.run(&mut stdin().lock()), failure)
+        }
+        Ok(Invocation::Apf(apf)) => offline(apf.run(&mut stdin().lock()), failure),
         Ok(Invocation::Command(Command::StandIn(etcd))) => stand_in(&etcd, parent),
         Ok(Invocation::Run(run)) => {
             crate::logging::start(run.config.verbosity, run.config.logging_format);
@@ -34,28 +42,31 @@ pub fn main() -> ExitCode {
                 error.exit_code()
             })
         }
-        Err(exit) => end(&exit),
+        Err(exit) => end(&exit, failure),
     }
 }
 
-fn offline(subcommand: &Subcommand) -> ExitCode {
-    match subcommand.run(&mut std::io::stdin().lock()) {
+fn offline(result: Result<Findings, Exit>, failure: ExitCode) -> ExitCode {
+    match result {
         Ok(findings) => {
             drop(write!(std::io::stdout(), "{}", findings.text));
             if findings.ok { ExitCode::SUCCESS } else { ExitCode::FAILURE }
         }
-        Err(exit) => end(&exit),
+        Err(exit) => end(&exit, failure),
     }
 }
 
-fn end(exit: &Exit) -> ExitCode {
+fn end(exit: &Exit, failure: ExitCode) -> ExitCode {
     match exit {
         Exit::Success(text) => {
             // Nobody is left to tell if this cannot be written.
             drop(write!(std::io::stdout(), "{text}"));
             ExitCode::SUCCESS
         }
-        Exit::Failure(text) => fail(text),
+        Exit::Failure(text) => {
+            fail(text);
+            failure
+        }
     }
 }
 

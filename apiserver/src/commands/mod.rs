@@ -1,7 +1,8 @@
 //! What the program does besides serving: `validate`, `convert` and `explain-validation` work without
 //! a server, on the same types, defaults and rules; `envtest-assets` lets tests start one; `storage`
-//! looks after the objects on disk of one that does not run.
+//! looks after the objects on disk of one that does not run; `apf` examines any cluster's flow control.
 
+pub(crate) mod apf;
 mod convert;
 mod envtest_assets;
 mod explain;

@@ -22,6 +22,7 @@ use clap::parser::ValueSource;
 
 use self::reader::Mode;
 use crate::commands::Subcommand;
+use crate::commands::apf::{self, Apf};
 use crate::envtest::{Etcd, Persona};
 
 pub use admission::AdmissionPlugins;
@@ -54,26 +55,28 @@ pub(crate) struct Run {
     pub(crate) arguments: Vec<OsString>,
 }
 
-/// A whole command line. `run` is no variant of [`Command`], which released programs match in full.
+/// A whole command line. `run` and `apf` are no variants of [`Command`], which released programs
+/// match in full.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Invocation {
     Command(Command),
     Run(Run),
+    Apf(Box<Apf>),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
 ///
 /// # Errors
 ///
-/// [`Exit`] where there is nothing to do but to say something, and for `run`, which only
+/// [`Exit`] where there is nothing to do but to say something, and for `run` and `apf`, which only
 /// [`crate::cli::main`] carries out.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
-    match invocation(arguments.into_iter().collect())? {
-        Invocation::Command(command) => Ok(command),
-        Invocation::Run(_) => {
-            Err(Exit::failure(["this program has no command \"run\"".to_owned()]))
-        }
-    }
+    let name = match invocation(arguments.into_iter().collect())? {
+        Invocation::Command(command) => return Ok(command),
+        Invocation::Run(_) => parser::RUN,
+        Invocation::Apf(_) => apf::NAME,
+    };
+    Err(Exit::failure([format!("this program has no command {name:?}")]))
 }
 
 pub(crate) fn invocation(arguments: Vec<OsString>) -> Result<Invocation, Exit> {
@@ -98,6 +101,7 @@ pub(crate) fn invocation(arguments: Vec<OsString>) -> Result<Invocation, Exit> {
     }
     match matches.subcommand() {
         Some((parser::RUN, of_run)) => run(&matches, of_run).map(Invocation::Run),
+        Some((apf::NAME, matches)) => Apf::read(matches).map(Box::new).map(Invocation::Apf),
         Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
             Some(shell) => Exit::Success(parser::completion_script(*shell)),
             None => {

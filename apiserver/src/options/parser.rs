@@ -21,6 +21,7 @@ pub(super) fn program() -> Command {
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
         .override_usage("apiserver [flags]\n       apiserver <command>")
         .subcommand(run())
+        .subcommand(commands::apf::parser())
         .subcommands(commands::parsers())
         .subcommand(completions())
         .subcommand(with_help(Command::new(VERSION).about("Print the version")))

@@ -4,7 +4,7 @@ use super::report::Problem;
 use codec::yaml::Outline;
 
 /// The line within its document, from 0. `items` are the object's indexes in the Lists around it.
-pub(super) fn of(problem: &Problem, document: &Outline, items: &[usize]) -> usize {
+pub(in crate::commands) fn of(problem: &Problem, document: &Outline, items: &[usize]) -> usize {
     let object = items.iter().fold(document, |list, index| list.list_item(*index).unwrap_or(list));
     let field = match problem.field.as_str() {
         "" => in_message(&problem.message, object).unwrap_or(object),

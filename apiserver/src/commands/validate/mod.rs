@@ -1,8 +1,8 @@
 //! `apiserver validate`: would the server accept these manifests?
 
-mod lines;
-mod object;
-mod report;
+pub(super) mod lines;
+pub(super) mod object;
+pub(super) mod report;
 mod schemas;
 #[cfg(test)]
 mod tests;

@@ -14,7 +14,7 @@ use registry::write::generated_start;
 const SUFFIX: &str = "xxxxx";
 
 /// The object as it would be stored, unless it cannot be decoded, and what is wrong with it.
-pub(super) fn validate(
+pub(in crate::commands) fn validate(
     resource: &Resource,
     tree: Tree,
     gates: Gates,

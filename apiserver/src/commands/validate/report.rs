@@ -36,7 +36,7 @@ pub(super) struct Entry {
 
 /// Something that is wrong.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub(super) struct Problem {
+pub(in crate::commands) struct Problem {
     /// As in `details.causes` of a Status; empty for what keeps an object from being read.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
@@ -50,11 +50,11 @@ pub(super) struct Problem {
 }
 
 impl Problem {
-    pub(super) fn whole(message: impl Into<String>) -> Self {
+    pub(in crate::commands) fn whole(message: impl Into<String>) -> Self {
         Self { message: message.into(), ..Self::default() }
     }
 
-    fn described(&self) -> String {
+    pub(in crate::commands) fn described(&self) -> String {
         match self.field.as_str() {
             "" => self.message.clone(),
             field => format!("{field}: {}", self.message),

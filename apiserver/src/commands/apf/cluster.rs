@@ -1,0 +1,95 @@
+//! The flags that describe a cluster and a change to it.
+
+use std::io::Read;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use insight::{Configuration, Metrics, Objects, Server};
+
+use super::error::Error;
+use super::objects;
+use crate::commands::inputs::Inputs;
+use crate::manifests::files::{self, STDIN};
+
+/// Far more than any server has; sums of seats stay exact below it.
+const SEATS_MAX: u64 = 1_000_000;
+
+#[derive(Debug, Clone, PartialEq, clap::Args)]
+#[group(skip)]
+pub(super) struct Flags {
+    /// Manifests to apply on top of the base: files and directories; - is standard input
+    #[arg(short, long, value_name = "PATH")]
+    pub(super) filename: Vec<PathBuf>,
+    /// The output of `kubectl get flowschemas,prioritylevelconfigurations -o yaml` [the bootstrap
+    /// objects]
+    #[arg(long, value_name = "PATH")]
+    pub(super) base: Vec<PathBuf>,
+    /// Read subdirectories too
+    #[arg(short = 'R', long)]
+    recursive: bool,
+    /// The server's --max-requests-inflight plus --max-mutating-requests-inflight [from --metrics,
+    /// else 600]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEATS_MAX))]
+    seats: Option<u64>,
+    /// The output of `kubectl get --raw /metrics`, for seats, sizes and watchers
+    #[arg(long, value_name = "FILE")]
+    metrics: Option<PathBuf>,
+    /// The server's --request-timeout; a request may wait for a quarter of it [1m]
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    request_timeout: Option<Duration>,
+}
+
+/// What those flags name.
+pub(super) struct Cluster {
+    pub(super) base: Configuration,
+    /// `None` without manifests.
+    pub(super) new: Option<Configuration>,
+    pub(super) metrics: Metrics,
+    pub(super) server: Server,
+}
+
+fn duration(text: &str) -> Result<Duration, String> {
+    match api::time::parse_go_duration(text).map_err(|why| why.to_string())? {
+        nanos @ 1.. => Ok(Duration::from_nanos(nanos.unsigned_abs())),
+        _ => Err("must be above zero".to_owned()),
+    }
+}
+
+impl Flags {
+    /// `others` are the command's other files, since only one of all can be standard input.
+    pub(super) fn read<'p>(
+        &'p self,
+        others: impl IntoIterator<Item = &'p PathBuf>,
+        stdin: &mut dyn Read,
+    ) -> Result<Cluster, Error> {
+        let paths = self.filename.iter().chain(&self.base).chain(&self.metrics).chain(others);
+        if paths.filter(|path| **path == Path::new(STDIN)).count() > 1 {
+            return Err(Error::Usage("only one file can be standard input"));
+        }
+        let metrics = self.metrics.as_ref().map(|path| metrics(path, stdin)).transpose()?;
+        let (metrics, default) = (metrics.unwrap_or_default(), Server::default());
+        let server = Server {
+            seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
+            request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
+        };
+        let mut load = |paths: &[PathBuf]| {
+            let inputs = Inputs { paths: paths.to_vec(), recursive: self.recursive };
+            (!paths.is_empty()).then(|| objects::load(&inputs, stdin)).transpose()
+        };
+        let base = load(&self.base)?.map_or_else(Objects::bootstrap, Objects::into_cluster);
+        if base.schemas.is_empty() || base.levels.is_empty() {
+            return Err(Error::Usage(
+                "--base needs both kinds: kubectl get flowschemas,prioritylevelconfigurations -o yaml",
+            ));
+        }
+        let new = load(&self.filename)?.map(|it| Configuration::new(base.with(&it), server));
+        Ok(Cluster { base: Configuration::new(base, server), new, metrics, server })
+    }
+}
+
+fn metrics(path: &Path, stdin: &mut dyn Read) -> Result<Metrics, Error> {
+    let name = path.display();
+    let bytes = files::read(path, stdin).map_err(|why| Error::in_file(&name, None, &why))?;
+    let text = api::text::with_line_feeds(api::text::decode_lossy(&bytes));
+    Metrics::parse(&text).map_err(|why| Error::in_file(&name, None, &why))
+}

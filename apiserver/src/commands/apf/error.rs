@@ -1,0 +1,56 @@
+//! Why `apiserver apf` has no report.
+
+use api::text::printable;
+
+/// So many faults of files are listed.
+const FAULTS: usize = 20;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("the files have errors")]
+    Files(Vec<Fault>),
+    #[error("{0}")]
+    Usage(&'static str),
+    #[error(transparent)]
+    Request(#[from] insight::RequestError),
+    #[error(transparent)]
+    Trace(#[from] insight::trace::TraceError),
+    #[error(transparent)]
+    Lint(#[from] insight::lint::TooLarge),
+    #[error(transparent)]
+    Simulation(#[from] insight::simulate::Error),
+}
+
+/// Something that is wrong with a file.
+#[derive(Debug)]
+pub(super) struct Fault {
+    pub(super) file: String,
+    pub(super) line: Option<usize>,
+    pub(super) message: String,
+}
+
+impl Error {
+    pub(super) fn in_file(file: &impl ToString, line: Option<usize>, why: &impl ToString) -> Self {
+        Self::Files(vec![Fault { file: file.to_string(), line, message: why.to_string() }])
+    }
+
+    pub(super) fn lines(&self) -> Vec<String> {
+        let mut lines = match self {
+            Self::Files(faults) => faults.iter().take(FAULTS).map(Fault::text).collect(),
+            other => vec![other.to_string()],
+        };
+        if let Self::Files(faults) = self
+            && faults.len() > FAULTS
+        {
+            lines.push(format!("and {} more", faults.len() - FAULTS));
+        }
+        lines.iter().map(|line| printable(line).into_owned()).collect()
+    }
+}
+
+impl Fault {
+    fn text(&self) -> String {
+        let line = self.line.map(|line| format!(":{line}")).unwrap_or_default();
+        format!("{}{line}: {}", self.file, self.message)
+    }
+}

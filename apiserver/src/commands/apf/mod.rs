@@ -1,0 +1,81 @@
+//! `apiserver apf`: explains, lints and simulates any cluster's flow control. The work is done by
+//! the crate `insight`; here are the flags and the files.
+
+mod cluster;
+mod error;
+mod explain;
+mod lint;
+mod logs;
+mod objects;
+mod progress;
+mod simulate;
+
+use std::fmt::Display;
+use std::io::Read;
+
+use clap::{ArgMatches, Command, FromArgMatches as _, Subcommand as _};
+use serde::Serialize;
+
+use self::error::Error;
+use super::{Findings, with_help};
+use crate::exit::Exit;
+
+pub(crate) const NAME: &str = "apf";
+
+/// The exit code for input that cannot be read; 1 means findings.
+pub(crate) const UNREADABLE: u8 = 2;
+
+#[derive(Debug, Clone, PartialEq, clap::Subcommand)]
+pub(crate) enum Apf {
+    /// Show which FlowSchema takes a request and why, or who lands where in an audit log
+    Explain(explain::Arguments),
+    /// Find FlowSchemas and priority levels that do not do what was meant
+    Lint(lint::Arguments),
+    /// Predict 429s and waits under another configuration, from an audit log or a workload
+    Simulate(simulate::Arguments),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+enum Output {
+    Text,
+    Json,
+}
+
+pub(crate) fn parser() -> Command {
+    let parser = Apf::augment_subcommands(Command::new(NAME))
+        .about("Explain, lint and simulate API Priority and Fairness, without a server")
+        .after_help(
+            "Exits with 1 for findings or unmet expectations, and with 2 for unreadable input.",
+        )
+        .mut_subcommands(|command| with_help(command).args_override_self(true));
+    with_help(parser)
+}
+
+impl Apf {
+    pub(crate) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
+        if matches.subcommand().is_none() {
+            return Err(Exit::failure(["name a command: explain, lint or simulate".to_owned()]));
+        }
+        Self::from_arg_matches(matches).map_err(|error| Exit::from_parser(&error))
+    }
+
+    pub(crate) fn run(&self, stdin: &mut dyn Read) -> Result<Findings, Exit> {
+        let findings = match self {
+            Self::Explain(arguments) => explain::run(arguments, stdin),
+            Self::Lint(arguments) => lint::run(arguments, stdin),
+            Self::Simulate(arguments) => simulate::run(arguments, stdin),
+        };
+        findings.map_err(|error| Exit::failure(error.lines()))
+    }
+}
+
+impl Output {
+    /// `all` asks for the rows that the text leaves out otherwise.
+    fn render(self, report: &(impl Serialize + Display), all: bool) -> String {
+        match self {
+            Self::Json => serde_json::to_string_pretty(report).unwrap_or_default() + "\n",
+            Self::Text if all => format!("{report:#}"),
+            Self::Text => report.to_string(),
+        }
+    }
+}
