@@ -1,6 +1,7 @@
 //! One resource rule or non-resource rule, and the requests that stand for all it matches.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 
 use apf::classify::{ALL, is_all, non_resource_rule_matches, resource_rule_matches};
 use apf::digest::Target;
@@ -80,15 +81,15 @@ impl Clause<'_> {
         }
     }
 
-    /// The product of the lengths of its lists.
-    pub(super) fn combinations(&self) -> u64 {
+    /// The lengths of its lists but that of verbs, which is short.
+    pub(super) fn lengths(&self) -> [u64; 3] {
         let lengths = match self {
             Self::Resource(it) => {
                 [it.api_groups.len(), it.resources.len(), it.namespaces.len() + 1]
             }
             Self::Path(it) => [it.non_resource_urls.len(), 1, 1],
         };
-        lengths.into_iter().fold(1, |product, length| product.saturating_mul(length as u64))
+        lengths.map(|length| length as u64)
     }
 
     /// A clause whose candidates stand for all that both match; `None` if plainly nothing does.
@@ -117,7 +118,10 @@ fn common(a: &[String], b: &[String]) -> Vec<String> {
     match (is_all(a), is_all(b)) {
         (true, _) => b.to_vec(),
         (_, true) => a.to_vec(),
-        _ => a.iter().filter(|value| b.contains(value)).cloned().collect(),
+        _ => {
+            let b = BTreeSet::from_iter(b);
+            a.iter().filter(|value| b.contains(value)).cloned().collect()
+        }
     }
 }
 

@@ -16,6 +16,8 @@ use crate::{Configuration, Entry};
 
 /// The most requests that are tried for one configuration.
 pub(super) const PROBES_MAX: u64 = 5_000_000;
+/// A request on a rule with long lists counts once more for so many values.
+const VALUES_PER_TRY: u64 = 500;
 
 pub(super) struct Prober<'c> {
     pub(super) configuration: &'c Configuration,
@@ -58,9 +60,9 @@ impl<'c> Prober<'c> {
         })
     }
 
-    /// Counts a try, and says whether it may be made.
-    pub(super) fn may_try(&self) -> bool {
-        self.probes.set(self.probes.get() + 1);
+    /// Counts tries, and says whether they may be made.
+    pub(super) fn may_try(&self, tries: u64) -> bool {
+        self.probes.set(self.probes.get() + tries);
         !self.is_exhausted()
     }
 
@@ -85,14 +87,16 @@ impl<'c> Prober<'c> {
         users: &'p [User],
         clause: &'p Clause<'_>,
     ) -> impl Iterator<Item = Probe<'p>> {
+        let lengths = clause.lengths();
+        let tries = 1 + lengths.iter().sum::<u64>() / VALUES_PER_TRY;
         // What could use up the limit alone is refused before it is tried.
-        if clause.combinations().saturating_mul(users.len() as u64) > PROBES_MAX {
+        if lengths.into_iter().fold(tries * users.len() as u64, u64::saturating_mul) > PROBES_MAX {
             self.probes.set(PROBES_MAX + 1);
         }
         let candidates = users.iter().flat_map(move |user| {
             clause.candidates(&self.unnamed).map(move |candidate| (user, candidate))
         });
-        let probes = candidates.take_while(|_| self.may_try());
+        let probes = candidates.take_while(move |_| self.may_try(tries));
         probes.filter_map(|(user, candidate)| self.send(user, candidate)).filter(|probe| {
             probe.info.is_subject_to_flow_control() && clause.matches(&target(&probe.info))
         })

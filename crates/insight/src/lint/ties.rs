@@ -38,7 +38,7 @@ impl<'c> Ties<'c> {
                     let key =
                         (schema.object.spec.matching_precedence, SubjectMatcher::new(subject));
                     let peers = peers.entry(key).or_default();
-                    let clauses = clause::of(rule).take_while(|_| prober.may_try());
+                    let clauses = clause::of(rule).take_while(|_| prober.may_try(1));
                     clauses.for_each(|(_, clause)| peers.add(schema, clause));
                 }
             }
@@ -68,7 +68,7 @@ impl<'c> Ties<'c> {
         clause: &Clause<'c>,
         peers: &Peers<'c>,
     ) -> Option<((usize, usize), Finding)> {
-        let others = peers.that_may_overlap(clause).take_while(|_| self.prober.may_try());
+        let others = peers.that_may_overlap(clause).take_while(|_| self.prober.may_try(1));
         let mut others = others.filter(|(other, _)| {
             other.level() != schema.level() && !(other.is_built_in() && schema.is_built_in())
         });

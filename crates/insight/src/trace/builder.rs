@@ -240,7 +240,7 @@ impl Sink for Builder {
     }
 }
 
-/// The same on every machine, unlike that of the tables.
+/// The same in every run, unlike that of the tables.
 pub(super) fn hash<T: Hash + ?Sized>(value: &T) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
