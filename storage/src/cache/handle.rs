@@ -9,7 +9,8 @@ use tokio::sync::watch;
 
 use super::state::{List, Past, State};
 use super::timeline::Timeline;
-use super::{Decoder, Entry, Freshness, ReadError, Subscription};
+use super::watchers::Wanted;
+use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
 use crate::backend::{At, Backend, Error, KeyValue, Page, Revision};
 
 /// How long a read waits for a revision in the future.
@@ -104,6 +105,13 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().list(self.progress())
     }
 
+    /// The objects whose keys begin with `prefix`, as the cache knows them now. The cost does not
+    /// grow with the other objects.
+    #[must_use]
+    pub fn peek_below(&self, prefix: &str) -> Vec<Arc<Entry<D::Object>>> {
+        self.state.lock().below(prefix).map(Arc::clone).collect()
+    }
+
     /// All objects.
     ///
     /// # Errors
@@ -165,14 +173,14 @@ impl<D: Decoder> Cache<D> {
     /// [`ReadError::TooOld`].
     pub fn subscribe(&self, after: Revision) -> Result<Subscription<D::Object>, ReadError> {
         let mut state = self.state.lock();
-        state.subscribe(after, self.progress())
+        state.subscribe(Wanted::All, after, self.progress())
     }
 
     /// Follows changes from now on, with the objects as they are. To have the state at least as
     /// fresh as something, [`Self::wait_until`] that.
     #[must_use]
     pub fn subscribe_with_state(&self) -> Subscription<D::Object> {
-        self.state.lock().subscribe_with_state(self.progress())
+        self.state.lock().subscribe_with_state(Wanted::All, self.progress())
     }
 
     /// Ends every watch, once it has what was already handed to it. For a cache that others take
@@ -187,6 +195,64 @@ impl<D: Decoder> Cache<D> {
 
     pub(super) fn decode(&self, stored: &KeyValue) -> Arc<Entry<D::Object>> {
         Entry::decoded(&self.decoder, stored)
+    }
+}
+
+impl<D: Decoder<Object: Attributes>> Cache<D> {
+    /// Like [`Self::list`], with only the objects that match.
+    ///
+    /// # Errors
+    ///
+    /// See [`Self::wait_until`].
+    pub async fn list_matching(
+        &self,
+        filter: &Filter,
+        freshness: Freshness,
+    ) -> Result<List<D::Object>, ReadError> {
+        self.wait_until(freshness).await?;
+        let mut state = self.state.lock();
+        Ok(if self.is_all(filter) {
+            state.list(self.progress())
+        } else {
+            state.select(filter, D::Object::attribute, self.progress())
+        })
+    }
+
+    /// Like [`Self::subscribe`], with only the changes of objects that match before or after them.
+    ///
+    /// # Errors
+    ///
+    /// [`ReadError::TooOld`].
+    pub fn subscribe_matching(
+        &self,
+        filter: Filter,
+        after: Revision,
+    ) -> Result<Subscription<D::Object>, ReadError> {
+        self.state.lock().subscribe(self.wanted(filter), after, self.progress())
+    }
+
+    /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.
+    #[must_use]
+    pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
+        self.state.lock().subscribe_with_state(self.wanted(filter), self.progress())
+    }
+
+    /// About how many watchers get the same events as one with this filter.
+    #[must_use]
+    pub fn peers(&self, filter: &Filter) -> usize {
+        self.state.lock().peers(filter)
+    }
+
+    fn wanted(&self, filter: Filter) -> Wanted<D::Object> {
+        if self.is_all(&filter) {
+            Wanted::All
+        } else {
+            Wanted::Matching(filter, D::Object::attribute)
+        }
+    }
+
+    fn is_all(&self, filter: &Filter) -> bool {
+        filter.values.is_empty() && self.prefix.starts_with(&filter.prefix)
     }
 }
 

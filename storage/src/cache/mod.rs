@@ -3,11 +3,14 @@
 //! A write is decoded once and shared by every reader. Lists, gets and watches are answered from
 //! here; only states older than the history go to the backend.
 
+mod filter;
 mod handle;
+mod indexes;
 mod past;
 mod pump;
 mod state;
 mod timeline;
+mod watchers;
 
 use std::sync::Arc;
 
@@ -15,10 +18,12 @@ use tokio::sync::mpsc;
 
 use crate::backend::{Error, EventKind, Key, KeyValue, Revision};
 
+pub use filter::{Attribute, Attributes, Filter};
 pub use handle::{Cache, FUTURE_WAIT};
 pub use pump::{CacheSet, Caches, Feed};
-pub use state::{HISTORY_BYTES_MAX, HISTORY_EVENTS_MAX, List, WATCHER_EVENTS_MAX};
+pub use state::{HISTORY_BYTES_MAX, HISTORY_EVENTS_MAX, List};
 pub use timeline::FRESH_FOR;
+pub use watchers::WATCHER_EVENTS_MAX;
 
 /// Makes objects of stored bytes.
 pub trait Decoder: Send + Sync + 'static {

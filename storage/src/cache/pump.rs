@@ -20,6 +20,7 @@ trait Fed: Send + Sync {
     fn apply(&self, event: &Event, fresh_since: Revision);
     /// Starts anew with what is stored at a revision.
     fn replace(&self, stored: &[KeyValue], revision: Revision);
+    fn tidy(&self, fresh_since: Revision);
     fn close(&self);
 }
 
@@ -37,6 +38,10 @@ impl<D: Decoder> Fed for Cache<D> {
         let state = State::new(decode_all(&self.decoder, stored), revision);
         // Ends the watches: what they missed is unknown.
         *self.state.lock() = state;
+    }
+
+    fn tidy(&self, fresh_since: Revision) {
+        self.state.lock().tidy(fresh_since);
     }
 
     fn close(&self) {
@@ -122,6 +127,7 @@ impl CacheSet {
             timeline: self.timeline,
             changes: self.changes,
             joins,
+            tidied: Revision::default(),
         };
         (feed, caches)
     }
@@ -184,6 +190,8 @@ pub struct Feed {
     timeline: Arc<Mutex<Timeline>>,
     changes: Watch,
     joins: mpsc::Receiver<Join>,
+    /// Up to here all caches have dropped their old history.
+    tidied: Revision,
 }
 
 impl Feed {
@@ -261,12 +269,17 @@ impl Feed {
         Ok(())
     }
 
-    fn hand_over(&self, event: &Event) {
+    fn hand_over(&mut self, event: &Event) {
         let key = event.current.key.as_str();
         let fresh_since = self.fresh_since();
+        // At most once a second; on an idle server with each compaction, which makes a revision.
+        let tidies = std::mem::replace(&mut self.tidied, fresh_since) != fresh_since;
         for cache in self.caches.iter().filter_map(Weak::upgrade) {
             if key.starts_with(cache.prefix()) {
                 cache.apply(event, fresh_since);
+            }
+            if tidies {
+                cache.tidy(fresh_since);
             }
         }
         self.announce(event.revision());

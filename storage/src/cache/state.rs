@@ -1,17 +1,19 @@
 //! The state of a cache. Pure: no clock, no await.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::ops::Range;
+use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use tokio::sync::mpsc;
-
+use super::filter::{Filter, Read};
+use super::indexes::Indexes;
 use super::past::{Entries, PastList, PastLists, Rollback};
+use super::watchers::{Wanted, Watchers};
 use super::{Entry, Event, ReadError, Subscription};
 use crate::backend::{EventKind, Key, Revision};
 
-/// How many changes are kept however old they are.
-const HISTORY_EVENTS_KEPT: usize = 1024;
+/// How many changes are kept however old they are, as in kube-apiserver. Each keeps the allocator
+/// from returning the pages that it lies in.
+const HISTORY_EVENTS_KEPT: usize = 100;
 
 /// How many changes are kept however young they are.
 pub const HISTORY_EVENTS_MAX: usize = 16_384;
@@ -19,8 +21,8 @@ pub const HISTORY_EVENTS_MAX: usize = 16_384;
 /// How many bytes of objects they hold, however young and few they are; the last one is kept.
 pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
-/// How many events wait for a watcher before it is given up.
-pub const WATCHER_EVENTS_MAX: usize = 1024;
+/// So many objects are scanned without an index.
+const SCANNED_MAX: usize = 256;
 
 /// Objects in the order of their keys, at a revision. Cloning shares them.
 #[derive(Debug)]
@@ -80,7 +82,8 @@ pub(super) struct State<T> {
     /// The list as it was last asked for, until it changes.
     listed: Option<Entries<T>>,
     past: PastLists<T>,
-    watchers: Vec<mpsc::Sender<Arc<Event<T>>>>,
+    indexes: Indexes<T>,
+    watchers: Watchers<T>,
 }
 
 impl<T> State<T> {
@@ -94,7 +97,8 @@ impl<T> State<T> {
             newest: revision,
             listed: None,
             past: PastLists::default(),
-            watchers: Vec::new(),
+            indexes: Indexes::default(),
+            watchers: Watchers::default(),
         }
     }
 
@@ -117,16 +121,24 @@ impl<T> State<T> {
         if kind == EventKind::Put {
             self.bytes += current.bytes as u64;
         }
+        let after = (kind == EventKind::Put).then_some(&current.object);
+        self.indexes.update(&current.key, previous.as_ref().map(|entry| &entry.object), after);
         let until = current.modified;
         if let Some(entries) = self.listed.take() {
             self.past.keep(PastList { entries, from: self.newest, until });
         }
         self.newest = until;
         let event = Arc::new(Event { kind, current, previous });
-        self.watchers.retain(|watcher| watcher.try_send(Arc::clone(&event)).is_ok());
+        self.watchers.send(&event);
         self.history_bytes += event.current.bytes as u64;
         self.history.push_back(event);
         self.forget(fresh_since);
+    }
+
+    /// Frees what is no longer needed, also in a cache that no longer changes.
+    pub(super) fn tidy(&mut self, fresh_since: Revision) {
+        self.forget(fresh_since);
+        self.watchers.sweep();
     }
 
     fn forget(&mut self, fresh_since: Revision) {
@@ -154,6 +166,29 @@ impl<T> State<T> {
     pub(super) fn list(&mut self, progress: Revision) -> List<T> {
         // A change may have been applied whose revision was not yet announced.
         List { entries: self.entries(), revision: progress.max(self.newest) }
+    }
+
+    /// The objects whose keys begin with `prefix`.
+    pub(super) fn below(&self, prefix: &str) -> impl Iterator<Item = &Arc<Entry<T>>> {
+        let from = self.objects.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        from.map(|(_, entry)| entry).take_while(move |entry| entry.key.as_str().starts_with(prefix))
+    }
+
+    /// The objects that match a filter.
+    pub(super) fn select(&mut self, filter: &Filter, read: Read<T>, progress: Revision) -> List<T> {
+        let prefix = filter.prefix.as_str();
+        let is_few = self.below(prefix).nth(SCANNED_MAX).is_none();
+        let keys = if is_few { None } else { self.indexes.candidates(filter, read, &self.objects) };
+        let matches = |entry: &&Arc<Entry<T>>| filter.matches(entry, read);
+        let entries = match keys {
+            Some(keys) => {
+                let from = keys.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+                let keys = from.take_while(|key| key.as_str().starts_with(prefix));
+                keys.filter_map(|key| self.objects.get(key)).filter(matches).cloned().collect()
+            }
+            None => self.below(prefix).filter(matches).cloned().collect(),
+        };
+        List { entries, revision: progress.max(self.newest) }
     }
 
     /// The objects at a revision that was reached.
@@ -184,6 +219,7 @@ impl<T> State<T> {
 
     pub(super) fn subscribe(
         &mut self,
+        wanted: Wanted<T>,
         after: Revision,
         progress: Revision,
     ) -> Result<Subscription<T>, ReadError> {
@@ -191,32 +227,36 @@ impl<T> State<T> {
             return Err(ReadError::TooOld { requested: after, oldest: self.oldest });
         }
         let start = self.history.partition_point(|event| event.revision() <= after);
-        let backlog = self.history.range(start..).map(Arc::clone).collect();
-        Ok(self.watcher(None, backlog, progress))
+        let backlog = self.history.range(start..).filter(|event| wanted.includes(event));
+        let backlog = backlog.map(Arc::clone).collect();
+        let (events, revision) = (self.watchers.add(wanted), progress.max(self.newest));
+        Ok(Subscription { initial: None, backlog, events, revision })
     }
 
-    pub(super) fn subscribe_with_state(&mut self, progress: Revision) -> Subscription<T> {
-        let list = self.list(progress);
-        self.watcher(Some(list), Vec::new(), progress)
-    }
-
-    fn watcher(
+    pub(super) fn subscribe_with_state(
         &mut self,
-        initial: Option<List<T>>,
-        backlog: Vec<Arc<Event<T>>>,
+        wanted: Wanted<T>,
         progress: Revision,
     ) -> Subscription<T> {
-        self.watchers.retain(|watcher| !watcher.is_closed());
-        let (sender, events) = mpsc::channel(WATCHER_EVENTS_MAX);
-        self.watchers.push(sender);
-        Subscription { initial, backlog, events, revision: progress.max(self.newest) }
+        let list = match &wanted {
+            Wanted::All => self.list(progress),
+            Wanted::Matching(filter, read) => self.select(filter, *read, progress),
+        };
+        let (events, revision) = (self.watchers.add(wanted), list.revision);
+        Subscription { initial: Some(list), backlog: Vec::new(), events, revision }
+    }
+
+    pub(super) fn peers(&self, filter: &Filter) -> usize {
+        self.watchers.peers(filter)
     }
 
     /// Ends every watch.
     pub(super) fn close(&mut self) {
-        self.watchers.clear();
+        self.watchers = Watchers::default();
     }
 }
 
+#[cfg(test)]
+mod filter_tests;
 #[cfg(test)]
 mod tests;

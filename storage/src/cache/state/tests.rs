@@ -82,8 +82,8 @@ proptest! {
         let mut watches = Vec::new();
         for (at, (key, put, skipped)) in steps.into_iter().enumerate() {
             if at == start {
-                watches.push(state.subscribe_with_state(Revision(revision)));
-                watches.push(state.subscribe(Revision(1), Revision(revision)).unwrap());
+                watches.push(state.subscribe_with_state(Wanted::All, Revision(revision)));
+                watches.push(state.subscribe(Wanted::All, Revision(1), Revision(revision)).unwrap());
             }
             revision += skipped;
             let current = entry(key, revision);
@@ -128,7 +128,7 @@ fn old_changes_make_room_and_young_ones_stay_up_to_a_bound() {
     assert_eq!((state.oldest, state.history.len() as u64), (Revision(11), most));
     state.apply(EventKind::Put, entry(0, 12 + most), Revision(11));
     assert_eq!((state.oldest, state.history.len() as u64), (Revision(12), most));
-    let error = state.subscribe(Revision(11), state.newest).unwrap_err();
+    let error = state.subscribe(Wanted::All, Revision(11), state.newest).unwrap_err();
     assert_eq!(error, ReadError::TooOld { requested: Revision(11), oldest: Revision(12) });
     assert!(matches!(state.past(Revision(11)), Past::Forgotten));
     assert!(matches!(state.past(Revision(12)), Past::Made(_)));
@@ -143,6 +143,6 @@ fn large_changes_are_forgotten_before_there_are_many() {
         let entry = Entry { key, modified: Revision(revision), bytes, object: revision };
         state.apply(EventKind::Put, Arc::new(entry), Revision(1));
     }
-    assert!(state.subscribe(Revision(91), Revision(100)).is_err());
-    assert_eq!(state.subscribe(Revision(92), Revision(100)).unwrap().backlog.len(), 8);
+    assert!(state.subscribe(Wanted::All, Revision(91), Revision(100)).is_err());
+    assert_eq!(state.subscribe(Wanted::All, Revision(92), Revision(100)).unwrap().backlog.len(), 8);
 }

@@ -1,0 +1,136 @@
+//! Filtered lists and watches give what a scan gives, without looking at the other objects.
+
+use std::cell::Cell;
+
+use proptest::prelude::*;
+
+use super::*;
+use crate::cache::Attribute;
+use crate::cache::indexes::LABEL_INDEXES_MAX;
+
+/// The value of every field, and that of every label.
+type Object = (String, Option<String>);
+
+thread_local!(static READS: Cell<usize> = const { Cell::new(0) });
+
+fn read<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
+    READS.set(READS.get() + 1);
+    match attribute {
+        Attribute::Field(_) => Some(&object.0),
+        Attribute::Label(_) => object.1.as_deref(),
+    }
+}
+
+fn entry(number: u64, node: u64, label: Option<u64>, revision: u64) -> Arc<Entry<Object>> {
+    let key = Key::new(&format!("/{}/{number}", number % 2));
+    let object = (node.to_string(), label.map(|label| label.to_string()));
+    Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object })
+}
+
+fn filter(prefix: &str, node: Option<u64>, label: Option<u64>) -> Filter {
+    let node = node.map(|node| (Attribute::Field("node".into()), node.to_string()));
+    let label = label.map(|label| (Attribute::Label("app".into()), label.to_string()));
+    Filter { prefix: prefix.to_owned(), values: node.into_iter().chain(label).collect() }
+}
+
+fn filled(objects: u64, nodes: u64) -> State<Object> {
+    let entries = (0..objects).map(|number| entry(number, number % nodes, Some(number % 3), 1));
+    State::new(entries.collect(), Revision(1))
+}
+
+fn keys<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry<Object>>>) -> Vec<(Key, Revision)> {
+    entries.into_iter().map(|entry| (entry.key.clone(), entry.modified)).collect()
+}
+
+fn filters() -> impl Strategy<Value = Filter> {
+    let value = || proptest::option::of(0..3u64);
+    (prop_oneof!["/", "/0/", "/1/1"], value(), value())
+        .prop_map(|(prefix, node, label)| filter(&prefix, node, label))
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn lists_and_watches_agree_with_a_scan(
+        filters in proptest::collection::vec(filters(), 1..5),
+        changes in proptest::collection::vec((0..12u64, 0..3u64, proptest::option::of(0..3u64), any::<bool>()), 1..30),
+    ) {
+        let mut state = filled(3 * SCANNED_MAX as u64, 3);
+        let wanted = |filter: &Filter| Wanted::Matching(filter.clone(), read);
+        let subscribe = |filter| state.subscribe_with_state(wanted(filter), Revision(1));
+        let mut watches: Vec<_> = filters.iter().map(subscribe).collect();
+        for ((number, node, label, deletes), revision) in changes.into_iter().zip(2..) {
+            let mut current = entry(number, node, label, revision);
+            let before = state.get(current.key.as_str());
+            let deleted = before.as_ref().filter(|_| deletes);
+            if let Some(deleted) = deleted {
+                let (key, object) = (deleted.key.clone(), deleted.object.clone());
+                current = Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object });
+            }
+            let kind = if deleted.is_some() { EventKind::Delete } else { EventKind::Put };
+            state.apply(kind, Arc::clone(&current), Revision(1));
+            for (filter, watch) in filters.iter().zip(&mut watches) {
+                let matches = |entry: &&Arc<Entry<Object>>| filter.matches(entry, read);
+                let scanned = keys(state.objects.values().filter(matches));
+                prop_assert_eq!(keys(&*state.select(filter, read, Revision(1)).entries), scanned);
+
+                let concerns = before.iter().chain([&current]).any(|entry| matches(&entry));
+                let expected = Vec::from_iter(concerns.then_some(Revision(revision)));
+                let live = std::iter::from_fn(|| watch.events.try_recv().ok());
+                prop_assert_eq!(&live.map(|event| event.revision()).collect::<Vec<_>>(), &expected);
+                let late = state.subscribe(wanted(filter), Revision(revision - 1), Revision(1));
+                let late: Vec<_> = late.unwrap().backlog.iter().map(|event| event.revision()).collect();
+                prop_assert_eq!(late, expected);
+            }
+        }
+    }
+}
+
+#[test]
+fn a_change_and_a_list_look_only_at_their_own_node() {
+    let mut state = filled(5000, 500);
+    let of_node = |node| filter("/", Some(node), None);
+    let subscribe =
+        |node| state.subscribe_with_state(Wanted::Matching(of_node(node), read), Revision(1));
+    let watches: Vec<_> = (0..500).map(subscribe).collect();
+    READS.set(0);
+    state.apply(EventKind::Put, entry(7, 7, None, 2), Revision(1));
+    assert_eq!(state.select(&of_node(7), read, Revision(2)).entries.len(), 10);
+    assert!(READS.get() < 20, "{} reads", READS.get());
+    let offered = watches.iter().enumerate().filter(|(_, watch)| !watch.events.is_empty());
+    assert_eq!(offered.map(|(node, _)| node).collect::<Vec<_>>(), [7]);
+}
+
+#[test]
+fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
+    let mut state = filled(900, 900);
+    let mut reads_of_second_list = |attribute: Attribute, value: &str| {
+        let filter = Filter { prefix: "/".into(), values: vec![(attribute, value.into())] };
+        state.select(&filter, read, Revision(1));
+        READS.set(0);
+        (state.select(&filter, read, Revision(1)).entries.len(), READS.get())
+    };
+    for key in 0..LABEL_INDEXES_MAX {
+        assert_eq!(reads_of_second_list(Attribute::Label(key.to_string()), "1"), (300, 300));
+    }
+    assert_eq!(reads_of_second_list(Attribute::Label("more".into()), "1"), (300, 900));
+    assert_eq!(reads_of_second_list(Attribute::Field("node".into()), "1"), (1, 1));
+}
+
+#[test]
+fn a_cache_that_no_longer_changes_lets_go_of_old_history_and_of_watchers_that_left() {
+    let mut state = filled(1, 1);
+    let first = Arc::downgrade(&state.get("/0/0").unwrap());
+    let last = 2 * HISTORY_EVENTS_KEPT as u64;
+    for revision in 2..=last {
+        state.apply(EventKind::Put, entry(0, 0, None, revision), Revision(1));
+    }
+    let wanted = |node| Wanted::Matching(filter("/", Some(node), None), read);
+    let _stays = state.subscribe_with_state(wanted(1), Revision(last));
+    drop(state.subscribe_with_state(wanted(2), Revision(last)));
+    assert!(first.upgrade().is_some());
+    state.tidy(Revision(last));
+    assert!(first.upgrade().is_none());
+    assert_eq!((state.history.len(), state.watchers.sweep()), (HISTORY_EVENTS_KEPT, 1));
+}

@@ -1,0 +1,117 @@
+//! The watchers of a cache, found by the values that they ask for. Pure.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::sync::mpsc;
+
+use super::Event;
+use super::filter::{Attribute, Filter, Read};
+
+/// How many events wait for a watcher before it is given up.
+pub const WATCHER_EVENTS_MAX: usize = 1024;
+
+#[derive(Debug)]
+pub(super) struct Watchers<T> {
+    /// Those that ask for no value.
+    general: Vec<Watcher<T>>,
+    /// The others, by the first value of their filters.
+    by_attribute: BTreeMap<Attribute, ByValue<T>>,
+    /// How many may be added before those that have left are looked for.
+    until_sweep: usize,
+}
+
+#[derive(Debug)]
+struct ByValue<T> {
+    read: Read<T>,
+    watchers: BTreeMap<String, Vec<Watcher<T>>>,
+}
+
+#[derive(Debug)]
+struct Watcher<T> {
+    wanted: Wanted<T>,
+    events: mpsc::Sender<Arc<Event<T>>>,
+}
+
+/// The events that a watcher is offered.
+#[derive(Debug)]
+pub(super) enum Wanted<T> {
+    All,
+    /// Those of objects that match before or after the change.
+    Matching(Filter, Read<T>),
+}
+
+impl<T> Wanted<T> {
+    pub(super) fn includes(&self, event: &Event<T>) -> bool {
+        let Self::Matching(filter, read) = self else { return true };
+        event.previous.iter().chain([&event.current]).any(|entry| filter.matches(entry, *read))
+    }
+}
+
+impl<T> Default for Watchers<T> {
+    fn default() -> Self {
+        Self { general: Vec::new(), by_attribute: BTreeMap::new(), until_sweep: 0 }
+    }
+}
+
+impl<T> Watchers<T> {
+    pub(super) fn add(&mut self, wanted: Wanted<T>) -> mpsc::Receiver<Arc<Event<T>>> {
+        // A sweep visits all, so the next one waits until as many have come.
+        self.until_sweep = self.until_sweep.checked_sub(1).unwrap_or_else(|| self.sweep());
+        let peers = match &wanted {
+            Wanted::Matching(Filter { values, .. }, read) if !values.is_empty() => {
+                let (attribute, value) = values[0].clone();
+                let by_value = self.by_attribute.entry(attribute);
+                let new = || ByValue { read: *read, watchers: BTreeMap::new() };
+                by_value.or_insert_with(new).watchers.entry(value).or_default()
+            }
+            Wanted::All | Wanted::Matching(..) => &mut self.general,
+        };
+        let (events, receiver) = mpsc::channel(WATCHER_EVENTS_MAX);
+        peers.push(Watcher { wanted, events });
+        receiver
+    }
+
+    /// Offers an event to those that want it, and drops those that do not keep up.
+    pub(super) fn send(&mut self, event: &Arc<Event<T>>) {
+        offer(&mut self.general, event);
+        for (attribute, ByValue { read, watchers }) in &mut self.by_attribute {
+            let after = read(&event.current.object, attribute);
+            let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
+            for value in after.into_iter().chain(before.filter(|_| before != after)) {
+                if let Some(watchers) = watchers.get_mut(value) {
+                    offer(watchers, event);
+                }
+            }
+        }
+    }
+
+    /// How many are found together with a watcher of this filter.
+    pub(super) fn peers(&self, filter: &Filter) -> usize {
+        let Some((attribute, value)) = filter.values.first() else { return self.general.len() };
+        let by_value = self.by_attribute.get(attribute);
+        by_value.and_then(|by_value| by_value.watchers.get(value)).map_or(0, Vec::len)
+    }
+
+    /// Drops those that have left, and counts the rest.
+    pub(super) fn sweep(&mut self) -> usize {
+        let mut left = 0;
+        let mut any_left = |watchers: &mut Vec<Watcher<T>>| {
+            watchers.retain(|watcher| !watcher.events.is_closed());
+            left += watchers.len();
+            !watchers.is_empty()
+        };
+        any_left(&mut self.general);
+        self.by_attribute.retain(|_, by_value| {
+            by_value.watchers.retain(|_, watchers| any_left(watchers));
+            !by_value.watchers.is_empty()
+        });
+        left
+    }
+}
+
+fn offer<T>(watchers: &mut Vec<Watcher<T>>, event: &Arc<Event<T>>) {
+    watchers.retain(|watcher| {
+        !watcher.wanted.includes(event) || watcher.events.try_send(Arc::clone(event)).is_ok()
+    });
+}
