@@ -5,6 +5,7 @@
 //! big-endian and a CRC-32 of everything before it at the end.
 
 use bytes::Bytes;
+use sled::IVec;
 
 use crate::backend::{Error, Key, Revision};
 
@@ -20,37 +21,44 @@ pub(super) struct Record {
     pub(super) key: Key,
     /// `None` for a deletion.
     pub(super) value: Option<Bytes>,
+    /// As it is written. `value` is a slice of this, and sled's cache keeps it without a copy: that
+    /// cache holds hundreds of pages whatever its capacity.
+    encoded: IVec,
 }
 
 impl Record {
-    /// The chunks, each with its key.
-    pub(super) fn chunks(&self) -> Vec<([u8; 12], Vec<u8>)> {
-        let bytes = self.encode();
-        bytes
-            .chunks(CHUNK_BYTES_MAX)
-            .zip(0u32..)
-            .map(|(chunk, number)| (chunk_key(self.revision, number), chunk.to_vec()))
-            .collect()
-    }
-
-    fn encode(&self) -> Vec<u8> {
-        let key = self.key.as_str().as_bytes();
-        let value = self.value.as_deref().unwrap_or_default();
-        let mut bytes = Vec::with_capacity(key.len() + value.len() + 24);
-        bytes.push(u8::from(self.value.is_some()));
-        bytes.extend(self.created.0.to_be_bytes());
-        bytes.extend(u32::try_from(key.len()).unwrap_or(u32::MAX).to_be_bytes());
-        bytes.extend(key);
-        bytes.extend(value);
+    pub(super) fn new(
+        revision: Revision,
+        created: Revision,
+        key: Key,
+        value: Option<&[u8]>,
+    ) -> Self {
+        let (name, content) = (key.as_str().as_bytes(), value.unwrap_or_default());
+        let mut bytes = Vec::with_capacity(name.len() + content.len() + 24);
+        bytes.push(u8::from(value.is_some()));
+        bytes.extend(created.0.to_be_bytes());
+        bytes.extend(u32::try_from(name.len()).unwrap_or(u32::MAX).to_be_bytes());
+        bytes.extend(name);
+        bytes.extend(content);
         let checksum = crc32fast::hash(&bytes);
         bytes.extend(checksum.to_be_bytes());
-        bytes
+        let encoded = IVec::from(bytes);
+        let value = value.map(|value| value_in(&encoded, value.len()));
+        Self { revision, created, key, value, encoded }
+    }
+
+    /// The chunks, each with its key.
+    pub(super) fn chunks(&self) -> impl Iterator<Item = ([u8; 12], IVec)> {
+        (0..self.encoded.len()).step_by(CHUNK_BYTES_MAX).zip(0u32..).map(|(start, number)| {
+            let length = CHUNK_BYTES_MAX.min(self.encoded.len() - start);
+            (chunk_key(self.revision, number), self.encoded.subslice(start, length))
+        })
     }
 
     /// Reads a record from its joined chunks.
-    pub(super) fn decode(revision: Revision, bytes: &[u8]) -> Result<Self, Error> {
+    pub(super) fn decode(revision: Revision, encoded: IVec) -> Result<Self, Error> {
         let damaged = || Error::Corrupt(format!("the record of revision {revision} is damaged"));
-        let (bytes, checksum) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
+        let (bytes, checksum) = encoded.split_last_chunk::<4>().ok_or_else(damaged)?;
         if crc32fast::hash(bytes) != u32::from_be_bytes(*checksum) {
             return Err(damaged());
         }
@@ -60,9 +68,16 @@ impl Record {
         let length = u32::from_be_bytes(*length) as usize;
         let (key, value) = rest.split_at_checked(length).ok_or_else(damaged)?;
         let key = Key::new(std::str::from_utf8(key).map_err(|_| damaged())?);
-        let value = (*kind == 1).then(|| Bytes::copy_from_slice(value));
-        Ok(Self { revision, created: Revision(u64::from_be_bytes(*created)), key, value })
+        let value = (*kind == 1).then(|| value_in(&encoded, value.len()));
+        let created = Revision(u64::from_be_bytes(*created));
+        Ok(Self { revision, created, key, value, encoded })
     }
+}
+
+/// The value of an encoded record, which ends before the checksum.
+fn value_in(encoded: &IVec, length: usize) -> Bytes {
+    let end = encoded.len() - size_of::<u32>();
+    Bytes::from_owner(encoded.clone()).slice(end - length..end)
 }
 
 /// The key of a chunk.
@@ -83,36 +98,38 @@ pub(super) fn chunk_revision(key: &[u8]) -> Option<Revision> {
 mod tests {
     use super::*;
 
-    fn record(value: Option<Vec<u8>>) -> Record {
-        Record {
-            revision: Revision(7),
-            created: Revision(3),
-            key: Key::new("/registry/a"),
-            value: value.map(Bytes::from),
-        }
+    fn record(value: Option<&[u8]>) -> Record {
+        Record::new(Revision(7), Revision(3), Key::new("/registry/a"), value)
     }
 
-    fn joined(record: &Record) -> Vec<u8> {
-        record.chunks().into_iter().flat_map(|(_, chunk)| chunk).collect()
+    fn joined(record: &Record) -> IVec {
+        record.chunks().flat_map(|(_, chunk)| chunk.to_vec()).collect()
+    }
+
+    #[test]
+    fn the_value_and_the_chunks_share_their_bytes() {
+        let record = record(Some(&[b'x'; 5000]));
+        let (_, chunk) = record.chunks().next().unwrap();
+        assert!(chunk.as_ptr_range().contains(&record.value.unwrap().as_ptr()));
     }
 
     #[test]
     fn records_of_every_size_read_back_the_same() {
         for size in [0, 1, CHUNK_BYTES_MAX - 36, CHUNK_BYTES_MAX, 5 * CHUNK_BYTES_MAX] {
-            let record = record(Some(vec![b'x'; size]));
-            assert_eq!(Record::decode(Revision(7), &joined(&record)), Ok(record));
+            let record = record(Some(&vec![b'x'; size]));
+            assert_eq!(Record::decode(Revision(7), joined(&record)), Ok(record));
         }
         let deletion = record(None);
-        assert_eq!(Record::decode(Revision(7), &joined(&deletion)), Ok(deletion));
+        assert_eq!(Record::decode(Revision(7), joined(&deletion)), Ok(deletion));
     }
 
     #[test]
     fn a_flipped_bit_is_noticed() {
-        let bytes = joined(&record(Some(b"value".to_vec())));
+        let bytes = joined(&record(Some(b"value")));
         for at in 0..bytes.len() {
-            let mut damaged = bytes.clone();
+            let mut damaged = bytes.to_vec();
             damaged[at] ^= 1;
-            assert!(Record::decode(Revision(7), &damaged).is_err(), "byte {at}");
+            assert!(Record::decode(Revision(7), damaged.into()).is_err(), "byte {at}");
         }
     }
 }

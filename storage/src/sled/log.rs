@@ -1,4 +1,4 @@
-//! The only file that talks to sled.
+//! The only file that talks to the sled database.
 
 use std::fs::File;
 use std::io;
@@ -24,7 +24,8 @@ pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const REVISION_KEY: &str = "revision";
 
 const SEGMENT_BYTES: usize = 2 << 20;
-const CACHE_BYTES: u64 = 16 << 20;
+/// Nothing is read but to be removed. sled still keeps a page in each of its 256 shards.
+const CACHE_BYTES: u64 = 1 << 20;
 
 /// A dropped sled can hold its lock for a moment.
 const OPEN_TRIES: u32 = 20;
@@ -107,16 +108,19 @@ impl Log {
                 Ok(chunk) => chunk,
                 Err(error) => return Some(Err(error)),
             };
-            let mut bytes = first.to_vec();
-            let mut count = 1;
+            let mut parts = vec![first];
             while let Some(Ok((_, chunk))) =
                 chunks.next_if(|next| next.as_ref().is_ok_and(|(next, _)| *next == revision))
             {
-                bytes.extend_from_slice(&chunk);
-                count += 1;
+                parts.push(chunk);
             }
-            let stored = Stored { revision, chunks: count, bytes: length(bytes.len()) };
-            Some(Record::decode(revision, &bytes).map(|record| (record, stored)))
+            let bytes = match parts.as_slice() {
+                [whole] => whole.clone(),
+                parts => parts.concat().into(),
+            };
+            let stored =
+                Stored { revision, chunks: length(parts.len()), bytes: length(bytes.len()) };
+            Some(Record::decode(revision, bytes).map(|record| (record, stored)))
         })
     }
 

@@ -194,12 +194,7 @@ fn fill(log: &mut Log, contents: &Contents) -> Result<(), Error> {
 }
 
 fn record(entry: &KeyValue) -> Record {
-    Record {
-        revision: entry.modified,
-        created: entry.created,
-        key: entry.key.clone(),
-        value: Some(entry.value.clone()),
-    }
+    Record::new(entry.modified, entry.created, entry.key.clone(), Some(&entry.value))
 }
 
 /// A directory with a name of its own next to another one.

@@ -108,11 +108,8 @@ async fn a_check_names_everything_that_is_broken() {
     assert_eq!(check(&directory).unwrap().broken, Vec::<String>::new());
     {
         let (mut log, _) = Log::open(&directory).unwrap();
-        let record = |revision, created| Record {
-            revision: Revision(revision),
-            created: Revision(created),
-            key: Key::new("/a"),
-            value: Some(Bytes::new()),
+        let record = |revision, created| {
+            Record::new(Revision(revision), Revision(created), Key::new("/a"), Some(b""))
         };
         // Another birth than before, and a change before its birth.
         log.append(&[record(20, 20), record(21, 22)]).unwrap();

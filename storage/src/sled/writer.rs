@@ -246,14 +246,19 @@ impl Group {
     fn push(
         &mut self,
         revision: Revision,
-        change: Change,
+        mut change: Change,
         previous: Option<&KeyValue>,
         reply: Reply<Committed>,
     ) {
         let created = previous.map_or(revision, |previous| previous.created);
-        let (key, value) = (change.key().clone(), change.value().cloned());
-        self.bytes += stored_bytes(&key, value.as_ref());
-        self.records.push(Record { revision, created, key, value });
+        self.bytes += stored_bytes(change.key(), change.value());
+        let value = change.value().map(|value| &value[..]);
+        let record = Record::new(revision, created, change.key().clone(), value);
+        // The index keeps the record's bytes, so that the value is in memory once.
+        if let Change::Create { value, .. } | Change::Update { value, .. } = &mut change {
+            *value = record.value.clone().unwrap_or_default();
+        }
+        self.records.push(record);
         self.changes.push((change, reply));
     }
 }
