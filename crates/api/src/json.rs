@@ -3,9 +3,33 @@
 //! An absent field, `null` and a value of another type all read as empty, like a zero value in Go,
 //! so no object can make an accessor fail.
 
+mod parse;
+
 use serde_json::{Map, Value};
 
+pub use parse::parse;
+
 static NOTHING: Value = Value::Null;
+
+/// Up to so many fields, comparing their names is faster than hashing the one that is looked for.
+const COMPARED_MAX: usize = 16;
+
+/// The same as [`Map::get`], and faster for the small objects that most are.
+#[inline]
+#[must_use]
+pub fn find<'a>(fields: &'a Map<String, Value>, name: &str) -> Option<&'a Value> {
+    if fields.len() > COMPARED_MAX {
+        return fields.get(name);
+    }
+    fields.iter().find(|(found, _)| *found == name).map(|(_, value)| value)
+}
+
+fn find_mut<'a>(fields: &'a mut Map<String, Value>, name: &str) -> Option<&'a mut Value> {
+    if fields.len() > COMPARED_MAX {
+        return fields.get_mut(name);
+    }
+    fields.iter_mut().find(|(found, _)| *found == name).map(|(_, value)| value)
+}
 
 /// Reads and writes the fields of a JSON object by name.
 pub trait Fields {
@@ -52,7 +76,7 @@ pub trait Fields {
 impl Fields for Value {
     #[inline]
     fn member(&self, name: &str) -> &Value {
-        self.get(name).unwrap_or(&NOTHING)
+        self.as_object().and_then(|fields| find(fields, name)).unwrap_or(&NOTHING)
     }
 
     #[inline]
@@ -143,11 +167,11 @@ impl Fields for Value {
     }
 
     fn present_mut(&mut self, name: &str) -> Option<&mut Value> {
-        self.get_mut(name).filter(|member| !member.is_null())
+        find_mut(self.as_object_mut()?, name).filter(|member| !member.is_null())
     }
 
     fn items_mut(&mut self, name: &str) -> std::slice::IterMut<'_, Value> {
-        match self.get_mut(name) {
+        match self.present_mut(name) {
             Some(Self::Array(items)) => items.iter_mut(),
             _ => [].iter_mut(),
         }
@@ -187,7 +211,7 @@ pub fn equal(left: &Value, right: &Value) -> bool {
             left.len() == right.len()
                 && left
                     .iter()
-                    .all(|(key, left)| right.get(key).is_some_and(|right| equal(left, right)))
+                    .all(|(key, left)| find(right, key).is_some_and(|right| equal(left, right)))
         }
         _ => left == right,
     }

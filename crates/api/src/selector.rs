@@ -82,6 +82,14 @@ impl Selector {
         self.0.is_empty()
     }
 
+    /// The labels that must have one value, with that value.
+    pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.iter().filter_map(|Requirement { key, condition }| match condition {
+            Condition::In(values) if values.len() == 1 => Some((&**key, &**values.first()?)),
+            _ => None,
+        })
+    }
+
     /// Whether an object with these labels matches.
     #[must_use]
     pub fn matches(&self, labels: &impl Labels) -> bool {

@@ -74,7 +74,7 @@ pub fn decode_value(type_def: &TypeDef, value: Value) -> Result<Value, Mismatch>
 /// A step from an object to a value inside it.
 enum Step<'s> {
     /// To a field of a struct.
-    Field(&'s TypeDef, String),
+    Field(&'s TypeDef, &'s str),
     /// To the value of a map's key.
     Key(String),
     /// To an item of a list.
@@ -99,18 +99,24 @@ impl<'s> Reader<'s> {
                 return Ok(Value::Null);
             }
         };
-        let mut read: Vec<Option<Value>> = vec![None; type_def.fields.len()];
+        // By the position of their fields; of duplicates the last counts.
+        let mut read: Vec<(usize, String, Value)> = Vec::with_capacity(members.len());
         let mut others = Map::new();
+        let mut fields = type_def.cursor();
         for (name, tree) in members {
-            match type_def.fields.iter().position(|field| field.name == name) {
-                Some(index) => {
-                    if read[index].is_some() {
+            match fields.find(&name) {
+                Some((index, field)) => {
+                    let place = read.binary_search_by_key(&index, |(index, ..)| *index);
+                    if place.is_ok() {
                         self.note("duplicate", &name);
                     }
-                    self.path.push(Step::Field(type_def, name));
-                    let value = self.value(&type_def.fields[index].shape, tree)?;
+                    self.path.push(Step::Field(type_def, &field.name));
+                    let value = self.value(&field.shape, tree)?;
                     self.path.pop();
-                    read[index] = Some(value);
+                    match place {
+                        Ok(place) => read[place].2 = value,
+                        Err(place) => read.insert(place, (index, name, value)),
+                    }
                 }
                 None if type_def.open => {
                     if others.contains_key(&name) {
@@ -137,6 +143,7 @@ impl<'s> Reader<'s> {
             (Shape::Map(shape), Tree::Object(members)) => self.members(shape, members),
             (Shape::Json(_), tree) => Ok(tree.into_value()),
             (Shape::Bytes, Tree::List(numbers)) => Ok(self.numbered_bytes(&numbers)),
+            (Shape::String(_) | Shape::IntOrString, Tree::String(text)) => Ok(text.into()),
             (shape, tree) => self.scalar(shape, &tree),
         }
     }
@@ -175,7 +182,7 @@ impl<'s> Reader<'s> {
         shape: &'s Shape,
         members: Vec<(String, Tree)>,
     ) -> Result<Value, Mismatch> {
-        let mut read = Map::new();
+        let mut read = Map::with_capacity(members.len());
         for (name, tree) in members {
             if read.contains_key(&name) {
                 self.note("duplicate", &name);
@@ -191,9 +198,9 @@ impl<'s> Reader<'s> {
 
     fn scalar(&mut self, shape: &Shape, tree: &Tree) -> Result<Value, Mismatch> {
         let read = match (shape, tree) {
-            (Shape::String(_) | Shape::IntOrString, Tree::String(_))
-            | (Shape::Bool, Tree::Bool(_))
-            | (Shape::Double, Tree::Number(_)) => Some(tree.clone().into_value()),
+            (Shape::Bool, Tree::Bool(_)) | (Shape::Double, Tree::Number(_)) => {
+                Some(tree.clone().into_value())
+            }
             (Shape::Bytes, Tree::String(text)) => match bytes::canonical(text) {
                 Ok(text) => Some(text.into()),
                 Err(at) => {
@@ -243,11 +250,15 @@ impl<'s> Reader<'s> {
     fn path_to(&self, member: &str) -> String {
         let mut text = String::new();
         for step in &self.path {
-            match step {
-                Step::Field(_, name) | Step::Key(name) if text.is_empty() => text.push_str(name),
-                Step::Field(_, name) | Step::Key(name) => text.extend([".", name]),
-                Step::Item(index) => text.push_str(&format!("[{index}]")),
-            }
+            let name = match step {
+                Step::Field(_, name) => *name,
+                Step::Key(name) => name,
+                Step::Item(index) => {
+                    text.push_str(&format!("[{index}]"));
+                    continue;
+                }
+            };
+            text.extend([if text.is_empty() { "" } else { "." }, name]);
         }
         if !text.is_empty() {
             text.push('.');
@@ -305,11 +316,14 @@ fn quantity(text: &str) -> Result<Value, QuantityError> {
     Ok(text.trim().parse::<Quantity>()?.to_string().into())
 }
 
-fn canonical_members(type_def: &TypeDef, read: Vec<Option<Value>>) -> Map<String, Value> {
-    let mut members = Map::with_capacity(type_def.fields.len());
-    for (field, value) in type_def.fields.iter().zip(read) {
+fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> Map<String, Value> {
+    let mut members = Map::with_capacity(read.len());
+    let mut read = read.into_iter().peekable();
+    for (index, field) in type_def.fields.iter().enumerate() {
+        let found = read.next_if(|(found, ..)| *found == index);
+        let (name, value) = found.map(|(_, name, value)| (name, value)).unzip();
         if let Some(value) = canonical_member(field, value) {
-            members.insert(field.name.clone(), value);
+            members.insert(name.unwrap_or_else(|| field.name.clone()), value);
         }
     }
     members

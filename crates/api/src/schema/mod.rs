@@ -210,6 +210,39 @@ impl TypeDef {
     /// The field of that JSON name.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&Field> {
+        /// Built-in types have fewer fields. Those of a CRD are sorted, behind at most three.
+        const WIDE: usize = 64;
+        if self.fields.len() > WIDE
+            && let sorted = &self.fields[3..]
+            && let Ok(found) = sorted.binary_search_by(|field| field.name.as_str().cmp(name))
+        {
+            return Some(&sorted[found]);
+        }
         self.fields.iter().find(|field| field.name == name)
+    }
+
+    /// Looks up the fields of an object's members, one after the other.
+    #[must_use]
+    pub fn cursor(&self) -> FieldCursor<'_> {
+        FieldCursor { fields: &self.fields, next: 0 }
+    }
+}
+
+/// Finds fields by name, starting behind the last one found. Objects are mostly in field order, and
+/// have few of their type's fields, so walking their members is much cheaper than looking up each
+/// field in them.
+#[derive(Debug)]
+pub struct FieldCursor<'t> {
+    fields: &'t [Field],
+    next: usize,
+}
+
+impl<'t> FieldCursor<'t> {
+    /// The field of that JSON name, and its position.
+    pub fn find(&mut self, name: &str) -> Option<(usize, &'t Field)> {
+        let mut positions = (self.next..self.fields.len()).chain(0..self.next);
+        let position = positions.find(|position| self.fields[*position].name == name)?;
+        self.next = position + 1;
+        Some((position, &self.fields[position]))
     }
 }

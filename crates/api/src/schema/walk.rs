@@ -3,6 +3,7 @@
 use serde_json::{Map, Value};
 
 use crate::decode::is_empty;
+use crate::json::find;
 
 use super::{Field, Presence, Shape, TypeDef};
 
@@ -25,19 +26,21 @@ impl TypeDef {
     /// Structs that are absent are not created.
     pub fn apply_defaults(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
-        let mut inserted = false;
-        for field in &self.fields {
-            match object.get_mut(&field.name) {
-                Some(present) => field.apply_default(present),
-                None => {
-                    if let Some(default) = &field.default {
-                        object.insert(field.name.clone(), default.clone());
-                        inserted = true;
-                    }
-                }
+        let mut fields = self.cursor();
+        for (name, present) in object.iter_mut() {
+            if let Some((_, field)) = fields.find(name) {
+                field.apply_default(present);
             }
         }
-        if inserted {
+        let present = object.len();
+        for field in &self.fields {
+            if let Some(default) = &field.default
+                && find(object, &field.name).is_none()
+            {
+                object.insert(field.name.clone(), default.clone());
+            }
+        }
+        if object.len() > present {
             self.order(object);
         }
     }
@@ -45,51 +48,72 @@ impl TypeDef {
     /// Drops the empty lists that are not written.
     pub fn prune(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
-        for field in &self.fields {
-            let Some(present) = object.get_mut(&field.name) else { continue };
+        let mut fields = self.cursor();
+        object.retain(|name, present| {
+            let Some((_, field)) = fields.find(name) else { return true };
             field.shape.prune(present);
-            if is_empty(&field.shape, present) {
-                match field.presence {
-                    Presence::OmitZero => drop(object.shift_remove(&field.name)),
-                    // What is stored cannot tell an empty list from an absent one.
-                    Presence::Nullable if matches!(field.shape, Shape::List(_) | Shape::Map(_)) => {
-                        *present = Value::Null;
-                    }
-                    Presence::Nullable | Presence::Optional | Presence::Always => {}
-                }
+            if !field.drops(present) {
+                return true;
             }
-        }
+            *present = Value::Null;
+            field.presence == Presence::Nullable
+        });
+    }
+
+    /// Whether [`Self::prune`] would change the value.
+    #[must_use]
+    pub fn needs_pruning(&self, value: &Value) -> bool {
+        let mut fields = self.cursor();
+        value.as_object().into_iter().flatten().any(|(name, present)| {
+            let field = fields.find(name);
+            field.is_some_and(|(_, field)| {
+                field.drops(present) || field.shape.needs_pruning(present)
+            })
+        })
     }
 
     /// Puts the members of an object, and of all that is in it, into field order.
     pub fn put_in_order(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
-        for field in &self.fields {
-            if let Some(member) = object.get_mut(&field.name) {
+        let (mut fields, mut last, mut in_order) = (self.cursor(), 0, true);
+        for (name, member) in object.iter_mut() {
+            let found = fields.find(name);
+            if let Some((_, field)) = found {
                 field.shape.put_in_order(member);
             }
+            let position = found.map_or(usize::MAX, |(position, _)| position);
+            in_order &= last <= position;
+            last = position;
         }
-        let mut known = self.fields.iter();
-        // Each member is found further on in the table, or else stands where it should not.
-        let in_order = object.keys().all(|name| known.any(|field| field.name == *name));
         if !in_order {
             self.order(object);
         }
     }
 
-    /// Puts the members of an object into field order.
+    /// Puts the members of an object into field order, undeclared ones last.
     fn order(&self, object: &mut Map<String, Value>) {
-        let mut members = std::mem::take(object);
-        for field in &self.fields {
-            if let Some((name, value)) = members.remove_entry(&field.name) {
-                object.insert(name, value);
-            }
-        }
-        object.extend(members);
+        let mut fields = self.cursor();
+        let mut members: Vec<_> = std::mem::take(object).into_iter().collect();
+        members
+            .sort_by_cached_key(|(name, _)| fields.find(name).map_or(usize::MAX, |found| found.0));
+        *object = members.into_iter().collect();
     }
 }
 
 impl Field {
+    /// Whether the value is not written as it is, because it is empty.
+    fn drops(&self, value: &Value) -> bool {
+        match self.presence {
+            Presence::OmitZero => is_empty(&self.shape, value),
+            // What is stored cannot tell an empty list from an absent one.
+            Presence::Nullable => {
+                let is_collection = matches!(self.shape, Shape::List(_) | Shape::Map(_));
+                is_collection && !value.is_null() && is_empty(&self.shape, value)
+            }
+            Presence::Optional | Presence::Always => false,
+        }
+    }
+
     fn apply_default(&self, value: &mut Value) {
         if let Some(default) = &self.default {
             let counts_as_absent = value.is_null()
@@ -105,6 +129,19 @@ impl Field {
 }
 
 impl Shape {
+    fn needs_pruning(&self, value: &Value) -> bool {
+        match (self, value) {
+            (Self::Struct(type_def), value) => type_def.needs_pruning(value),
+            (Self::List(list), Value::Array(items)) => {
+                items.iter().any(|item| list.item.needs_pruning(item))
+            }
+            (Self::Map(shape), Value::Object(members)) => {
+                members.values().any(|member| shape.needs_pruning(member))
+            }
+            _ => false,
+        }
+    }
+
     fn prune(&self, value: &mut Value) {
         match (self, value) {
             (Self::Struct(type_def), value) => type_def.prune(value),

@@ -1,0 +1,99 @@
+//! Parses the server's own JSON into values.
+//!
+//! `Value`'s own parser grows each map step by step, and takes an object for something else if its
+//! first key is one of `serde_json`'s private ones, which a custom resource may have.
+
+use std::fmt;
+
+use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::Value;
+
+/// Parses a text; `None` if it is not JSON.
+#[must_use]
+pub fn parse(text: &[u8]) -> Option<Value> {
+    let mut parser = serde_json::Deserializer::from_str(std::str::from_utf8(text).ok()?);
+    let value = (&mut Stacks::default()).deserialize(&mut parser).ok()?;
+    parser.end().ok().map(|()| value)
+}
+
+/// The parts of the objects and lists that are open, so that each is allocated once, at its size.
+#[derive(Default)]
+struct Stacks {
+    fields: Vec<(String, Value)>,
+    items: Vec<Value>,
+}
+
+impl<'de> DeserializeSeed<'de> for &mut Stacks {
+    type Value = Value;
+
+    fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
+        deserializer.deserialize_any(self)
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Stacks {
+    type Value = Value;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a JSON value")
+    }
+
+    fn visit_unit<E>(self) -> Result<Value, E> {
+        Ok(Value::Null)
+    }
+
+    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
+        Ok(value.into())
+    }
+
+    fn visit_i64<E>(self, value: i64) -> Result<Value, E> {
+        Ok(value.into())
+    }
+
+    fn visit_u64<E>(self, value: u64) -> Result<Value, E> {
+        Ok(value.into())
+    }
+
+    fn visit_f64<E>(self, value: f64) -> Result<Value, E> {
+        Ok(value.into())
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Value, E> {
+        Ok(text.into())
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Value, A::Error> {
+        let start = self.items.len();
+        while let Some(item) = items.next_element_seed(&mut *self)? {
+            self.items.push(item);
+        }
+        Ok(Value::Array(self.items.drain(start..).collect()))
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Value, A::Error> {
+        let start = self.fields.len();
+        while let Some(name) = fields.next_key()? {
+            let value = fields.next_value_seed(&mut *self)?;
+            self.fields.push((name, value));
+        }
+        Ok(Value::Object(self.fields.drain(start..).collect()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_text_is_written_back_as_it_was() {
+        for text in [
+            r#"{"b":[1,-2,[0.5,{}],null],"a":{"c":true,"d":"\né"},"e":18446744073709551615}"#,
+            r#"{"$serde_json::private::RawValue":"[1]"}"#,
+        ] {
+            assert_eq!(parse(text.as_bytes()).unwrap().to_string(), text);
+        }
+        for text in [&b"{"[..], b"1 2", b"\"\xff\""] {
+            assert_eq!(parse(text), None);
+        }
+    }
+}
