@@ -3,7 +3,7 @@
 
 use serde_json::{Map, Value};
 
-use super::{FieldSet, Literal, PathElement};
+use super::{FieldSet, Literal, PathElement, Steps};
 
 /// Not a set in `FieldsV1`.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -24,8 +24,9 @@ impl FieldSet {
     }
 
     fn encoded(&self, is_member: bool) -> Map<String, Value> {
-        let mut members = Map::new();
-        if is_member && !self.is_empty() {
+        let has_dot = is_member && !self.is_empty();
+        let mut members = Map::with_capacity(self.steps().len() + usize::from(has_dot));
+        if has_dot {
             members.insert(".".to_owned(), Value::Object(Map::new()));
         }
         for (element, member, below) in self.steps() {
@@ -46,10 +47,10 @@ impl FieldSet {
 
 /// The set below a node, and whether the node itself is a member.
 fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
-    let mut set = FieldSet::new();
+    let mut steps = Steps::default();
     let members = match value {
         Value::Object(members) => members,
-        Value::Null => return Ok((set, true)),
+        Value::Null => return Ok((FieldSet::new(), true)),
         other => return Err(FieldsError::Node(other.to_string())),
     };
     let mut is_member = false;
@@ -60,8 +61,9 @@ fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
         }
         let Some(element) = PathElement::decoded(key)? else { continue };
         let (below, member) = decoded(value)?;
-        set.add_step(element, member, below);
+        steps.add(|| element, member, below);
     }
+    let set = steps.finish();
     let is_member = is_member || set.is_empty();
     Ok((set, is_member))
 }
@@ -69,7 +71,7 @@ fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
 impl PathElement {
     fn encoded(&self) -> String {
         match self {
-            Self::Field(name) => format!("f:{name}"),
+            Self::Field(name) => ["f:", name].concat(),
             Self::Key(fields) => {
                 let fields: Map<String, Value> =
                     fields.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();

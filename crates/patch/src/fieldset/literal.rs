@@ -3,6 +3,7 @@
 use std::cmp::Ordering;
 use std::fmt;
 
+use api::json::find;
 use serde_json::{Map, Number, Value};
 use validation::text::go_quote;
 
@@ -53,7 +54,21 @@ impl fmt::Display for Literal {
 
 /// Whether two values are the same, whatever the order of members; `1` is `1.0`.
 pub(crate) fn equal(left: &Value, right: &Value) -> bool {
-    compare(left, right) == Ordering::Equal
+    match (left, right) {
+        (Value::Array(left), Value::Array(right)) => all_equal(left, right),
+        (Value::Object(left), Value::Object(right)) => {
+            let has = |(name, left): (&String, _)| {
+                find(right, name).is_some_and(|right| equal(left, right))
+            };
+            left.len() == right.len() && left.iter().all(has)
+        }
+        _ => compare(left, right) == Ordering::Equal,
+    }
+}
+
+/// Whether two lists are [`equal`].
+pub(crate) fn all_equal(left: &[Value], right: &[Value]) -> bool {
+    left.len() == right.len() && left.iter().zip(right).all(|(left, right)| equal(left, right))
 }
 
 /// Numbers before text before booleans before lists before maps before `null`.

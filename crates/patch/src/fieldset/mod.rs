@@ -8,5 +8,6 @@ mod set;
 pub use element::{Path, PathElement};
 pub use fields_v1::FieldsError;
 pub use literal::Literal;
-pub(crate) use literal::equal;
+pub(crate) use literal::{all_equal, equal};
 pub use set::FieldSet;
+pub(crate) use set::Steps;

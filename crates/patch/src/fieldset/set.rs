@@ -1,14 +1,12 @@
 //! The set itself: a tree of steps, in which each node may be a member.
 
-use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
-
 use super::{Path, PathElement};
 
 /// A set of paths. Owning a path does not mean owning what is below it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct FieldSet {
-    nodes: BTreeMap<PathElement, Node>,
+    /// Sorted. Most sets have a few steps at each level, for which a tree would waste its nodes.
+    nodes: Vec<(PathElement, Node)>,
 }
 
 /// What the set knows of a step: itself, paths below it, or both; never neither.
@@ -34,16 +32,17 @@ impl FieldSet {
     /// How many paths are in the set.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.nodes.values().map(|node| usize::from(node.member) + node.below.len()).sum()
+        self.nodes.iter().map(|(_, node)| usize::from(node.member) + node.below.len()).sum()
     }
 
     /// Adds a path. The empty path, the object itself, is never in a set.
     pub fn insert(&mut self, path: &[PathElement]) {
         let Some((first, rest)) = path.split_first() else { return };
-        let node = match self.nodes.get_mut(first) {
-            Some(node) => node,
-            None => self.nodes.entry(first.clone()).or_default(),
-        };
+        let place = self.place(first).unwrap_or_else(|place| {
+            self.nodes.insert(place, (first.clone(), Node::default()));
+            place
+        });
+        let (_, node) = &mut self.nodes[place];
         if rest.is_empty() {
             node.member = true;
         } else {
@@ -64,72 +63,103 @@ impl FieldSet {
     /// Whether the path of this one step is in the set.
     #[must_use]
     pub fn has(&self, element: &PathElement) -> bool {
-        self.nodes.get(element).is_some_and(|node| node.member)
+        self.node(element).is_some_and(|node| node.member)
     }
 
     /// The paths that begin with this step, without it; `None` if there are none.
     #[must_use]
     pub fn below(&self, element: &PathElement) -> Option<&Self> {
-        self.nodes.get(element).map(|node| &node.below).filter(|below| !below.is_empty())
+        self.node(element).map(|node| &node.below).filter(|below| !below.is_empty())
+    }
+
+    fn place(&self, element: &PathElement) -> Result<usize, usize> {
+        self.nodes.binary_search_by(|(found, _)| found.cmp(element))
+    }
+
+    fn node(&self, element: &PathElement) -> Option<&Node> {
+        self.place(element).ok().map(|place| &self.nodes[place].1)
     }
 
     /// The paths that are in either set.
     #[must_use]
     pub fn union(&self, other: &Self) -> Self {
         let mut union = self.clone();
-        union.extend_from(other);
+        union.add(other.clone());
         union
     }
 
-    fn extend_from(&mut self, other: &Self) {
-        for (element, node) in &other.nodes {
-            match self.nodes.entry(element.clone()) {
-                Entry::Vacant(place) => drop(place.insert(node.clone())),
-                Entry::Occupied(mut place) => {
-                    place.get_mut().member |= node.member;
-                    place.get_mut().below.extend_from(&node.below);
+    /// [`Self::union`] in place.
+    pub(crate) fn add(&mut self, other: Self) {
+        let mut new = Vec::new();
+        for (element, node) in other.nodes {
+            match self.place(&element) {
+                Ok(place) => {
+                    self.nodes[place].1.member |= node.member;
+                    self.nodes[place].1.below.add(node.below);
                 }
+                Err(_) => new.push((element, node)),
             }
+        }
+        if !new.is_empty() {
+            self.nodes.append(&mut new);
+            self.nodes.sort_by(|(left, _), (right, _)| left.cmp(right));
         }
     }
 
     /// The paths that are in both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
-        self.combined(|element, node| {
-            let theirs = other.nodes.get(element)?;
-            Some(Node {
-                member: node.member && theirs.member,
-                below: node.below.intersection(&theirs.below),
-            })
+        let mut both = Steps::default();
+        for (element, node) in &self.nodes {
+            if let Some(theirs) = other.node(element) {
+                let below = node.below.intersection(&theirs.below);
+                both.add(|| element.clone(), node.member && theirs.member, below);
+            }
+        }
+        both.finish()
+    }
+
+    /// Whether the other set has all these paths.
+    pub(crate) fn is_subset(&self, other: &Self) -> bool {
+        self.nodes.iter().all(|(element, node)| {
+            let Some(theirs) = other.node(element) else { return false };
+            (theirs.member || !node.member) && node.below.is_subset(&theirs.below)
         })
     }
 
     /// The paths that are not in the other set.
     #[must_use]
     pub fn difference(&self, other: &Self) -> Self {
-        self.combined(|element, node| {
-            Some(match other.nodes.get(element) {
-                None => node.clone(),
-                Some(theirs) => Node {
-                    member: node.member && !theirs.member,
-                    below: node.below.difference(&theirs.below),
-                },
-            })
-        })
+        let mut difference = self.clone();
+        difference.remove(other);
+        difference
+    }
+
+    /// [`Self::difference`] in place.
+    pub(crate) fn remove(&mut self, other: &Self) {
+        self.nodes.retain_mut(|(element, node)| {
+            let Some(theirs) = other.node(element) else { return true };
+            node.member &= !theirs.member;
+            node.below.remove(&theirs.below);
+            node.member || !node.below.is_empty()
+        });
     }
 
     /// The paths that are neither in the other set nor below one of its paths.
     #[must_use]
     pub fn recursive_difference(&self, other: &Self) -> Self {
-        self.combined(|element, node| match other.nodes.get(element) {
-            None => Some(node.clone()),
-            Some(theirs) if theirs.member => None,
-            Some(theirs) => Some(Node {
-                member: node.member,
-                below: node.below.recursive_difference(&theirs.below),
-            }),
-        })
+        let mut difference = self.clone();
+        difference.remove_recursively(other);
+        difference
+    }
+
+    /// [`Self::recursive_difference`] in place.
+    pub(crate) fn remove_recursively(&mut self, other: &Self) {
+        self.nodes.retain_mut(|(element, node)| {
+            let Some(theirs) = other.node(element) else { return true };
+            node.below.remove_recursively(&theirs.below);
+            !theirs.member && (node.member || !node.below.is_empty())
+        });
     }
 
     /// All paths: at each level first the members, then what is below them.
@@ -167,31 +197,45 @@ impl FieldSet {
     }
 
     /// Each step with whether it is a member itself and what is below it.
-    pub(crate) fn steps(&self) -> impl Iterator<Item = (&PathElement, bool, &Self)> {
+    pub(crate) fn steps(&self) -> impl ExactSizeIterator<Item = (&PathElement, bool, &Self)> {
         self.nodes.iter().map(|(element, node)| (element, node.member, &node.below))
     }
+}
 
-    /// Adds a step; one that is neither a member nor has paths below it is left out.
-    pub(crate) fn add_step(&mut self, element: PathElement, member: bool, below: Self) {
+/// Builds one level of a set from steps in any order.
+#[derive(Debug, Default)]
+pub(crate) struct Steps(Vec<(PathElement, Node)>);
+
+impl Steps {
+    /// Adds a step, unless it is no member and has no paths below it.
+    pub(crate) fn add(
+        &mut self,
+        element: impl FnOnce() -> PathElement,
+        member: bool,
+        below: FieldSet,
+    ) {
         if member || !below.is_empty() {
-            self.nodes.insert(element, Node { member, below });
+            self.0.push((element(), Node { member, below }));
         }
     }
 
-    /// A set of the nodes that `combine` gives, without those that have become empty.
-    fn combined(&self, combine: impl Fn(&PathElement, &Node) -> Option<Node>) -> Self {
-        let mut set = Self::new();
-        for (element, node) in &self.nodes {
-            if let Some(Node { member, below }) = combine(element, node) {
-                set.add_step(element.clone(), member, below);
-            }
+    /// The set. Of equal steps the last counts.
+    pub(crate) fn finish(self) -> FieldSet {
+        let mut nodes = self.0;
+        if !nodes.is_sorted_by(|(left, _), (right, _)| left < right) {
+            nodes.reverse();
+            nodes.sort_by(|(left, _), (right, _)| left.cmp(right));
+            nodes.dedup_by(|(left, _), (right, _)| left == right);
         }
-        set
+        FieldSet { nodes }
     }
 }
 
 impl FromIterator<Path> for FieldSet {
     fn from_iter<I: IntoIterator<Item = Path>>(paths: I) -> Self {
+        // In order, each path is appended.
+        let mut paths: Vec<Path> = paths.into_iter().collect();
+        paths.sort();
         let mut set = Self::new();
         for path in paths {
             set.insert(&path.0);

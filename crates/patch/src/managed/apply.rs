@@ -10,8 +10,8 @@ use serde_json::Value;
 use super::conflict::Conflicts;
 use super::entries::{Entries, Identity, Operation, Owned};
 use super::last_applied::{KUBECTL, fields_of_last_applied, refresh};
-use super::metadata::{managed_fields, text, with_managed_fields, without_managed_fields};
-use super::ownership::never_owned;
+use super::metadata::{copy_without_managed_fields, managed_fields, text, with_managed_fields};
+use super::ownership::NEVER_OWNED;
 use super::versions::{Change, converted};
 use super::{BEFORE_FIRST_APPLY, Endpoint, Writer};
 use crate::fieldset::FieldSet;
@@ -56,11 +56,11 @@ pub fn apply(
         .versions
         .type_def(endpoint.group_version)
         .ok_or_else(|| ApplyError::Internal(format!("{} is not served", endpoint.group_version)))?;
-    let live = live.cloned().unwrap_or_else(|| type_def.zero());
-    let entries = Entries::decode(managed_fields(&live)).map_err(|error| {
-        ApplyError::Internal(format!("failed to decode managed fields: {error}"))
-    })?;
-    let live = without_managed_fields(live);
+    let entries =
+        Entries::decode(live.map(managed_fields).unwrap_or_default()).map_err(|error| {
+            ApplyError::Internal(format!("failed to decode managed fields: {error}"))
+        })?;
+    let live = live.map_or_else(|| type_def.zero(), copy_without_managed_fields);
     if entries.0.is_empty() {
         check_untracked(endpoint, type_def, &live)?;
     }
@@ -185,20 +185,28 @@ impl Application<'_> {
         );
         let mut entries = former.clone();
         entries.follow_schema(self.endpoint.versions);
-        let last = entries.0.get(&identity).cloned();
+        let last = entries.0.remove(&identity);
         entries.0.insert(identity.clone(), self.owned(last.as_ref()));
         let merged = merge(self.type_def, self.live, self.applied);
-        let pruned = self.pruned(&merged, &entries, last.as_ref());
+        let last = last.filter(|last| !last.fields.is_empty()).filter(|last| {
+            let may_prune = self.may_prune(last, &entries, &identity);
+            debug_assert!(
+                may_prune || self.pruned(&merged, &entries, last) == Some(merged.clone())
+            );
+            may_prune
+        });
+        let pruned = last.and_then(|last| self.pruned(&merged, &entries, &last)).unwrap_or(merged);
 
         let mut change = Change::new(self.endpoint, self.live, &pruned);
         entries.take_over(&mut change, Some(&identity), force).map_err(ApplyError::Conflict)?;
         // What the endpoint resets counts here: it is reset only later.
-        let is_same = compare(self.type_def, self.live, &pruned).is_same();
+        let is_same = change.into_comparison().is_same()
+            && compare(self.type_def, self.live, &pruned).is_same();
         Self::strip(&mut entries, &identity);
         if !is_same && let Some(owned) = entries.0.get_mut(&identity) {
             owned.time = Some(self.writer.now);
         }
-        let mut object = if is_same { self.live.clone() } else { self.completed(&pruned)? };
+        let mut object = if is_same { self.live.clone() } else { self.completed(pruned)? };
         if self.writer.manager == KUBECTL {
             refresh(&mut object, self.applied);
         }
@@ -207,9 +215,10 @@ impl Application<'_> {
 
     /// What the manager owns from now on: the fields of the body.
     fn owned(&self, last: Option<&Owned>) -> Owned {
+        let mut fields = field_set(self.type_def, self.applied);
+        fields.remove_recursively(self.endpoint.reset_fields);
         Owned {
-            fields: field_set(self.type_def, self.applied)
-                .recursive_difference(self.endpoint.reset_fields),
+            fields,
             group_version: self.endpoint.group_version.to_owned(),
             time: last.and_then(|last| last.time),
         }
@@ -217,7 +226,7 @@ impl Application<'_> {
 
     fn strip(entries: &mut Entries, identity: &Identity) {
         if let Some(owned) = entries.0.get_mut(identity) {
-            owned.fields = owned.fields.difference(&never_owned());
+            owned.fields.remove(&NEVER_OWNED);
             if owned.fields.is_empty() {
                 entries.0.remove(identity);
             }
@@ -225,9 +234,9 @@ impl Application<'_> {
     }
 
     /// The object in canonical form, with defaults.
-    fn completed(&self, object: &Value) -> Result<Value, ApplyError> {
+    fn completed(&self, mut object: Value) -> Result<Value, ApplyError> {
         if !self.endpoint.versions.is_typed() {
-            return Ok(object.clone());
+            return Ok(object);
         }
         let failed = |why: String| {
             let shown = object_text(self.endpoint, self.applied);
@@ -237,7 +246,6 @@ impl Application<'_> {
                  unstructured object to {kind}: {why}"
             ))
         };
-        let mut object = object.clone();
         restore(self.type_def, &mut object).map_err(failed)?;
         let mut object =
             decode_value(self.type_def, object).map_err(|error| failed(error.to_string()))?;
@@ -256,29 +264,30 @@ impl Application<'_> {
         }
     }
 
+    /// Most applies name all that the last one did. Then nothing goes, unless a conversion loses it.
+    fn may_prune(&self, last: &Owned, entries: &Entries, writer: &Identity) -> bool {
+        let is_converted = |owned: &Owned| owned.group_version != self.endpoint.group_version;
+        entries.0.values().chain([last]).any(is_converted)
+            || entries.0.get(writer).is_none_or(|now| !last.fields.is_subset(&now.fields))
+    }
+
     /// The merged object without what the manager applied last time, does not apply now, and
-    /// nobody else owns.
-    fn pruned(&self, merged: &Value, entries: &Entries, last: Option<&Owned>) -> Value {
-        let unpruned = || merged.clone();
-        let Some(last) = last.filter(|last| !last.fields.is_empty()) else { return unpruned() };
+    /// nobody else owns. `None` if it cannot be converted.
+    fn pruned(&self, merged: &Value, entries: &Entries, last: &Owned) -> Option<Value> {
         let (own, version) = (self.endpoint.group_version, last.group_version.as_str());
-        let pruned = || {
-            let type_def = self.endpoint.versions.type_def(version)?;
-            let merged = self.converted(merged, own, version)?.into_owned();
-            let removed = remove(type_def, &merged, &with_named_fields(type_def, &last.fields));
-            let kept = self.with_owned(&merged, removed, version, entries);
-            let kept = with_dangling(type_def, &merged, &kept, &last.fields);
-            Some(self.converted(&kept, version, own)?.into_owned())
-        };
-        pruned().unwrap_or_else(unpruned)
+        let type_def = self.endpoint.versions.type_def(version)?;
+        let merged = self.converted(merged, own, version)?;
+        let removed = remove(type_def, &merged, &with_named_fields(type_def, &last.fields));
+        let kept = self.with_owned(&merged, removed, version, entries);
+        let kept = with_dangling(type_def, &merged, &kept, &last.fields);
+        Some(self.converted(&kept, version, own)?.into_owned())
     }
 
     /// Puts back what any manager owns, version by version, that of the pruned object first.
     fn with_owned(&self, merged: &Value, pruned: Value, version: &str, entries: &Entries) -> Value {
         let mut by_version: BTreeMap<&str, FieldSet> = BTreeMap::new();
         for owned in entries.0.values() {
-            let fields = by_version.entry(&owned.group_version).or_default();
-            *fields = fields.union(&owned.fields);
+            by_version.entry(&owned.group_version).or_default().add(owned.fields.clone());
         }
         let first = by_version.remove_entry(version);
         let mut kept = pruned;

@@ -2,6 +2,8 @@
 
 use serde_json::{Map, Value};
 
+use crate::typed::Scope;
+
 const MANAGED_FIELDS: &str = "managedFields";
 
 /// The entries as they stand in the object.
@@ -19,6 +21,23 @@ pub(super) fn without_managed_fields(mut object: Value) -> Value {
         metadata.shift_remove(MANAGED_FIELDS);
     }
     object
+}
+
+/// A copy of an object without its managedFields, which often are half of it.
+#[must_use]
+pub fn copy_without_managed_fields(object: &Value) -> Value {
+    copy(object, Scope::Object)
+}
+
+fn copy(value: &Value, scope: Scope) -> Value {
+    let (Value::Object(members), Scope::Object | Scope::Metadata) = (value, scope) else {
+        return value.clone();
+    };
+    let mut copied = Map::with_capacity(members.len());
+    for (name, member) in members {
+        copied.extend(scope.enter(name).map(|scope| (name.clone(), copy(member, scope))));
+    }
+    Value::Object(copied)
 }
 
 /// The object with these entries, which stand last in its metadata; without the member if there

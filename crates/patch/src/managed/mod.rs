@@ -20,8 +20,9 @@ use validation::text::is_printable;
 
 pub use apply::{ApplyError, apply};
 pub use conflict::{Cause, Conflicts};
+pub use metadata::copy_without_managed_fields;
 pub use times::keep_times_if_unchanged;
-pub use update::update;
+pub use update::{update, updated_entries};
 pub use versions::{OneVersion, Versions};
 
 use crate::fieldset::{FieldSet, Path};

@@ -1,12 +1,14 @@
 //! What a write does to the ownership of fields.
 
+use std::sync::LazyLock;
+
 use super::conflict::{Conflict, Conflicts};
 use super::entries::{Entries, Identity, Operation, Owned};
-use super::metadata::{managed_fields, text, without_managed_fields};
+use super::metadata::{managed_fields, text};
 use super::versions::{Change, Versions};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
-use crate::typed::{Comparison, Duplicates, validate, with_whole_atomics};
+use crate::typed::{Comparison, validate_stored, with_whole_atomics};
 
 use serde_json::Value;
 
@@ -14,7 +16,7 @@ use serde_json::Value;
 const CONFLICT_BYTES_MAX: usize = 4 << 20;
 
 /// Fields that no manager owns.
-pub(super) fn never_owned() -> FieldSet {
+pub(super) static NEVER_OWNED: LazyLock<FieldSet> = LazyLock::new(|| {
     let of_metadata = [
         "name",
         "namespace",
@@ -31,7 +33,7 @@ pub(super) fn never_owned() -> FieldSet {
         .map(|name| Path::of_fields(&[name]))
         .chain(of_metadata.iter().map(|name| Path::of_fields(&["metadata", name])))
         .collect()
-}
+});
 
 impl Entries {
     /// A definition may make a map or a list atomic at any time: who owned a part then owns it whole.
@@ -68,8 +70,7 @@ impl Entries {
             if let Some(Comparison { added, modified, removed }) =
                 change.in_version(&owned.group_version)
             {
-                owned.fields =
-                    owned.fields.difference(added).difference(modified).difference(removed);
+                [added, modified, removed].into_iter().for_each(|set| owned.fields.remove(set));
             }
         }
         self.0.retain(|_, owned| !owned.fields.is_empty());
@@ -102,7 +103,7 @@ impl Entries {
         let Some(type_def) = endpoint.versions.type_def(endpoint.group_version) else {
             return false;
         };
-        let is_valid = |object| validate(type_def, object, Duplicates::Allowed).is_ok();
+        let is_valid = |object| validate_stored(type_def, object).is_ok();
         if !(is_valid(old) && is_valid(new)) {
             return false;
         }
@@ -110,15 +111,16 @@ impl Entries {
         let mut change = Change::new(endpoint, old, new);
         // Updates are always forced, so this cannot fail.
         let _unused = self.take_over(&mut change, None, true);
-        let set = change.in_version(endpoint.group_version).map(Comparison::set);
-        self.give(endpoint, writer, &set.unwrap_or_default());
+        let Comparison { mut added, modified, .. } = change.into_comparison();
+        added.add(modified);
+        self.give(endpoint, writer, added);
         self.cap_updates(UPDATE_ENTRIES_MAX, ANCIENT_CHANGES);
         true
     }
 
     /// Adds fields to the writer's entry; nothing happens if there are none.
-    fn give(&mut self, endpoint: &Endpoint<'_>, writer: Writer<'_>, fields: &FieldSet) {
-        let fields = fields.difference(&never_owned());
+    fn give(&mut self, endpoint: &Endpoint<'_>, writer: Writer<'_>, mut fields: FieldSet) {
+        fields.remove(&NEVER_OWNED);
         if fields.is_empty() {
             return;
         }
@@ -128,10 +130,9 @@ impl Entries {
             endpoint.group_version,
             endpoint.subresource,
         );
-        let fields = match self.0.get(&identity) {
-            Some(before) => before.fields.union(&fields),
-            None => fields,
-        };
+        if let Some(before) = self.0.remove(&identity) {
+            fields.add(before.fields);
+        }
         let group_version = endpoint.group_version.to_owned();
         self.0.insert(identity, Owned { fields, group_version, time: Some(writer.now) });
     }
@@ -162,9 +163,4 @@ pub(super) fn base_of_update(endpoint: &Endpoint<'_>, live: &Value, new: &Value)
 /// Whether the object is not stored yet.
 pub(super) fn is_new(live: &Value) -> bool {
     text(live, "uid").is_empty()
-}
-
-/// Both objects without their entries.
-pub(super) fn stripped(live: &Value, new: Value) -> (Value, Value) {
-    (without_managed_fields(live.clone()), without_managed_fields(new))
 }

@@ -1,31 +1,32 @@
 //! Writes that change nothing.
 
+use api::json::find;
 use serde_json::Value;
 
-use super::metadata::{managed_fields, with_managed_fields, without_managed_fields};
+use super::metadata::{managed_fields, with_managed_fields};
 use crate::fieldset::equal;
 
 /// Gives the new object the old times of its `managedFields` if nothing but these times differs,
 /// so that a write that changes nothing is seen to change nothing.
 pub fn keep_times_if_unchanged(old: &Value, new: &mut Value) {
     let (old_entries, new_entries) = (managed_fields(old), managed_fields(new));
-    let same_entries = old_entries.len() == new_entries.len()
-        && old_entries
-            .iter()
-            .zip(new_entries)
-            .all(|(old, new)| equal(&without_time(old), &without_time(new)));
-    if same_entries
-        && equal(&without_managed_fields(old.clone()), &without_managed_fields(new.clone()))
-    {
-        let entries = old_entries.to_vec();
-        *new = with_managed_fields(std::mem::take(new), entries);
+    let is_unchanged = old_entries.len() == new_entries.len()
+        && equal_except(old, new, "metadata")
+        && equal_except(&old["metadata"], &new["metadata"], "managedFields")
+        && old_entries.iter().zip(new_entries).all(|(old, new)| equal_except(old, new, "time"));
+    if is_unchanged {
+        *new = with_managed_fields(std::mem::take(new), old_entries.to_vec());
     }
 }
 
-fn without_time(entry: &Value) -> Value {
-    let mut entry = entry.clone();
-    if let Value::Object(members) = &mut entry {
-        members.shift_remove("time");
-    }
-    entry
+fn equal_except(left: &Value, right: &Value, ignored: &str) -> bool {
+    let (Value::Object(left), Value::Object(right)) = (left, right) else {
+        return equal(left, right);
+    };
+    let [left_count, right_count] =
+        [left, right].map(|fields| fields.len() - usize::from(find(fields, ignored).is_some()));
+    left_count == right_count
+        && left.iter().all(|(name, left)| {
+            name == ignored || find(right, name).is_some_and(|right| equal(left, right))
+        })
 }

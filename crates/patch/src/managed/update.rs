@@ -1,9 +1,11 @@
 //! Writes that are not applies.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 
-use super::metadata::{managed_fields, with_managed_fields, without_managed_fields};
-use super::ownership::{base_of_update, is_new, stripped};
+use super::metadata::{managed_fields, with_managed_fields};
+use super::ownership::{base_of_update, is_new};
 use super::{Endpoint, Writer};
 
 /// Updates the managedFields of a create, update or patch: gives back the new object with its
@@ -21,16 +23,26 @@ pub fn update(
     new: Value,
     writer: Writer<'_>,
 ) -> Value {
+    let entries = updated_entries(endpoint, live, &new, writer);
+    with_managed_fields(new, entries)
+}
+
+/// The managedFields that [`update`] gives the new object.
+#[must_use]
+pub fn updated_entries(
+    endpoint: &Endpoint<'_>,
+    live: Option<&Value>,
+    new: &Value,
+    writer: Writer<'_>,
+) -> Vec<Value> {
     let Some(type_def) = endpoint.versions.type_def(endpoint.group_version) else {
-        return without_managed_fields(new);
+        return Vec::new();
     };
-    let stored = live.map(managed_fields).unwrap_or_default();
-    let live = live.cloned().unwrap_or_else(|| type_def.zero());
-    let mut entries = base_of_update(endpoint, &live, &new);
-    let (live, new) = stripped(&live, new);
+    let live = live.map_or_else(|| Cow::Owned(type_def.zero()), Cow::Borrowed);
+    let mut entries = base_of_update(endpoint, &live, new);
     let tracks = !entries.0.is_empty() || is_new(&live);
-    if tracks && !entries.track_update(endpoint, &live, &new, writer) {
-        return with_managed_fields(new, stored.to_vec());
+    if tracks && !entries.track_update(endpoint, &live, new, writer) {
+        return managed_fields(&live).to_vec();
     }
-    with_managed_fields(new, entries.encode())
+    entries.encode()
 }

@@ -7,8 +7,9 @@ use api::decode::decode_value;
 use api::schema::TypeDef;
 use serde_json::Value;
 
+use super::metadata::copy_without_managed_fields;
 use crate::fieldset::FieldSet;
-use crate::typed::{Comparison, compare};
+use crate::typed::{Comparison, compare_objects};
 
 /// The versions in which a kind is served.
 pub trait Versions {
@@ -45,7 +46,7 @@ impl Versions for OneVersion<'_> {
     }
 }
 
-/// The same object in another version; `None` if the kind is not served in it.
+/// The same object in another version, without managedFields there; `None` if the kind is not served in it.
 pub(super) fn converted<'v>(
     versions: &dyn Versions,
     object: &'v Value,
@@ -56,10 +57,11 @@ pub(super) fn converted<'v>(
         return Some(Cow::Borrowed(object));
     }
     versions.type_def(to)?;
+    let object = copy_without_managed_fields(object);
     if !versions.is_typed() {
-        return versions.convert(object, from, to).map(Cow::Owned);
+        return versions.convert(&object, from, to).map(Cow::Owned);
     }
-    let canonical = decode_value(versions.type_def(from)?, object.clone()).ok()?;
+    let canonical = decode_value(versions.type_def(from)?, object).ok()?;
     versions.convert(&canonical, from, to).map(Cow::Owned)
 }
 
@@ -95,10 +97,18 @@ impl<'a> Change<'a> {
         self.seen.get(group_version)?.as_ref()
     }
 
+    /// What differs in the endpoint's version.
+    pub(super) fn into_comparison(mut self) -> Comparison {
+        let seen = self.seen.remove(self.group_version);
+        seen.unwrap_or_else(|| self.compared(self.group_version)).unwrap_or_default()
+    }
+
     fn compared(&self, group_version: &str) -> Option<Comparison> {
         let type_def = self.versions.type_def(group_version)?;
         let [old, new] = [self.old, self.new]
             .map(|object| converted(self.versions, object, self.group_version, group_version));
-        Some(compare(type_def, &*old?, &*new?).without(self.ignored))
+        let mut comparison = compare_objects(type_def, &*old?, &*new?);
+        comparison.ignore(self.ignored);
+        Some(comparison)
     }
 }

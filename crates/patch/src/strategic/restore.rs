@@ -22,8 +22,13 @@ pub fn restore(type_def: &TypeDef, document: &mut Value) -> Result<(), String> {
     let Value::Object(members) = document else {
         return Err(format!("cannot restore struct from: {}", kind(document)));
     };
-    for field in &type_def.fields {
-        let Some(member) = members.get_mut(&field.name) else { continue };
+    let mut fields = type_def.cursor();
+    let declared =
+        members.iter_mut().filter_map(|(name, member)| Some((fields.find(name)?, member)));
+    // The first error in field order counts.
+    let mut declared: Vec<_> = declared.collect();
+    declared.sort_by_key(|((position, _), _)| *position);
+    for ((_, field), member) in declared {
         match (&field.shape, &*member) {
             // Texts may have a type of their own.
             (Shape::String(_), Value::Number(number)) if number.is_i64() => {

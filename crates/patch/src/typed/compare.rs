@@ -1,13 +1,12 @@
 //! What differs between two values of a type.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use api::json::find;
 use api::schema::TypeDef;
 use serde_json::Value;
 
-use super::item::path_element;
-use super::node::{Form, Node, items, members};
-use crate::fieldset::{FieldSet, PathElement, equal};
+use super::item::by_element;
+use super::node::{Form, Node, Scope, items, members};
+use crate::fieldset::{FieldSet, PathElement, Steps, all_equal, equal};
 
 /// The fields that differ between two values.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -30,10 +29,15 @@ impl Comparison {
     /// The same without these fields and all below them.
     #[must_use]
     pub fn without(&self, fields: &FieldSet) -> Self {
-        Self {
-            added: self.added.recursive_difference(fields),
-            modified: self.modified.recursive_difference(fields),
-            removed: self.removed.recursive_difference(fields),
+        let mut rest = self.clone();
+        rest.ignore(fields);
+        rest
+    }
+
+    /// [`Self::without`] in place.
+    pub(crate) fn ignore(&mut self, fields: &FieldSet) {
+        for set in [&mut self.added, &mut self.modified, &mut self.removed] {
+            set.remove_recursively(fields);
         }
     }
 
@@ -47,127 +51,142 @@ impl Comparison {
 /// Compares two values of a type.
 #[must_use]
 pub fn compare(type_def: &TypeDef, old: &Value, new: &Value) -> Comparison {
-    let mut comparer = Comparer { path: Vec::new(), differences: Comparison::default() };
-    comparer.value(Node::Struct(type_def), Some(old), Some(new));
-    comparer.differences
+    value(Node::Struct(type_def), Scope::Everything, Some(old), Some(new)).below
 }
 
-struct Comparer {
-    path: Vec<PathElement>,
-    differences: Comparison,
+/// Compares two objects but for their managedFields.
+pub(crate) fn compare_objects(type_def: &TypeDef, old: &Value, new: &Value) -> Comparison {
+    value(Node::Struct(type_def), Scope::Object, Some(old), Some(new)).below
 }
 
-impl Comparer {
-    fn value(&mut self, node: Node<'_>, old: Option<&Value>, new: Option<&Value>) {
-        let was_leaf = match (old, new) {
-            (None, None) => return,
-            (Some(value), None) | (None, Some(value)) => self.walk(node.resolved(value), old, new),
-            (Some(before), Some(after)) => {
-                let (before, after) = (node.resolved(before), node.resolved(after));
-                if before.form() != after.form() {
-                    self.walk(before, old, new);
-                }
-                self.walk(after, old, new)
-            }
-        };
-        if !was_leaf {
-            self.note_presence(old, new);
-        }
+/// How a value differs, and what differs inside it.
+#[derive(Default)]
+struct Difference {
+    added: bool,
+    modified: bool,
+    removed: bool,
+    below: Comparison,
+}
+
+/// Collects the differences of the members or items of a value.
+#[derive(Default)]
+struct Parts {
+    added: Steps,
+    modified: Steps,
+    removed: Steps,
+}
+
+impl Parts {
+    fn add(&mut self, element: impl Fn() -> PathElement, difference: Difference) {
+        let Difference { added, modified, removed, below } = difference;
+        self.added.add(&element, added, below.added);
+        self.modified.add(&element, modified, below.modified);
+        self.removed.add(&element, removed, below.removed);
     }
 
-    /// Notes what differs; `true` if the value has been compared as a whole.
-    fn walk(&mut self, node: Node<'_>, old: Option<&Value>, new: Option<&Value>) -> bool {
-        // Both empty is compared as a whole, so that `null` and empty stay apart.
-        let nothing_inside = match node.form() {
-            Form::Scalar => true,
-            Form::List => items(old).is_empty() && items(new).is_empty(),
-            Form::Map => members(old).is_none() && members(new).is_none(),
-        };
-        if node.is_atomic() || nothing_inside {
-            self.leaf(old, new);
-            return true;
-        }
-        match node.form() {
-            Form::List => self.items(node, items(old), items(new)),
-            Form::Map | Form::Scalar => self.members(node, old, new),
-        }
-        false
+    fn finish(self) -> Difference {
+        let [added, modified, removed] =
+            [self.added, self.modified, self.removed].map(Steps::finish);
+        Difference { below: Comparison { added, modified, removed }, ..Difference::default() }
     }
+}
 
-    fn leaf(&mut self, old: Option<&Value>, new: Option<&Value>) {
-        match (old, new) {
-            (Some(old), Some(new)) if !equal(old, new) => {
-                self.differences.modified.insert(&self.path);
-            }
-            _ => self.note_presence(old, new),
+fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) -> Difference {
+    match (old, new) {
+        (None, None) => Difference::default(),
+        (None, Some(new)) => {
+            Difference { added: true, ..walk(node.resolved(new), scope, None, Some(new)) }
         }
-    }
-
-    fn note_presence(&mut self, old: Option<&Value>, new: Option<&Value>) {
-        match (old, new) {
-            (None, Some(_)) => self.differences.added.insert(&self.path),
-            (Some(_), None) => self.differences.removed.insert(&self.path),
-            _ => {}
+        (Some(old), None) => {
+            Difference { removed: true, ..walk(node.resolved(old), scope, Some(old), None) }
         }
-    }
-
-    fn members(&mut self, node: Node<'_>, old: Option<&Value>, new: Option<&Value>) {
-        let (old, new) = (members(old), members(new));
-        let names: BTreeSet<&String> =
-            old.into_iter().chain(new).flat_map(serde_json::Map::keys).collect();
-        for name in names {
-            self.path.push(PathElement::field(name));
-            let [before, after] = [old, new].map(|members| members.and_then(|all| all.get(name)));
-            self.value(node.member_or_untyped(name), before, after);
-            self.path.pop();
-        }
-    }
-
-    fn items(&mut self, node: Node<'_>, old: &[Value], new: &[Value]) {
-        let (old, new) = (by_element(node, old), by_element(node, new));
-        let elements: BTreeSet<&PathElement> = old.keys().chain(new.keys()).collect();
-        for element in elements {
-            self.path.push(element.clone());
-            let [before, after] =
-                [&old, &new].map(|items| items.get(element).map_or(&[][..], Vec::as_slice));
-            self.item(node.item(), before, after);
-            self.path.pop();
-        }
-    }
-
-    /// Items of the same key; those that come twice are compared as one.
-    fn item(&mut self, node: Node<'_>, old: &[&Value], new: &[&Value]) {
-        match (old, new) {
-            ([] | [_], [] | [_]) => {
-                self.value(node, old.first().copied(), new.first().copied());
-            }
-            ([_, _, ..], [_, _, ..]) => {
-                let same =
-                    old.len() == new.len() && old.iter().zip(new).all(|(old, new)| equal(old, new));
-                if !same {
-                    self.differences.modified.insert(&self.path);
+        (Some(before), Some(after)) => {
+            let (before, after) = (node.resolved(before), node.resolved(after));
+            let mut difference = walk(after, scope, old, new);
+            if before.form() != after.form() {
+                // At most one of the two is a map, and the other is compared as a whole.
+                let other = walk(before, scope, old, new);
+                difference.modified |= other.modified;
+                if difference.below.is_same() {
+                    difference.below = other.below;
                 }
             }
-            ([_, _, ..], _) => {
-                self.value(node, None, new.first().copied());
-                self.differences.removed.insert(&self.path);
-            }
-            (_, [_, _, ..]) => {
-                self.value(node, old.first().copied(), None);
-                self.differences.added.insert(&self.path);
-            }
+            difference
         }
     }
 }
 
-fn by_element<'v>(node: Node<'_>, items: &'v [Value]) -> BTreeMap<PathElement, Vec<&'v Value>> {
-    let mut by_element: BTreeMap<PathElement, Vec<&Value>> = BTreeMap::new();
-    for item in items {
-        if let Ok(element) = path_element(node, item) {
-            by_element.entry(element).or_default().push(item);
+/// What differs, but for whether the value itself is there.
+fn walk(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) -> Difference {
+    // Both empty is compared as a whole, so that `null` and empty stay apart.
+    let nothing_inside = match node.form() {
+        Form::Scalar => true,
+        Form::List => items(old).is_empty() && items(new).is_empty(),
+        Form::Map => members(old).is_none() && members(new).is_none(),
+    };
+    if node.is_atomic() || nothing_inside {
+        let modified = old.zip(new).is_some_and(|(old, new)| !equal(old, new));
+        return Difference { modified, ..Difference::default() };
+    }
+    match node.form() {
+        Form::List => of_items(node, items(old), items(new)),
+        Form::Map | Form::Scalar => of_members(node, scope, old, new),
+    }
+}
+
+fn of_members(
+    node: Node<'_>,
+    scope: Scope,
+    old: Option<&Value>,
+    new: Option<&Value>,
+) -> Difference {
+    let (old, new) = (members(old), members(new));
+    let in_new = new.into_iter().flatten();
+    let in_new =
+        in_new.map(|(name, after)| (name, old.and_then(|old| find(old, name)), Some(after)));
+    let only_old = old.into_iter().flatten();
+    let only_old = only_old.filter(|(name, _)| new.is_none_or(|new| find(new, name).is_none()));
+    let mut parts = Parts::default();
+    for (name, before, after) in in_new.chain(only_old.map(|(name, old)| (name, Some(old), None))) {
+        if let Some(scope) = scope.enter(name) {
+            let difference = value(node.member_or_untyped(name), scope, before, after);
+            parts.add(|| PathElement::field(name), difference);
         }
     }
-    by_element
+    parts.finish()
+}
+
+fn of_items(node: Node<'_>, old: &[Value], new: &[Value]) -> Difference {
+    // Most lists do not change, which is far cheaper to see than the keys of their items.
+    if all_equal(old, new) {
+        return Difference::default();
+    }
+    let (mut old, mut parts) = (by_element(node, old), Parts::default());
+    for (element, after) in by_element(node, new) {
+        let before = old.remove(&element).unwrap_or_default();
+        parts.add(|| element.clone(), of_item(node.item(), &before, &after));
+    }
+    for (element, before) in old {
+        parts.add(|| element.clone(), of_item(node.item(), &before, &[]));
+    }
+    parts.finish()
+}
+
+/// Items of the same key; those that come twice are compared as one.
+fn of_item(node: Node<'_>, old: &[&Value], new: &[&Value]) -> Difference {
+    let (before, after) = (old.first().copied(), new.first().copied());
+    match (old.len() > 1, new.len() > 1) {
+        (false, false) => value(node, Scope::Everything, before, after),
+        (true, true) => {
+            let same =
+                old.len() == new.len() && old.iter().zip(new).all(|(old, new)| equal(old, new));
+            Difference { modified: !same, ..Difference::default() }
+        }
+        (true, false) => {
+            Difference { removed: true, ..value(node, Scope::Everything, None, after) }
+        }
+        (false, true) => Difference { added: true, ..value(node, Scope::Everything, before, None) },
+    }
 }
 
 #[cfg(test)]

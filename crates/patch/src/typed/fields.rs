@@ -1,76 +1,49 @@
 //! The fields a value has.
 
-use std::collections::BTreeMap;
-
 use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
-use super::item::path_element;
+use super::item::by_element;
 use super::node::{Form, Node, items, members};
-use crate::fieldset::{FieldSet, PathElement};
+use crate::fieldset::{FieldSet, PathElement, Steps};
 
 /// The fields that an object has and that can be owned: leaves, values that are owned as a whole,
 /// items of sets and list maps, members of maps, and members that are empty or `null`. Structs and
 /// lists around them are not among them.
 #[must_use]
 pub fn field_set(type_def: &TypeDef, value: &Value) -> FieldSet {
-    let mut collector = Collector { path: Vec::new(), fields: FieldSet::new() };
-    collector.value(Node::Struct(type_def), value);
-    collector.fields
+    collect(Node::Struct(type_def), value).1
 }
 
-struct Collector {
-    path: Vec<PathElement>,
-    fields: FieldSet,
-}
-
-impl Collector {
-    fn value(&mut self, node: Node<'_>, value: &Value) {
-        let node = node.resolved(value);
-        if node.is_atomic() {
-            self.fields.insert(&self.path);
-            return;
-        }
-        match node.form() {
-            Form::Map => {
-                if let Some(members) = members(Some(value)) {
-                    self.members(node, members);
-                }
-            }
-            Form::List => self.items(node, items(Some(value))),
-            Form::Scalar => {}
-        }
+/// Whether the value is owned as a whole, and the fields in it.
+fn collect(node: Node<'_>, value: &Value) -> (bool, FieldSet) {
+    let node = node.resolved(value);
+    if node.is_atomic() {
+        return (true, FieldSet::new());
     }
-
-    fn members(&mut self, node: Node<'_>, members: &Map<String, Value>) {
-        for (name, member) in members {
-            self.path.push(PathElement::field(name));
-            self.value(node.member_or_untyped(name), member);
-            let is_empty = member.is_null() || member.as_object().is_some_and(Map::is_empty);
-            if is_empty || node.named_field(name).is_none() {
-                self.fields.insert(&self.path);
+    let mut steps = Steps::default();
+    match node.form() {
+        Form::Map => {
+            for (name, member) in members(Some(value)).into_iter().flatten() {
+                let (is_whole, below) = collect(node.member_or_untyped(name), member);
+                let is_empty = member.is_null() || member.as_object().is_some_and(Map::is_empty);
+                let is_owned = is_whole || is_empty || node.named_field(name).is_none();
+                steps.add(|| PathElement::field(name), is_owned, below);
             }
-            self.path.pop();
         }
+        Form::List => {
+            for (element, items) in by_element(node, items(Some(value))) {
+                // Items that come twice are owned as one, without what is in them.
+                let below = match items.as_slice() {
+                    [item] => collect(node.item(), item).1,
+                    _ => FieldSet::new(),
+                };
+                steps.add(|| element, true, below);
+            }
+        }
+        Form::Scalar => {}
     }
-
-    /// Items that come twice are owned as one, without what is in them.
-    fn items(&mut self, node: Node<'_>, items: &[Value]) {
-        let mut by_element: BTreeMap<PathElement, Vec<&Value>> = BTreeMap::new();
-        for item in items {
-            if let Ok(element) = path_element(node, item) {
-                by_element.entry(element).or_default().push(item);
-            }
-        }
-        for (element, items) in by_element {
-            self.path.push(element);
-            if let [item] = items.as_slice() {
-                self.value(node.item(), item);
-            }
-            self.fields.insert(&self.path);
-            self.path.pop();
-        }
-    }
+    (false, steps.finish())
 }
 
 #[cfg(test)]

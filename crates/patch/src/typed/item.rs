@@ -1,5 +1,8 @@
 //! How items of sets and list maps are told apart.
 
+use std::collections::BTreeMap;
+
+use api::json::find;
 use api::schema::{ListType, Shape};
 use serde_json::{Map, Value};
 
@@ -47,6 +50,20 @@ pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, 
     }
 }
 
+/// The items that can be told apart, by their steps.
+pub(super) fn by_element<'v>(
+    node: Node<'_>,
+    items: &'v [Value],
+) -> BTreeMap<PathElement, Vec<&'v Value>> {
+    let mut by_element: BTreeMap<PathElement, Vec<&Value>> = BTreeMap::new();
+    for item in items {
+        if let Ok(element) = path_element(node, item) {
+            by_element.entry(element).or_default().push(item);
+        }
+    }
+    by_element
+}
+
 fn key_fields(
     shape: &Shape,
     keys: &[String],
@@ -54,7 +71,7 @@ fn key_fields(
 ) -> Result<PathElement, ItemError> {
     let mut fields = Vec::with_capacity(keys.len());
     for key in keys {
-        if let Some(value) = members.get(key).or_else(|| default(shape, key)) {
+        if let Some(value) = find(members, key).or_else(|| default(shape, key)) {
             fields.push((key.clone(), Literal(value.clone())));
         }
     }

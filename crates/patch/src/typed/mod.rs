@@ -14,9 +14,12 @@ mod prune;
 mod validate;
 
 pub use atomic::atomics;
+pub(crate) use compare::compare_objects;
 pub use compare::{Comparison, compare};
 pub use fields::field_set;
 pub use merge::merge;
 pub use named::{with_named_fields, with_whole_atomics};
+pub(crate) use node::Scope;
 pub use prune::{extract, remove};
+pub(crate) use validate::validate_stored;
 pub use validate::{Duplicates, Invalid, validate};

@@ -3,7 +3,7 @@
 use api::schema::TypeDef;
 
 use super::node::Node;
-use crate::fieldset::{FieldSet, PathElement};
+use crate::fieldset::{FieldSet, PathElement, Steps};
 
 /// The same set, in which every declared field above a member is a member too: with
 /// `.spec.limited.type` also `.spec` and `.spec.limited`, but with `.metadata.labels.a.b` not the
@@ -14,13 +14,13 @@ pub fn with_named_fields(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
 }
 
 fn named(node: Node<'_>, fields: &FieldSet) -> FieldSet {
-    let mut out = FieldSet::new();
+    let mut out = Steps::default();
     for (element, member, below) in fields.steps() {
         let is_named =
             matches!(element, PathElement::Field(name) if node.named_field(name).is_some());
-        out.add_step(element.clone(), member || is_named, named(step(node, element), below));
+        out.add(|| element.clone(), member || is_named, named(step(node, element), below));
     }
-    out
+    out.finish()
 }
 
 /// The same set, in which what is atomic stands for all paths below it.
@@ -30,14 +30,14 @@ pub fn with_whole_atomics(type_def: &TypeDef, fields: &FieldSet) -> FieldSet {
 }
 
 fn whole(node: Node<'_>, fields: &FieldSet) -> FieldSet {
-    let mut out = FieldSet::new();
+    let mut out = Steps::default();
     for (element, member, below) in fields.steps() {
         match step(node, element) {
-            inner if inner.is_atomic() => out.add_step(element.clone(), true, FieldSet::new()),
-            inner => out.add_step(element.clone(), member, whole(inner, below)),
+            inner if inner.is_atomic() => out.add(|| element.clone(), true, FieldSet::new()),
+            inner => out.add(|| element.clone(), member, whole(inner, below)),
         }
     }
-    out
+    out.finish()
 }
 
 fn step<'s>(node: Node<'s>, element: &PathElement) -> Node<'s> {

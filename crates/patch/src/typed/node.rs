@@ -142,3 +142,24 @@ pub(super) fn items(value: Option<&Value>) -> &[Value] {
 pub(super) fn members(value: Option<&Value>) -> Option<&Map<String, Value>> {
     value.and_then(Value::as_object).filter(|members| !members.is_empty())
 }
+
+/// How much of a value a walk visits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    Everything,
+    /// An object but for `metadata.managedFields`.
+    Object,
+    /// Its metadata but for `managedFields`.
+    Metadata,
+}
+
+impl Scope {
+    /// The scope in a member; `None` if it is skipped.
+    pub(crate) fn enter(self, name: &str) -> Option<Self> {
+        match self {
+            Self::Object if name == "metadata" => Some(Self::Metadata),
+            Self::Metadata if name == "managedFields" => None,
+            _ => Some(Self::Everything),
+        }
+    }
+}

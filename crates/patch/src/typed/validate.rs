@@ -7,7 +7,7 @@ use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
 use super::item::path_element;
-use super::node::{Form, Node, Scalar};
+use super::node::{Form, Node, Scalar, Scope};
 use crate::duplicates::PROBLEMS_MAX;
 use crate::fieldset::{Path, PathElement};
 use crate::go_text;
@@ -61,25 +61,48 @@ impl std::error::Error for Invalid {}
 ///
 /// [`Invalid`] with everything that is wrong, in document order.
 pub fn validate(type_def: &TypeDef, value: &Value, duplicates: Duplicates) -> Result<(), Invalid> {
-    let mut validator = Validator { path: Vec::new(), duplicates, problems: Vec::new() };
-    validator.value(Node::Struct(type_def), value);
+    check(type_def, value, Scope::Everything, duplicates)
+}
+
+/// Checks an object that may be stored, but for its managedFields.
+pub(crate) fn validate_stored(type_def: &TypeDef, object: &Value) -> Result<(), Invalid> {
+    check(type_def, object, Scope::Object, Duplicates::Allowed)
+}
+
+fn check(
+    type_def: &TypeDef,
+    value: &Value,
+    scope: Scope,
+    duplicates: Duplicates,
+) -> Result<(), Invalid> {
+    let mut validator = Validator { duplicates, problems: Vec::new() };
+    validator.value(Node::Struct(type_def), scope, value);
     if validator.problems.is_empty() { Ok(()) } else { Err(Invalid(validator.problems)) }
 }
 
+/// Problems are rare, so their paths are put together on the way back up.
 struct Validator {
-    path: Vec<PathElement>,
     duplicates: Duplicates,
     problems: Vec<Problem>,
 }
 
 impl Validator {
-    fn value(&mut self, node: Node<'_>, value: &Value) {
+    /// Runs `check` one step further down.
+    fn below(&mut self, element: impl Fn() -> PathElement, check: impl FnOnce(&mut Self)) {
+        let known = self.problems.len();
+        check(self);
+        for problem in &mut self.problems[known..] {
+            problem.path.0.insert(0, element());
+        }
+    }
+
+    fn value(&mut self, node: Node<'_>, scope: Scope, value: &Value) {
         if value.is_null() || matches!(node, Node::Opaque) {
             return;
         }
         let node = node.resolved(value);
         match (node.form(), node, value) {
-            (Form::Map, _, Value::Object(members)) => self.members(node, members),
+            (Form::Map, _, Value::Object(members)) => self.members(node, scope, members),
             (Form::Map, ..) => self.note(format!("expected map, got {}", pointer(value))),
             (Form::List, _, Value::Array(items)) => self.items(node, items),
             (Form::List, ..) => self.note(format!("expected list, got {}", pointer(value))),
@@ -88,15 +111,17 @@ impl Validator {
         }
     }
 
-    fn members(&mut self, node: Node<'_>, members: &Map<String, Value>) {
+    fn members(&mut self, node: Node<'_>, scope: Scope, members: &Map<String, Value>) {
         for (name, member) in members {
-            self.path.push(PathElement::field(name));
+            let Some(scope) = scope.enter(name) else { continue };
             let declared = node.member(name);
-            match declared {
-                Some(declared) => self.value(declared, member),
-                None => self.note("field not declared in schema".to_owned()),
-            }
-            self.path.pop();
+            self.below(
+                || PathElement::field(name),
+                |this| match declared {
+                    Some(declared) => this.value(declared, scope, member),
+                    None => this.note("field not declared in schema".to_owned()),
+                },
+            );
             if declared.is_none() {
                 // kube-apiserver looks no further in this map.
                 return;
@@ -118,12 +143,10 @@ impl Validator {
                     }
                 }
             };
-            if !seen.insert(element.clone()) && self.duplicates == Duplicates::Refused {
+            if self.duplicates == Duplicates::Refused && !seen.insert(element.clone()) {
                 self.note(format!("duplicate entries for key {element}"));
             }
-            self.path.push(element);
-            self.value(node.item(), item);
-            self.path.pop();
+            self.below(|| element.clone(), |this| this.value(node.item(), Scope::Everything, item));
         }
     }
 
@@ -148,7 +171,7 @@ impl Validator {
 
     fn note(&mut self, message: String) {
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(Problem { path: Path(self.path.clone()), message });
+            self.problems.push(Problem { path: Path::default(), message });
         }
     }
 }
