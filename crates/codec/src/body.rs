@@ -155,8 +155,7 @@ pub fn read(
         WrongKind::Rejected(why) => refuse(&why),
         WrongKind::OtherVersion(message) => Status::bad_request(message),
     })?;
-    let Decoded { mut value, problems } =
-        read_as.decode(tree.clone()).map_err(|why| refuse(&why))?;
+    let Decoded { mut value, problems } = read_as.decode(tree).map_err(|why| refuse(&why))?;
     let warnings = match field_validation {
         FieldValidation::Ignore => Vec::new(),
         FieldValidation::Warn => [repeated_keys.lines, problems].concat(),

@@ -1,10 +1,14 @@
 //! JSON as kube-apiserver writes it: `<`, `>`, `&`, U+2028 and U+2029 escaped, a newline at the end.
 
+mod members;
+
 use std::io;
 
 use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, Serializer};
 use validation::text::json_escape;
+
+pub use members::Members;
 
 /// Compact JSON without a newline at the end.
 #[must_use]
