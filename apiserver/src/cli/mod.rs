@@ -88,6 +88,7 @@ fn serve(config: &Config, parent: Parent) -> ExitCode {
     builder.worker_threads(OWN_THREADS);
     until_stopped(builder, parent, async |shutdown| {
         let ready = server::start(config, shutdown).await?;
+        tokio::spawn(return_free_memory());
         let kubeconfig = crate::shell::quoted(&config.kubeconfig_out);
         let next = match config.writes_kubeconfig {
             true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
@@ -97,6 +98,15 @@ fn serve(config: &Config, parent: Parent) -> ExitCode {
         ready.run().await;
         Ok(())
     })
+}
+
+/// The allocator returns free pages only while it is busy, which an idle server never makes it.
+async fn return_free_memory() {
+    const INTERVAL: std::time::Duration = std::time::Duration::from_secs(10);
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        mimalloc::collect(true);
+    }
 }
 
 fn stand_in(etcd: &Etcd, parent: Parent) -> ExitCode {
