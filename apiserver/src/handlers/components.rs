@@ -73,7 +73,7 @@ pub(super) fn serve(server: &Server, request: &Authorized, name: &str) -> Result
     let store = Object::unstored(store, resource.layout);
     match name {
         "" => {
-            let (key, bytes) = (Key::new(STORE), store.item_json().len());
+            let (key, bytes) = (Key::new(STORE), store.item_len());
             let entry = Entry { key, modified: Revision(0), bytes, object: store };
             presenter.list(&[Arc::new(entry)], &ListMeta::default())
         }

@@ -31,13 +31,21 @@ pub(super) fn write(
     if media_type == MediaType::Protobuf {
         return write_protobuf(framing, event_type, &protobuf::known::write_text(object)?);
     }
-    let mut line = Vec::with_capacity(object.len() + 40);
-    line.extend_from_slice(b"{\"type\":\"");
-    line.extend_from_slice(event_type.as_bytes());
-    line.extend_from_slice(b"\",\"object\":");
-    line.extend_from_slice(object);
-    line.extend_from_slice(b"}\n");
+    let mut line = Vec::with_capacity(object.len() + LINE_BYTES);
+    push_line(&mut line, event_type, |line| line.extend_from_slice(object));
     Some(line.into())
+}
+
+/// What a line of JSON adds to its object, at most.
+const LINE_BYTES: usize = 32;
+
+/// Appends an event in JSON.
+pub(super) fn push_line(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce(&mut Vec<u8>)) {
+    out.extend_from_slice(b"{\"type\":\"");
+    out.extend_from_slice(event_type.as_bytes());
+    out.extend_from_slice(b"\",\"object\":");
+    object(out);
+    out.extend_from_slice(b"}\n");
 }
 
 /// An event about an object that is in its envelope already.

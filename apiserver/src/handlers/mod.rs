@@ -12,6 +12,7 @@ mod present;
 mod read;
 mod review;
 mod route;
+mod selection;
 mod update;
 mod watch;
 mod web_socket;
@@ -160,8 +161,7 @@ impl Call<'_> {
     /// What is not offered of a kind is found out when its route is looked for. Custom resources
     /// have no routes; what there is none of in all namespaces is nowhere.
     fn unoffered(&self) -> Result<Reply, Failure> {
-        let placed = !self.resource.described.namespaced || !self.namespace.is_empty();
-        if !self.resource.is_typed() && !placed {
+        if !self.resource.is_typed() && !self.is_in_one_scope() {
             return Ok(Reply::not_found());
         }
         Err(self.not_supported().into())

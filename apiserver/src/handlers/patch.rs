@@ -128,7 +128,13 @@ fn patched(
     patch: &Tree,
     options: &WriteQuery,
 ) -> Result<(Value, Vec<String>), Status> {
-    let Patched { value, mut problems } = merged(context, live, patch_type, patch)?;
+    // managedFields are half of a typical object, and an update without them keeps the live ones.
+    let target = if patch_type == PatchType::Json || names_managed_fields(patch) {
+        live.clone()
+    } else {
+        patch::managed::copy_without_managed_fields(live)
+    };
+    let Patched { value, mut problems } = merged(context, target, patch_type, patch)?;
     // Written only for errors, which are rare and know the live object still.
     let refused = |why: String| undecodable(&shown(context, live, patch_type, patch), &why);
     let (object, further) =
@@ -140,14 +146,24 @@ fn patched(
     Ok((object, problems))
 }
 
+/// Whether a merge patch may depend on the live managedFields, also by a directive.
+fn names_managed_fields(patch: &Tree) -> bool {
+    match patch.member("metadata") {
+        Some(Tree::Object(fields)) => {
+            fields.iter().any(|(name, _)| name == "managedFields" || name.starts_with('$'))
+        }
+        _ => false,
+    }
+}
+
 /// The document that a patch makes of the live object.
 fn merged(
     context: &WriteContext<'_>,
-    live: &Value,
+    live: Value,
     patch_type: PatchType,
     patch: &Tree,
 ) -> Result<Patched, Status> {
-    let (live, asked) = (live.clone(), patch.clone());
+    let asked = patch.clone();
     let type_def = context.resource.type_def();
     let mut patched = match patch_type {
         PatchType::Json => patch::json_patch(live, asked),
@@ -169,7 +185,7 @@ fn shown(context: &WriteContext<'_>, live: &Value, patch_type: PatchType, patch:
         return go_text::plain(&patch.clone().into_value());
     }
     let text = |patched: Patched| String::from_utf8(json::to_vec(&patched.value)).ok();
-    merged(context, live, patch_type, patch).ok().and_then(text).unwrap_or_default()
+    merged(context, live.clone(), patch_type, patch).ok().and_then(text).unwrap_or_default()
 }
 
 /// Reads a patched document, and fills in defaults. Gives also what a strict reader refuses.

@@ -125,7 +125,7 @@ impl<'a> Presenter<'a> {
                 Ok(text::to_vec(&self.table(version, &metadata, &rows, columns)))
             }
             Transform::PartialObjectMetadata(version) => {
-                let value = object.value(self.resource);
+                let value = object.value_of_metadata(self.resource);
                 Ok(text::to_vec(&self.partial(&value, version)))
             }
             Transform::PartialObjectMetadataList(_) => Err(not_acceptable(format!(
@@ -153,8 +153,9 @@ impl<'a> Presenter<'a> {
                 text::to_vec(&self.table(version, &meta.value(), &rows, true)).into()
             }
             Transform::PartialObjectMetadataList(version) => {
-                let items: Vec<Value> =
-                    self.values(entries).iter().map(|value| self.partial(value, version)).collect();
+                let values =
+                    entries.iter().map(|entry| entry.object.value_of_metadata(self.resource));
+                let items: Vec<Value> = values.map(|value| self.partial(&value, version)).collect();
                 // In text kube-apiserver says null of none here, and only here.
                 let says_null = items.is_empty() && self.accepted.media_type != MediaType::Protobuf;
                 text::to_vec(&json!({
@@ -208,7 +209,7 @@ impl<'a> Presenter<'a> {
 
     /// Joins the texts that are already there.
     fn plain_list(&self, entries: &[ObjectEntry], meta: &ListMeta) -> Vec<u8> {
-        let bytes: usize = entries.iter().map(|entry| entry.object.item_json().len() + 1).sum();
+        let bytes: usize = entries.iter().map(|entry| entry.object.item_len() + 1).sum();
         let mut out = Vec::with_capacity(bytes + 256);
         let kind = text::to_vec(&self.resource.described.list_kind);
         let api_version = text::to_vec(&self.resource.api_version());

@@ -5,11 +5,12 @@ use std::ops::{Deref, Range};
 
 use api::status::Status;
 use storage::Revision;
-use storage::cache::{Freshness, List, ReadError};
+use storage::cache::{Filter, Freshness, List, ReadError};
 
 use super::Call;
 use super::options::{ListOptions, Match};
 use super::present::{ListMeta, Presenter};
+use super::selection::selects;
 use crate::response::Reply;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
@@ -18,7 +19,7 @@ use registry::blocking;
 use registry::conversion;
 use registry::errors;
 use registry::objects::{Object, ObjectEntry};
-use registry::resources::{Resource, field_text, needs_whole};
+use registry::resources::needs_whole;
 use validation::text::go_quote;
 
 /// Said when a list cannot go on where it left off.
@@ -118,7 +119,7 @@ impl Call<'_> {
     /// The part of the list that the options ask for.
     pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
         let (list, start, consistent) = self.snapshot(options).await?;
-        let prefix = self.prefix();
+        let prefix = self.resource.key_prefix_in(&self.namespace);
         let mut ahead = list.positions_below(&prefix);
         if let Some(start) = start {
             let from = prefix.clone() + &start;
@@ -126,7 +127,7 @@ impl Call<'_> {
             ahead.start += below.partition_point(|entry| entry.key.as_str() < from.as_str());
         }
         let candidates = &list.entries[ahead.clone()];
-        let limit = options.limit.filter(|_| !options.takes_any_version()).unwrap_or(usize::MAX);
+        let limit = page_size(options);
         let unfiltered = options.labels.is_empty() && options.fields.is_empty();
         let (entries, looked_at) = if unfiltered && self.resource.reviewed.is_none() {
             let count = limit.min(ahead.len());
@@ -155,7 +156,7 @@ impl Call<'_> {
         limit: usize,
     ) -> Result<(Entries, usize), Status> {
         let mut candidates = Cow::Borrowed(candidates);
-        let by_fields = needs_whole(options.fields.fields());
+        let by_fields = self.resource.reviewed.is_some() && needs_whole(options.fields.fields());
         if by_fields {
             candidates = self.as_served(candidates.into_owned()).await?.into();
         }
@@ -170,18 +171,24 @@ impl Call<'_> {
 
     /// Whether the options name the one object that can be in the list.
     fn is_of_one(&self, options: &ListOptions) -> bool {
-        let is_placed = !self.resource.described.namespaced || !self.namespace.is_empty();
-        is_placed && options.fields.required("metadata.name").is_some_and(|name| !name.is_empty())
+        let name = options.fields.required("metadata.name");
+        self.is_in_one_scope() && name.is_some_and(|name| !name.is_empty())
     }
 
-    /// The prefix of the keys that are asked for.
-    fn prefix(&self) -> String {
-        let prefix = self.resource.key_prefix();
-        if self.namespace.is_empty() {
-            prefix.to_owned()
-        } else {
-            format!("{prefix}{}/", self.namespace)
+    /// The objects of the present that may be in the list.
+    async fn candidates(
+        &self,
+        options: &ListOptions,
+        freshness: Freshness,
+    ) -> Result<List<Object>, ReadError> {
+        let (cache, filter) = (&self.store.cache, self.filter(options));
+        let list = cache.list_matching(&filter, freshness).await?;
+        if filter.values.is_empty() || list.entries.len() < page_size(options) {
+            return Ok(list);
         }
+        // A full page has a continue token if any object follows it, matching or not.
+        let prefix = self.resource.key_prefix_in(&self.namespace);
+        cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
     }
 
     /// The state to list, where to start in it, and whether further pages can be of the same state.
@@ -215,9 +222,9 @@ impl Call<'_> {
         };
         let list = match revision {
             Some(revision) if exactly => cache.list_exact(revision).await,
-            Some(revision) => cache.list(Freshness::NotOlderThan(revision)).await,
-            None if version.is_empty() => cache.list(Freshness::Consistent).await,
-            None => cache.list(Freshness::Any).await,
+            Some(revision) => self.candidates(options, Freshness::NotOlderThan(revision)).await,
+            None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
+            None => self.candidates(options, Freshness::Any).await,
         };
         Ok((list.map_err(|error| errors::read(&error))?, None, true))
     }
@@ -244,11 +251,6 @@ impl Call<'_> {
     }
 }
 
-/// Whether the options' selectors take an object.
-pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
-    if !options.labels.matches(&object.metadata.labels) {
-        return false;
-    }
-    let whole = needs_whole(options.fields.fields()).then(|| object.value(resource));
-    options.fields.matches(|field| field_text(object, whole.as_ref(), field))
+fn page_size(options: &ListOptions) -> usize {
+    options.limit.filter(|_| !options.takes_any_version()).unwrap_or(usize::MAX)
 }

@@ -59,10 +59,12 @@ impl FieldSelector {
     /// The value that the selector requires a field to equal, if it does.
     #[must_use]
     pub fn required(&self, field: &str) -> Option<&str> {
-        self.terms
-            .iter()
-            .find(|term| term.equal && term.field == field)
-            .map(|term| term.value.as_str())
+        self.requirements().find(|(name, _)| *name == field).map(|(_, value)| value)
+    }
+
+    /// The fields that must have a value, with that value.
+    pub fn requirements(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.terms.iter().filter(|term| term.equal).map(|term| (&*term.field, &*term.value))
     }
 }
 

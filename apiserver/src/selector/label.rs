@@ -42,6 +42,11 @@ impl LabelSelector {
     pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
         self.0.matches(labels)
     }
+
+    /// The labels that must have one value, with that value.
+    pub fn required_values(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.0.required_values()
+    }
 }
 
 struct Parser<'a> {

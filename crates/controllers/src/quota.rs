@@ -100,8 +100,7 @@ impl Counter {
     }
 
     fn quotas_of(&self, namespace: &str) -> Vec<ObjectEntry> {
-        let prefix = format!("{}{namespace}/", self.quotas.store.resource.key_prefix());
-        self.quotas.store.cache.peek_list().below(&prefix).to_vec()
+        self.quotas.store.peek_in(namespace)
     }
 
     /// Returns the time that was spent on reading objects.
@@ -160,9 +159,7 @@ impl Counter {
             if concerned.is_empty() {
                 continue;
             }
-            let prefix = format!("{}{namespace}/", store.resource.key_prefix());
-            let list = store.cache.peek_list();
-            let objects = list.below(&prefix);
+            let objects = store.peek_in(namespace);
             if counted.is_measured() {
                 for object in objects.iter().map(|entry| entry.object.value(&store.resource)) {
                     concerned

@@ -73,7 +73,7 @@ fn change(event: &InformerEvent) -> Option<PolicyChange> {
     let InformerEvent::Changed(store, event) = event else { return None };
     let (kind, metadata) = (&store.resource.kind.kind, &event.current.object.metadata);
     let mut objects = PolicyObjects::default();
-    Some(if event.kind == EventKind::Put && read(&mut objects, kind, &event.current) {
+    Some(if event.kind == EventKind::Put && read(&mut objects, store, &event.current) {
         PolicyChange::Put(objects)
     } else {
         let (namespace, name) = (metadata.namespace.clone(), metadata.name.clone());
@@ -85,16 +85,17 @@ fn reload(clients: &[ResourceClient], rbac: &RbacAuthorizer) {
     let mut policy = PolicyObjects::default();
     for ResourceClient { store, .. } in clients {
         for entry in store.cache.peek_list().entries.iter() {
-            read(&mut policy, &store.resource.kind.kind, entry);
+            read(&mut policy, store, entry);
         }
     }
     rbac.replace(RbacIndex::build(&policy));
 }
 
 /// Adds an object; returns whether it could be read.
-fn read(policy: &mut PolicyObjects, kind: &str, entry: &ObjectEntry) -> bool {
-    let mut text = serde_json::Deserializer::from_slice(entry.object.item_json());
-    let read = policy.read(kind, &mut text);
+fn read(policy: &mut PolicyObjects, store: &ObjectStore, entry: &ObjectEntry) -> bool {
+    let json = entry.object.full_json(&store.resource);
+    let mut text = serde_json::Deserializer::from_slice(&json);
+    let read = policy.read(&store.resource.kind.kind, &mut text);
     read.inspect_err(|error| tracing::error!(%error, key = entry.key.as_str(), "passed over"))
         .is_ok()
 }

@@ -55,7 +55,7 @@ fn matters(event: &InformerEvent, selectors: &[LabelSelector]) -> bool {
 }
 
 fn read(entry: &ObjectEntry) -> Option<Role> {
-    serde_json::from_slice(entry.object.item_json()).ok()
+    entry.object.parse().ok()
 }
 
 fn is_concerned(role: &Role, selectors: &[LabelSelector]) -> bool {

@@ -68,10 +68,8 @@ fn named_by(
 ) -> BTreeSet<String> {
     let served = client.served();
     let Some(store) = served.stores.find("", plural) else { return BTreeSet::new() };
-    let separator = if namespace.is_empty() { "" } else { "/" };
-    let prefix = format!("{}{namespace}{separator}", store.resource.key_prefix());
-    let list = store.cache.peek_list();
-    list.below(&prefix)
+    store
+        .peek_in(namespace)
         .iter()
         .flat_map(|entry| names(&entry.object.value(&store.resource)))
         .collect()

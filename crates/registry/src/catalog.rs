@@ -38,10 +38,7 @@ impl Served {
     #[must_use]
     pub fn objects(&self, group: &str, plural: &str, namespace: &str) -> Vec<Value> {
         let Some(store) = self.stores.find(group, plural) else { return Vec::new() };
-        let separator = if namespace.is_empty() { "" } else { "/" };
-        let prefix = format!("{}{namespace}{separator}", store.resource.key_prefix());
-        let list = store.cache.peek_list();
-        list.below(&prefix).iter().map(|entry| entry.object.value(&store.resource)).collect()
+        store.peek_in(namespace).iter().map(|entry| entry.object.value(&store.resource)).collect()
     }
 }
 

@@ -38,9 +38,7 @@ pub fn slices(served: &Served, namespace: &str, name: &str) -> Vec<Value> {
     let Some(store) = served.stores.find("discovery.k8s.io", "endpointslices") else {
         return Vec::new();
     };
-    let list = store.cache.peek_list();
-    let all = list.below(&format!("{}{namespace}/", store.resource.key_prefix())).iter();
-    let of_service = all.filter(|slice| {
+    let of_service = store.peek_in(namespace).into_iter().filter(|slice| {
         let labels = &slice.object.metadata.labels;
         labels.get("kubernetes.io/service-name").is_some_and(|service| service == name)
     });

@@ -79,7 +79,7 @@ impl Subresource {
         let also: Vec<Value> = with.iter().map(|name| from["metadata"][name].take()).collect();
         let taken = self.path.iter().try_fold(from, |value, name| value.get_mut(*name));
         let taken = taken.map(Value::take);
-        let mut object = live.clone();
+        let mut object = patch::managed::copy_without_managed_fields(live);
         metadata::set(&mut object, "managedFields", managed_fields);
         for (name, value) in with.iter().zip(also) {
             metadata::set(&mut object, name, value);

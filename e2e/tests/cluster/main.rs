@@ -6,5 +6,6 @@ mod admission;
 mod controllers;
 mod definitions;
 mod parts;
+mod selectors;
 mod services;
 mod support;

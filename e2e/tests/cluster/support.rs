@@ -1,10 +1,12 @@
 //! A server with flags of its own, and what is asked of it.
 
+use std::io::{BufRead as _, BufReader};
 use std::time::Duration;
 
 use e2e::case::{Body, Call};
 use e2e::clock::poll;
 use e2e::fresh::Fresh;
+use e2e::http::Timeouts;
 use serde_json::{Value, json};
 
 pub(crate) const NAMESPACES: &str = "/api/v1/namespaces";
@@ -33,6 +35,14 @@ impl Running {
         let (status, created) = self.call(&Call::of("POST", path).with_body(Body::Json(object)));
         assert_eq!(status, 201, "{created}");
         created
+    }
+
+    /// The events of a watch, as they come.
+    pub(crate) fn watch(&self, path: &str) -> impl Iterator<Item = Value> + use<> {
+        let opened = self.0.target().open(&Call::of("GET", path), Timeouts::of_seconds(20));
+        let (head, body) = opened.unwrap();
+        assert_eq!(head.status, 200);
+        BufReader::new(body).lines().map(|line| serde_json::from_str(&line.unwrap()).unwrap())
     }
 
     /// Merges a patch into an object.

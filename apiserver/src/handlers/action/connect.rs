@@ -204,7 +204,7 @@ fn check_node(call: &Call<'_>, name: &str) -> Result<(), Status> {
     let served = call.server.catalog.now();
     let stores = &served.stores;
     let node = stores.peek("", "nodes", "", name).ok_or_else(|| Status::not_found(NODES, name))?;
-    let node: Value = serde_json::from_slice(node.object.item_json()).unwrap_or_default();
+    let node: Value = node.object.parse().unwrap_or_default();
     match has_address(&node) {
         true => Ok(()),
         false => {
@@ -291,9 +291,8 @@ async fn proxy_to_service(call: &Call<'_>) -> Result<Reply, Status> {
     }
     let served = call.server.catalog.now();
     let endpoints = served.stores.peek("", "endpoints", &call.namespace, name);
-    let endpoints: Value = endpoints
-        .and_then(|found| serde_json::from_slice(found.object.item_json()).ok())
-        .unwrap_or_default();
+    let endpoints: Value =
+        endpoints.and_then(|found| found.object.parse().ok()).unwrap_or_default();
     let subsets = endpoints["subsets"].as_array().map(Vec::as_slice).unwrap_or_default();
     let serves = |subset: &Value| {
         let addresses = subset["addresses"].as_array().is_some_and(|list| !list.is_empty());

@@ -68,9 +68,8 @@ impl Call<'_> {
         };
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
-        let prefix = format!("{}{}/", store.resource.key_prefix(), self.namespace);
-        let budgets = store.cache.peek_list();
-        let budgets = budgets.below(&prefix).iter().map(|each| each.object.value(&store.resource));
+        let budgets = store.peek_in(&self.namespace);
+        let budgets = budgets.iter().map(|each| each.object.value(&store.resource));
         let budgets: Vec<Value> =
             budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
         match budgets.as_slice() {

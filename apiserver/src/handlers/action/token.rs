@@ -191,7 +191,7 @@ impl Call<'_> {
 
     /// The node of a pod, which must run as the account. A node that is not there has no uid.
     fn node_of_own(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
-        let pod: Value = serde_json::from_slice(pod.item_json()).unwrap_or_default();
+        let pod: Value = pod.parse().unwrap_or_default();
         if pod["spec"]["serviceAccountName"] != *self.name {
             return Err(Status::bad_request(format!(
                 "cannot bind token for serviceaccount {:?} to pod running with different \

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use http::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
-use storage::cache::{Event, Freshness, ReadError, Subscription};
+use storage::cache::{Event, Filter, Freshness, ReadError, Subscription};
 use storage::{EventKind, Revision};
 use tokio::time::Instant;
 
@@ -22,7 +22,8 @@ use self::stream::{Live, Stream};
 use super::frame::Framing;
 use super::options::ListOptions;
 use super::present::{IncludeObject, Presenter};
-use super::read::{selects, wrong_version};
+use super::read::wrong_version;
+use super::selection::selects;
 use super::{Call, frame, web_socket};
 use crate::draining::Running;
 use crate::flow_state::Seats;
@@ -41,6 +42,9 @@ use registry::resources::Resource;
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
 /// How long before its end a watch gets a last bookmark.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
+
+/// About what an event adds to its stored object: the frame and the resourceVersion.
+const EVENT_BYTES: usize = 80;
 
 /// The resource version that a watch starts from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -78,8 +82,9 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     };
     let seats = call.request.record.take_seats();
     let form = Form { accepted, include_object, framing };
+    let filter = call.watch_filter(&options);
     let watcher = Watcher::new(&call, options, form);
-    let events = watcher.start(start, seats).await?;
+    let events = watcher.start(filter, start, seats).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
         Framing::Stream => Reply::Raw(Box::new(streamed(events, media_type))),
@@ -125,6 +130,16 @@ enum Pending {
     Bookmark(Revision),
     InitialEventsEnd(Revision),
     Error(Box<Status>),
+}
+
+impl Pending {
+    /// About how many bytes it takes.
+    fn size(&self) -> usize {
+        match self {
+            Self::Object(_, entry) | Self::Unselected(entry, _) => entry.bytes + EVENT_BYTES,
+            Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => EVENT_BYTES,
+        }
+    }
 }
 
 /// What a watch sends, and how.
@@ -180,6 +195,7 @@ impl Watcher {
 
     async fn start(
         self,
+        filter: Filter,
         start: Start,
         seats: Seats,
     ) -> Result<impl futures_util::Stream<Item = Bytes>, Status> {
@@ -195,9 +211,9 @@ impl Watcher {
             Ok(()) => match start {
                 Start::After(revision) if !wants_state => {
                     // A revision in the future is waited for in silence.
-                    cache.subscribe(revision.min(cache.progress()))
+                    cache.subscribe_matching(filter.clone(), revision.min(cache.progress()))
                 }
-                _ => Ok(cache.subscribe_with_state()),
+                _ => Ok(cache.subscribe_matching_with_state(filter.clone())),
             },
             Err(error) => Err(error),
         };
@@ -226,6 +242,8 @@ impl Watcher {
             },
             events: subscription.events,
             next_bookmark,
+            filter,
+            last_taken: None,
         });
         let stream = Stream::new(self, pending, seats, live);
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {
@@ -291,8 +309,15 @@ impl Watcher {
         }
     }
 
-    fn write(&mut self, pending: Pending) -> Option<Bytes> {
-        match pending {
+    /// Appends an event, unless it cannot be shown as asked.
+    fn push(&mut self, pending: Pending, out: &mut Vec<u8>) {
+        let Accepted { media_type, transform, .. } = self.form.accepted;
+        let is_as_stored = media_type != MediaType::Protobuf && transform == Transform::None;
+        let written = match pending {
+            Pending::Object(event_type, entry) if is_as_stored => {
+                let object = |out: &mut Vec<u8>| entry.object.push_full_json(&self.resource, out);
+                return frame::push_line(out, event_type, object);
+            }
             Pending::Object(event_type, entry) => self.event(event_type, &entry.object),
             Pending::Unselected(entry, revision) => {
                 let object = entry.object.at(revision.0, &self.store.resource);
@@ -301,7 +326,8 @@ impl Watcher {
             Pending::Bookmark(revision) => self.bookmark(revision, false),
             Pending::InitialEventsEnd(revision) => self.bookmark(revision, true),
             Pending::Error(status) => self.form.write("ERROR", &json::to_vec(&status)),
-        }
+        };
+        out.extend_from_slice(&written.unwrap_or_default());
     }
 
     fn presenter(&self) -> Presenter<'_> {

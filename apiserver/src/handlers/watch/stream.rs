@@ -7,10 +7,10 @@ use std::time::Duration;
 use api::status::Status;
 use bytes::Bytes;
 use storage::Revision;
-use storage::cache::Event;
+use storage::cache::{Event, Filter};
 use tokio::time::Instant;
 
-use super::{Pending, Watcher};
+use super::{Framing, Pending, Watcher};
 use crate::flow_state::{Seats, Sending};
 use registry::objects::Object;
 
@@ -19,11 +19,31 @@ const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 /// For so many events room is kept while none waits.
 const PENDING_ROOM: usize = 4;
 
+/// Events that are ready go out together, up to this size: a write to the socket costs far more
+/// than the bytes in it.
+const BATCH_BYTES: usize = 64 * 1024;
+/// How many changes are taken from the cache for one batch.
+const BATCH_EVENTS: usize = 32;
+
 /// Where further events come from.
 pub(super) struct Live {
     pub(super) events: tokio::sync::mpsc::Receiver<Arc<Event<Object>>>,
     pub(super) skip_up_to: Revision,
     pub(super) next_bookmark: Option<Instant>,
+    pub(super) filter: Filter,
+    /// When changes were last taken.
+    pub(super) last_taken: Option<Instant>,
+}
+
+/// The least time between two batches of a watch that shares its events with so many. Writing one
+/// event to each takes about a seventh of this, so without it a busy resource would keep the server
+/// writing single events. The first event after a pause never waits.
+fn batch_interval(peers: usize) -> Option<Duration> {
+    const FOR_EACH: Duration = Duration::from_micros(150);
+    const PEERS_MIN: usize = 20;
+    const MAX: Duration = Duration::from_millis(25);
+    let interval = FOR_EACH.saturating_mul(peers.try_into().unwrap_or(u32::MAX)).min(MAX);
+    (peers >= PEERS_MIN).then_some(interval)
 }
 
 /// The events that a watch begins with, and the seats it holds until the connection took them all. What comes later costs nobody a seat.
@@ -68,30 +88,68 @@ impl Stream {
         self.live = None;
     }
 
+    /// The next events that are pending; empty if none of them can be shown.
+    fn batch(&mut self) -> Vec<u8> {
+        let room = if self.watcher.form.framing == Framing::Stream { BATCH_BYTES } else { 0 };
+        let (mut count, mut bytes) = (0, 0);
+        for pending in &self.pending {
+            if count > 0 && bytes + pending.size() > room {
+                break;
+            }
+            (count, bytes) = (count + 1, bytes + pending.size());
+        }
+        let mut out = Vec::with_capacity(bytes);
+        for pending in self.pending.drain(..count) {
+            let before = out.len();
+            self.watcher.push(pending, &mut out);
+            self.initial = self.initial.take().and_then(Initial::after_one);
+            if out.len() > before {
+                self.watcher.metrics.sent(out.len() - before);
+            }
+        }
+        out
+    }
+
+    /// Takes a change, and those that wait behind it.
+    async fn take(&mut self, first: Arc<Event<Object>>) {
+        if let Some(live) = &mut self.live {
+            let interval = batch_interval(self.watcher.store.cache.peers(&live.filter));
+            if let Some((last, interval)) = live.last_taken.zip(interval)
+                && live.events.len() < BATCH_EVENTS
+                && last.elapsed() < interval
+            {
+                tokio::time::sleep_until(last + interval).await;
+            }
+            live.last_taken = Some(Instant::now());
+        }
+        let mut next = Some(first);
+        while let (Some(event), Some(live)) = (next, &mut self.live) {
+            let has_room = self.pending.len() < BATCH_EVENTS;
+            next = has_room.then(|| live.events.try_recv().ok()).flatten();
+            if event.revision() > live.skip_up_to {
+                match self.watcher.change(event).await {
+                    Ok(pending) => self.pending.extend(pending),
+                    Err(status) => self.end_with(status),
+                }
+            }
+        }
+    }
+
     /// The next piece; `None` at the end.
     pub(super) async fn next(&mut self) -> Option<Bytes> {
         loop {
-            if let Some(pending) = self.pending.pop_front() {
-                let written = self.watcher.write(pending);
-                self.initial = self.initial.take().and_then(Initial::after_one);
-                let Some(bytes) = written else { continue };
-                self.watcher.metrics.sent(bytes.len());
-                return Some(bytes);
+            while !self.pending.is_empty() {
+                let batch = self.batch();
+                if !batch.is_empty() {
+                    return Some(batch.into());
+                }
             }
             // The room for all objects is needed once, and watches last long.
             self.pending.shrink_to(PENDING_ROOM);
             let live = self.live.as_mut()?;
             let bookmark = live.next_bookmark.unwrap_or(self.watcher.ends_at);
             tokio::select! {
-                event = live.events.recv() => {
-                    let event = event?;
-                    if event.revision() > live.skip_up_to {
-                        match self.watcher.change(event).await {
-                            Ok(pending) => self.pending.extend(pending),
-                            Err(status) => self.end_with(status),
-                        }
-                    }
-                }
+                event = live.events.recv() => self.take(event?).await,
                 () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
                 () = tokio::time::sleep_until(bookmark), if live.next_bookmark.is_some() => {
                     // Read before it is seen that no event waits, so that none is behind it.

@@ -79,9 +79,26 @@ pub(crate) fn taint_nodes() -> Box<dyn Plugin> {
 
 pub(crate) fn priority() -> Box<dyn Plugin> {
     const GROUP: &str = "scheduling.k8s.io";
+
+    #[derive(serde::Deserialize)]
+    struct Class {
+        #[serde(default, rename = "globalDefault")]
+        global_default: bool,
+    }
+
     on_write(&[POD, (GROUP, "PriorityClass")], |request, object| {
         let served = request.registry.served();
-        let classes = || served.objects(GROUP, "priorityclasses", "");
+        // Every pod asks for these, so the others are not parsed in full.
+        let classes = || {
+            let Some(store) = served.stores.find(GROUP, "priorityclasses") else {
+                return Vec::new();
+            };
+            let mut classes = store.peek_in("");
+            classes.retain(|class| {
+                class.object.parse().is_ok_and(|class: Class| class.global_default)
+            });
+            classes.iter().map(|class| class.object.value(&store.resource)).collect()
+        };
         if request.group_kind() != POD {
             return admission::second_default(object, &classes());
         }

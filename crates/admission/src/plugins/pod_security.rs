@@ -94,8 +94,7 @@ impl Enforcer {
     fn check_existing_pods(&self, request: &Attributes<'_>, standard: Standard) -> Vec<String> {
         let (served, namespace) = (request.registry.served(), request.name);
         let Some(store) = served.stores.find("", "pods") else { return Vec::new() };
-        let prefix = format!("{}{namespace}/", store.resource.key_prefix());
-        let pods = first_of_each(store.cache.peek_list().below(&prefix).to_vec(), controller);
+        let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
         blocking::run(pods.len() >= LONG_OBJECTS_MIN, || {
             let pods = pods.iter().map(|pod| pod.object.value(&store.resource));

@@ -72,6 +72,6 @@ impl<T: DeserializeOwned> View<T> {
     }
 
     fn count(&self, event: &Event<Object>) {
-        (self.count)(event.current.object.item_json().len());
+        (self.count)(event.current.object.item_len());
     }
 }

@@ -110,7 +110,7 @@ fn param_ref_rejection(write: &WriteContext<'_>, user: &User, binding: &Value) -
 fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
     let plural = write.resource.described.plural.replace("policybindings", "policies");
     let found = write.registry.served().stores.peek(GROUP, &plural, "", name)?;
-    serde_json::from_slice(found.object.item_json()).ok()
+    found.object.parse().ok()
 }
 
 fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {

@@ -133,7 +133,7 @@ fn check_rules(
 }
 
 fn read_role(entry: &ObjectEntry) -> Result<Role, Status> {
-    serde_json::from_slice(entry.object.item_json()).map_err(unreadable)
+    entry.object.parse().map_err(unreadable)
 }
 
 fn unreadable(error: impl std::fmt::Display) -> Status {

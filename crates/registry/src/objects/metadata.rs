@@ -3,7 +3,8 @@
 use serde_json::{Map, Value};
 
 /// The metadata fields that precede `resourceVersion`.
-const BEFORE_RESOURCE_VERSION: [&str; 5] = ["name", "generateName", "namespace", "selfLink", "uid"];
+pub(super) const BEFORE_RESOURCE_VERSION: [&str; 5] =
+    ["name", "generateName", "namespace", "selfLink", "uid"];
 
 /// All metadata fields, in serialization order.
 const ORDER: [&str; 15] = [

@@ -1,38 +1,67 @@
 //! Objects as they are stored, cached and served.
 
+mod cached_metadata;
+mod field_values;
 pub mod metadata;
 mod store;
+mod stored;
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
-use api::meta::ObjectMeta;
 use bytes::Bytes;
-use serde::Deserialize as _;
-use serde_json::Value;
-use storage::KeyValue;
-use storage::cache::Decoder;
-
-use crate::resources::{Layout, Resource};
+use codec::json::{self, Members};
+use codec::protobuf;
 use codec::raw::RawTexts;
-use codec::{json, protobuf};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use storage::cache::{Attribute, Attributes};
 
+use self::field_values::FieldValues;
+use crate::resources::{Layout, Resource};
+
+pub use cached_metadata::CachedMetadata;
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
+pub use stored::ObjectDecoder;
 
-/// An object in the watch cache. Its JSON is encoded once and shared by all readers.
-#[derive(Debug, Clone)]
+/// What precedes the digits of a resourceVersion that is inserted into stored JSON.
+const VERSION_START: &[u8] = b",\"resourceVersion\":\"";
+
+/// An object in the watch cache: its JSON, shared with the store and all readers, and the few
+/// values that select it.
+#[derive(Debug)]
 pub struct Object {
-    /// Its parsed metadata.
-    pub metadata: ObjectMeta,
+    /// Its metadata.
+    pub metadata: CachedMetadata,
     /// It was stored under an earlier storage version of its CRD.
     pub is_of_former_version: bool,
     layout: Layout,
-    /// Its JSON as a list item, including the resourceVersion.
+    /// Its JSON as a list item. In a slice of the store's bytes the first byte stands for `{`.
     json: Bytes,
+    /// Where the resourceVersion belongs, if `json` is such a slice.
+    version_at: Option<usize>,
+    /// Only objects that were read from the store have them.
+    fields: Option<FieldValues>,
     /// Its raw JSON fields as sent, where that differs from their usual encoding.
     raw: Option<Arc<RawTexts>>,
     /// Its protobuf in the storage version, encoded on first use.
     message: OnceLock<Option<Box<[u8]>>>,
+    /// See [`Self::item_json`].
+    item: OnceLock<Bytes>,
+}
+
+impl Clone for Object {
+    fn clone(&self) -> Self {
+        Self {
+            metadata: self.metadata.copy(),
+            json: self.json.clone(),
+            fields: self.fields.clone(),
+            raw: self.raw.clone(),
+            message: self.message.clone(),
+            item: self.item.clone(),
+            ..*self
+        }
+    }
 }
 
 impl Object {
@@ -44,11 +73,16 @@ impl Object {
 
     /// An object with its raw JSON, at a revision if it is stored.
     #[must_use]
-    pub fn with_raw(
+    pub fn with_raw(value: Value, revision: Option<u64>, layout: Layout, raw: RawTexts) -> Self {
+        Self::encoded(value, revision, layout, raw, None)
+    }
+
+    fn encoded(
         mut value: Value,
         revision: Option<u64>,
         layout: Layout,
         raw: RawTexts,
+        fields: Option<&Arc<[String]>>,
     ) -> Self {
         if let Some(revision) = revision {
             metadata::set_resource_version(&mut value, revision);
@@ -61,7 +95,6 @@ impl Object {
             (value, Layout::Sorted) => value.sort_all_objects(),
             _ => {}
         }
-        let metadata = ObjectMeta::deserialize(&value["metadata"]).unwrap_or_default();
         let raw = (!raw.is_empty()).then(|| Arc::new(raw));
         let json = match &raw {
             None => json::to_vec(&value),
@@ -69,7 +102,62 @@ impl Object {
         };
         // Copied, so that the cache does not retain the buffer's spare capacity.
         let json = Bytes::copy_from_slice(&json);
-        Self { metadata, is_of_former_version: false, layout, json, raw, message: OnceLock::new() }
+        let members = std::str::from_utf8(&json).ok().and_then(Members::parse).unwrap_or_default();
+        let metadata = members.get("metadata").and_then(|text| {
+            Some(CachedMetadata::read(&Members::parse(text)?, json.slice_ref(text.as_bytes())))
+        });
+        let fields = fields.and_then(|names| FieldValues::read(names, &members));
+        Self { fields, raw, ..Self::of(metadata.unwrap_or_default(), layout, json.clone()) }
+    }
+
+    /// An object that refers to its stored bytes; `None` if they cannot be served as they are.
+    fn sharing(stored: &Bytes, revision: u64, resource: &Resource) -> Option<Self> {
+        let layout = resource.layout;
+        let head = if resource.is_typed() { resource.type_meta_json() } else { "{" };
+        // A watch needs each object on one line.
+        let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
+        let members = text.starts_with(head).then(|| Members::parse(text))??;
+        let metadata_text = members.get("metadata")?;
+        let metadata = Members::parse(metadata_text)?;
+        if metadata.get("resourceVersion").is_some() {
+            return None;
+        }
+        let precedes = |name: &str| match layout {
+            Layout::Typed => metadata::BEFORE_RESOURCE_VERSION.contains(&name),
+            Layout::Sorted => name < "resourceVersion",
+        };
+        let (_, before) = metadata.iter().take_while(|(name, _)| precedes(name)).last()?;
+        let json = stored.slice(head.len() - 1..);
+        let version_at = before.as_bytes().as_ptr_range().end.addr() - json.as_ptr().addr();
+        let mut metadata =
+            CachedMetadata::read(&metadata, stored.slice_ref(metadata_text.as_bytes()));
+        metadata.resource_version = revision.to_string();
+        let fields = FieldValues::read(resource.fields.cached(), &members);
+        Some(Self { version_at: Some(version_at), fields, ..Self::of(metadata, layout, json) })
+    }
+
+    fn of(metadata: CachedMetadata, layout: Layout, json: Bytes) -> Self {
+        Self {
+            metadata,
+            is_of_former_version: false,
+            layout,
+            json,
+            version_at: None,
+            fields: None,
+            raw: None,
+            message: OnceLock::new(),
+            item: OnceLock::new(),
+        }
+    }
+
+    /// The value of a selectable field of the storage version, if it was read with the object.
+    #[must_use]
+    pub fn field(&self, name: &str) -> Option<&str> {
+        match name {
+            "metadata.name" => Some(&self.metadata.name),
+            "metadata.namespace" => Some(&self.metadata.namespace),
+            _ => self.fields.as_ref()?.get(name),
+        }
     }
 
     /// Its raw JSON fields as sent, where the value alone cannot reproduce them.
@@ -99,84 +187,105 @@ impl Object {
     }
 
     /// Its JSON as a list item in the storage version. Built-in kinds omit `kind` and `apiVersion`
-    /// there.
+    /// there. The object keeps this copy; [`Self::push_item_json`] and [`Self::parse`] need none.
     #[must_use]
     pub fn item_json(&self) -> &Bytes {
-        &self.json
+        self.item.get_or_init(|| self.with_head("{").into())
+    }
+
+    /// The length of [`Self::item_json`].
+    #[must_use]
+    pub fn item_len(&self) -> usize {
+        let version = VERSION_START.len() + self.metadata.resource_version.len() + 1;
+        self.json.len() + self.version_at.map_or(0, |_| version)
+    }
+
+    /// Decodes [`Self::item_json`].
+    ///
+    /// # Errors
+    ///
+    /// If it is not a `T`.
+    pub fn parse<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
+        serde_json::from_slice(&self.with_head("{"))
     }
 
     /// Appends its JSON as a list item in the version of `resource`.
     pub fn push_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
-            out.extend_from_slice(&self.json);
+            self.push("{", out);
         } else {
-            let served = Self::unstored(self.value(resource), self.layout);
-            out.extend_from_slice(served.item_json());
+            Self::unstored(self.value(resource), self.layout).push("{", out);
         }
     }
 
     /// Its JSON with `kind` and `apiVersion`.
     #[must_use]
     pub fn full_json(&self, resource: &Resource) -> Vec<u8> {
+        // With room for the newline that ends a response.
+        let mut out = Vec::with_capacity(resource.type_meta_json().len() + self.item_len() + 1);
+        self.push_full_json(resource, &mut out);
+        out
+    }
+
+    /// Appends [`Self::full_json`].
+    pub fn push_full_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
-            return self.stored_json(resource.type_meta_json());
+            return self.push(self.head(resource), out);
         }
         let mut value = self.value(resource);
         if self.layout == Layout::Sorted {
             value.sort_all_objects();
         }
-        json::to_vec(&value)
-    }
-
-    /// The stored JSON with `kind` and `apiVersion`. [`Layout::Typed`] takes them from `head`,
-    /// which ends with a comma.
-    fn stored_json(&self, head: &str) -> Vec<u8> {
-        if self.layout == Layout::Sorted {
-            return self.json.to_vec();
-        }
-        let mut out = Vec::with_capacity(head.len() + self.json.len());
-        out.extend_from_slice(head.as_bytes());
-        match self.json.get(1..) {
-            Some(b"}") | None => {
-                out.pop();
-                out.push(b'}');
-            }
-            Some(fields) => out.extend_from_slice(fields),
-        }
-        out
+        out.extend(json::to_vec(&value));
     }
 
     /// Its value in the version of `resource`, with `kind` and `apiVersion`.
     #[must_use]
     pub fn value(&self, resource: &Resource) -> Value {
-        let stored = self.stored_json(resource.type_meta_json());
-        resource.to_served(serde_json::from_slice(&stored).unwrap_or_default())
+        let stored = self.with_head(self.head(resource));
+        resource.to_served(api::json::parse(&stored).unwrap_or_default())
+    }
+
+    /// Like [`Self::value`], but only `metadata` is sure to be there.
+    #[must_use]
+    pub fn value_of_metadata(&self, resource: &Resource) -> Value {
+        if self.version_at.is_none() || !resource.is_stored_as_served() {
+            return self.value(resource);
+        }
+        let fields = api::json::parse(&self.metadata.json).unwrap_or_default();
+        let mut value = Value::from_iter([("metadata", fields)]);
+        metadata::set(&mut value, "resourceVersion", self.metadata.resource_version.clone().into());
+        value
+    }
+
+    /// What precedes the fields of a list item in a whole object.
+    fn head<'r>(&self, resource: &'r Resource) -> &'r str {
+        if self.layout == Layout::Typed { resource.type_meta_json() } else { "{" }
+    }
+
+    fn with_head(&self, head: &str) -> Vec<u8> {
+        let mut out = Vec::with_capacity(head.len() + self.item_len());
+        self.push(head, &mut out);
+        out
+    }
+
+    /// Appends the JSON, with `head` for its opening brace.
+    fn push(&self, head: &str, out: &mut Vec<u8>) {
+        let is_empty = self.json == "{}";
+        out.extend_from_slice(if is_empty { head.trim_end_matches(',') } else { head }.as_bytes());
+        let Some(at) = self.version_at else { return out.extend_from_slice(&self.json[1..]) };
+        let version = self.metadata.resource_version.as_bytes();
+        for part in [&self.json[1..at], VERSION_START, version, b"\"", &self.json[at..]] {
+            out.extend_from_slice(part);
+        }
     }
 }
 
-/// Decodes stored objects.
-#[derive(Debug)]
-pub struct ObjectDecoder {
-    resource: Arc<Resource>,
-}
-
-impl Decoder for ObjectDecoder {
-    type Object = Object;
-
-    fn decode(&self, stored: &KeyValue) -> Object {
-        let read = serde_json::from_slice::<Value>(&stored.value);
-        let is_of_former_version = !self.resource.is_typed()
-            && read.as_ref().is_ok_and(|value| value["apiVersion"] != self.resource.api_version());
-        let value = match read {
-            Ok(value) => self.resource.read_stored(value),
-            Err(error) => {
-                // Listed without content, so that it can be seen and deleted.
-                tracing::error!(%error, key = stored.key.as_str(), "a stored object cannot be read");
-                self.resource.zero()
-            }
-        };
-        let raw = RawTexts::of_json(self.resource.raw, &stored.value);
-        let object = Object::with_raw(value, Some(stored.modified.0), self.resource.layout, raw);
-        Object { is_of_former_version, ..object }
+impl Attributes for Object {
+    fn attribute(&self, attribute: &Attribute) -> Option<&str> {
+        match attribute {
+            Attribute::Field(name) => self.field(name),
+            Attribute::Label(key) => self.metadata.labels.get(key).map(String::as_str),
+        }
     }
 }

@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde_json::Value;
-use storage::cache::{Cache, CacheSet, Caches, Entry};
-use storage::{Backend, Change, Error, Key, Revision};
+use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry};
+use storage::{Backend, Change, Error, Key, KeyValue, Revision};
 
-use super::{Object, ObjectDecoder};
-use crate::resources::{Resource, Resources};
-use codec::json;
+use super::{Object, ObjectDecoder, stored};
+use crate::resources::{Resource, Resources, key_prefix};
 use codec::raw::RawTexts;
 
 /// An object and its revision.
@@ -37,8 +37,7 @@ impl ObjectStore {
         object: &Value,
         raw: RawTexts,
     ) -> Result<ObjectEntry, Error> {
-        let change = Change::Create { key: Key::new(key), value: stored(object, &raw) };
-        self.commit(change, object, raw).await
+        self.put(key, stored::encode(object, self.resource.layout, &raw), None).await
     }
 
     /// Replaces the object if it is at revision `expected`.
@@ -53,8 +52,21 @@ impl ObjectStore {
         raw: RawTexts,
         expected: Revision,
     ) -> Result<ObjectEntry, Error> {
-        let change = Change::Update { key: Key::new(key), value: stored(object, &raw), expected };
-        self.commit(change, object, raw).await
+        self.put(key, stored::encode(object, self.resource.layout, &raw), Some(expected)).await
+    }
+
+    /// Creates an object, or replaces the one at revision `expected`. The value is freed before the
+    /// wait for the disk, so that the next request reuses its memory while that is in the CPU's cache.
+    pub(crate) async fn write(
+        &self,
+        key: &str,
+        object: Value,
+        raw: &RawTexts,
+        expected: Option<Revision>,
+    ) -> Result<ObjectEntry, Error> {
+        let value = stored::encode(&object, self.resource.layout, raw);
+        drop(object);
+        self.put(key, value, expected).await
     }
 
     /// Deletes the object if it is at revision `expected`. Returns the revision of the deletion.
@@ -70,13 +82,17 @@ impl ObjectStore {
     }
 
     /// Commits, and waits until the cache has the change.
-    async fn commit(
+    async fn put(
         &self,
-        change: Change,
-        object: &Value,
-        raw: RawTexts,
+        key: &str,
+        value: Bytes,
+        expected: Option<Revision>,
     ) -> Result<ObjectEntry, Error> {
-        let key = change.key().clone();
+        let key = Key::new(key);
+        let change = match expected {
+            None => Change::Create { key: key.clone(), value: value.clone() },
+            Some(expected) => Change::Update { key: key.clone(), value: value.clone(), expected },
+        };
         let committed = self.backend.commit(change).await?;
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
@@ -86,25 +102,16 @@ impl ObjectStore {
         {
             return Ok(entry);
         }
-        let layout = self.resource.layout;
-        let object = self.resource.read_stored(object.clone());
-        let object = Object::with_raw(object, Some(modified.0), layout, raw);
-        let bytes = object.item_json().len();
-        Ok(Arc::new(Entry { key, modified, bytes, object }))
+        let stored = KeyValue { key, value, created: modified, modified };
+        let object = ObjectDecoder { resource: Arc::clone(&self.resource) }.decode(&stored);
+        Ok(Arc::new(Entry { key: stored.key, modified, bytes: stored.value.len(), object }))
     }
-}
 
-/// Encodes an object for storage, without its resourceVersion, which is the revision.
-fn stored(object: &Value, raw: &RawTexts) -> bytes::Bytes {
-    let write = |object: &Value| {
-        if raw.is_empty() { json::to_vec(object).into() } else { raw.write(object).into() }
-    };
-    if object["metadata"].get("resourceVersion").is_none() {
-        return write(object);
+    /// The cached objects of a namespace, or all if it is empty.
+    #[must_use]
+    pub fn peek_in(&self, namespace: &str) -> Vec<ObjectEntry> {
+        self.cache.peek_below(&self.resource.key_prefix_in(namespace))
     }
-    let mut object = object.clone();
-    super::metadata::members_mut(&mut object).shift_remove("resourceVersion");
-    write(&object)
 }
 
 /// Opens the stores of custom resources at run time.
@@ -175,9 +182,7 @@ impl Stores {
     /// The store of a resource by its group and plural.
     #[must_use]
     pub fn find(&self, group: &str, plural: &str) -> Option<&Arc<ObjectStore>> {
-        self.stores.values().find(|store| {
-            store.resource.kind.group == group && store.resource.described.plural == plural
-        })
+        self.stores.get(&key_prefix(group, plural))
     }
 
     /// A cached object. The namespace is empty for cluster-scoped resources.

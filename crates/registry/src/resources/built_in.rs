@@ -45,6 +45,10 @@ impl Strategy for BuiltIn {
         false
     }
 
+    fn has_empty(&self, type_def: &TypeDef, object: &Value) -> bool {
+        type_def.needs_pruning(object)
+    }
+
     fn allows_unconditional_update(&self) -> bool {
         defaults::allows_unconditional_update(&self.group, &self.kind)
     }

@@ -1,6 +1,8 @@
 //! The fields that field selectors support.
 
 use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use serde_json::Value;
 use validation::text::go_quote;
@@ -10,12 +12,28 @@ use crate::objects::Object;
 const NAME: &str = "metadata.name";
 const NAMESPACE: &str = "metadata.namespace";
 
+/// The fields of `events.k8s.io` that core Events name differently.
+const RENAMED_IN_EVENTS: &[(&str, &str)] = &[
+    ("regarding.apiVersion", "involvedObject.apiVersion"),
+    ("regarding.fieldPath", "involvedObject.fieldPath"),
+    ("regarding.kind", "involvedObject.kind"),
+    ("regarding.name", "involvedObject.name"),
+    ("regarding.namespace", "involvedObject.namespace"),
+    ("regarding.resourceVersion", "involvedObject.resourceVersion"),
+    ("regarding.uid", "involvedObject.uid"),
+    ("reportingController", "reportingComponent"),
+];
+
 /// The selectable fields of a kind, besides name and namespace.
 #[derive(Debug, Clone)]
 pub struct SelectableFields {
     /// Field labels, most of which are paths into the object. `None` for kinds that have none,
     /// whose error message differs.
     own: Option<Cow<'static, [Cow<'static, str>]>>,
+    /// The fields that the watch cache reads from each object, sorted.
+    cached: Arc<[String]>,
+    /// The names in the storage version of the fields that have another one there.
+    renamed: &'static [(&'static str, &'static str)],
     namespaced: bool,
     wording: ErrorWording,
 }
@@ -42,14 +60,40 @@ impl SelectableFields {
             ("resource.k8s.io", "resourceslices") => ErrorWording::OfResourceSlice,
             _ => ErrorWording::Plain,
         };
-        Self { own: own.map(Iterator::collect), namespaced: true, wording }
+        let own: Option<Cow<'_, [_]>> = own.map(Iterator::collect);
+        let cached = sorted(own.iter().flat_map(|own| own.iter()).map(Cow::to_string));
+        let renamed = if group == "events.k8s.io" { RENAMED_IN_EVENTS } else { &[] };
+        Self { own, cached, renamed, namespaced: true, wording }
     }
 
     /// The selectable fields of a custom resource.
     #[must_use]
     pub fn custom(fields: impl IntoIterator<Item = String>, namespaced: bool) -> Self {
-        let own = Some(fields.into_iter().map(Cow::Owned).collect());
-        Self { own, namespaced, wording: ErrorWording::Plain }
+        let cached = sorted(fields);
+        let own = Some(cached.iter().cloned().map(Cow::Owned).collect());
+        Self { own, cached, renamed: &[], namespaced, wording: ErrorWording::Plain }
+    }
+
+    /// Makes the watch cache also read `others`, by which other versions are selected.
+    #[must_use]
+    pub(crate) fn caching(self, others: impl Iterator<Item = String>) -> Self {
+        Self { cached: sorted(self.cached.iter().cloned().chain(others)), ..self }
+    }
+
+    pub(crate) fn cached(&self) -> &Arc<[String]> {
+        &self.cached
+    }
+
+    /// Whether [`Object::field`] knows this field of the objects in the watch cache.
+    #[must_use]
+    pub fn is_cached(&self, field: &str) -> bool {
+        field == NAME || field == NAMESPACE || self.cached.iter().any(|cached| cached == field)
+    }
+
+    /// The name of a field in the storage version.
+    #[must_use]
+    pub fn stored_name<'a>(&self, field: &'a str) -> &'a str {
+        self.renamed.iter().find(|(served, _)| *served == field).map_or(field, |(_, stored)| stored)
     }
 
     /// Checks that a field is selectable.
@@ -92,11 +136,19 @@ pub fn field_text<'a>(
         _ => {}
     }
     let whole = whole?;
-    let at = |path: &str| whole.pointer(&format!("/{}", path.replace('.', "/")));
+    let at = |path: &str| whole.pointer(&format!("/{}", path.replace('.', "/"))).cloned();
+    Some(selectable_text(field, at))
+}
+
+/// The same from `at`, which finds the value at a dotted path.
+pub(crate) fn selectable_text(
+    field: &str,
+    mut at: impl FnMut(&str) -> Option<Value>,
+) -> Cow<'static, str> {
     let value = match field {
         // Falls back to `reportingComponent`.
         "source" => {
-            at("source.component").filter(|text| **text != "").or_else(|| at("reportingComponent"))
+            at("source.component").filter(|text| *text != "").or_else(|| at("reportingComponent"))
         }
         "status.successful" => at("status.succeeded"),
         "status.podIPs" => at("status.podIPs.0.ip"),
@@ -107,11 +159,15 @@ pub fn field_text<'a>(
         "status.replicas" | "status.successful" => "0",
         _ => "",
     };
-    Some(match value {
+    match value {
         None | Some(Value::Null) => Cow::Borrowed(zero),
-        Some(Value::String(text)) => Cow::Borrowed(text),
+        Some(Value::String(text)) => Cow::Owned(text),
         Some(other) => Cow::Owned(other.to_string()),
-    })
+    }
+}
+
+fn sorted(names: impl IntoIterator<Item = String>) -> Arc<[String]> {
+    names.into_iter().collect::<BTreeSet<_>>().into_iter().collect()
 }
 
 /// Whether a selector looks at more than name and namespace.

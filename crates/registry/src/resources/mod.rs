@@ -11,6 +11,7 @@ mod printer;
 mod read_as;
 mod strategy;
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
@@ -29,6 +30,7 @@ pub use api::meta::GroupVersionKind;
 pub use codec::body::Kinds;
 pub use convert::Convert;
 pub use custom::Reviewed;
+pub(crate) use fields::selectable_text;
 pub use fields::{SelectableFields, field_text, needs_whole};
 pub use index::Resources;
 pub use printer::Printer;
@@ -135,14 +137,13 @@ impl Resource {
         let raw = if is_typed { kinds::raw::members(group, &kind.kind) } else { &[] };
         let Parts { layout, printer, fields, strategy, deprecation, .. } = parts;
         let Parts { reviewed, conversion, stored_group, .. } = parts;
-        let separator = if stored_group.is_empty() { "" } else { "/" };
         Self {
             type_meta_json: format!(
                 "{{\"kind\":\"{}\",\"apiVersion\":\"{api_version}\",",
                 kind.kind
             ),
             has_status: described.subresources.iter().any(|sub| sub.name == "status"),
-            key_prefix: format!("/registry/{stored_group}{separator}{}/", described.plural),
+            key_prefix: key_prefix(&stored_group, &described.plural),
             layout,
             printer,
             fields,
@@ -185,6 +186,12 @@ impl Resource {
     #[must_use]
     pub fn key_prefix(&self) -> &str {
         &self.key_prefix
+    }
+
+    /// The prefix of its keys in a namespace, or of all if that is empty.
+    #[must_use]
+    pub fn key_prefix_in(&self, namespace: &str) -> String {
+        [self.key_prefix(), namespace, if namespace.is_empty() { "" } else { "/" }].concat()
     }
 
     /// Whether this is the storage version. Also true of versions that a webhook converts.
@@ -253,6 +260,20 @@ impl Resource {
         self.strategy.drop_empty(self.type_def(), object);
     }
 
+    /// The object after [`Self::drop_empty`], copied only if that changes it.
+    pub(crate) fn without_empty<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
+        let dropped = || {
+            let mut object = object.clone();
+            self.drop_empty(&mut object);
+            object
+        };
+        if self.strategy.has_empty(self.type_def(), object) {
+            return Cow::Owned(dropped());
+        }
+        debug_assert_eq!(&dropped(), object);
+        Cow::Borrowed(object)
+    }
+
     /// The zero value of the kind, with `kind` and `apiVersion`.
     #[must_use]
     pub fn zero(&self) -> Value {
@@ -285,6 +306,11 @@ impl Resource {
     pub fn set_type_meta(&self, object: &mut Value) {
         set_type_meta(object, &self.kind);
     }
+}
+
+/// The prefix of the keys of a resource that is stored under this group.
+pub(crate) fn key_prefix(group: &str, plural: &str) -> String {
+    ["/registry/", group, if group.is_empty() { "" } else { "/" }, plural, "/"].concat()
 }
 
 impl fmt::Debug for Resource {

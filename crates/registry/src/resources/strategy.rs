@@ -34,6 +34,11 @@ pub trait Strategy: Send + Sync {
         type_def.prune(object);
     }
 
+    /// Whether [`Self::drop_empty`] may change the object. Saying no saves copies of it.
+    fn has_empty(&self, _type_def: &TypeDef, _object: &Value) -> bool {
+        true
+    }
+
     /// Whether an update may omit the resourceVersion and overwrite the stored object.
     fn allows_unconditional_update(&self) -> bool {
         true

@@ -114,7 +114,7 @@ impl WriteContext<'_> {
         let key = self.resource.key(self.namespace, &name);
         let mut stored = self.stored(object).await?;
         let reserved = self.reserve(&request, &mut stored).await?;
-        let created = self.store.create(&key, &stored, raw).await;
+        let created = self.store.write(&key, stored, &raw, None).await;
         // Before the response is converted, which may wait for a webhook.
         reserved.finish(created.is_ok()).await;
         match created {
@@ -167,8 +167,8 @@ impl WriteContext<'_> {
         self.clear_metadata(object)?;
         // The status is dropped later, but field tracking sees it: if a list item in it lacks its
         // key, the object gets no managedFields.
-        let mut tracked = self.track_fields(None, object.clone());
-        metadata::set(object, "managedFields", tracked["metadata"]["managedFields"].take());
+        let managed_fields = self.managed_fields(None, object);
+        metadata::set(object, "managedFields", managed_fields);
         Ok(())
     }
 

@@ -15,16 +15,25 @@ use codec::protobuf::known;
 impl WriteContext<'_> {
     /// Returns the object with its managedFields updated for this write.
     pub fn track_fields(&self, live: Option<&Value>, mut object: Value) -> Value {
+        let managed_fields = self.managed_fields(live, &object);
+        self.resource.drop_empty(&mut object);
+        metadata::set(&mut object, "managedFields", managed_fields);
+        object
+    }
+
+    /// The managedFields of the object after this write; `null` if it has none.
+    pub(super) fn managed_fields(&self, live: Option<&Value>, object: &Value) -> Value {
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
-        self.resource.drop_empty(&mut object);
+        let mut object = self.resource.without_empty(object);
         if resets {
-            metadata::set(&mut object, "managedFields", json!([]));
+            metadata::set(object.to_mut(), "managedFields", json!([]));
         }
-        self.with_endpoint(|endpoint, writer| {
-            patch::managed::update(endpoint, live, object, writer)
-        })
+        let entries = self.with_endpoint(|endpoint, writer| {
+            patch::managed::updated_entries(endpoint, live, &object, writer)
+        });
+        if entries.is_empty() { Value::Null } else { entries.into() }
     }
 
     /// Calls `f` with the field manager's view of this endpoint and writer.

@@ -31,7 +31,7 @@ impl WriteContext<'_> {
             };
             let live = existing.object.value(self.resource);
             let updated = self.converting(|| propose(&live)).await??;
-            match self.store_changed(&key, &existing, &live, updated).await {
+            match self.store_changed(&key, &existing, live, updated).await {
                 Ok(written) => return Ok(written),
                 // If the client set a resourceVersion, the retry rejects it.
                 Err(StoreError::Conflict) => {}
@@ -45,9 +45,10 @@ impl WriteContext<'_> {
         &self,
         key: &str,
         existing: &ObjectEntry,
-        live: &Value,
+        old: Value,
         updated: UpdatedObject,
     ) -> Result<Written, StoreError> {
+        let live = &old;
         let UpdatedObject { mut object, applied, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
         self.check_version(&object, existing.modified)?;
@@ -108,7 +109,8 @@ impl WriteContext<'_> {
         }
         let mut stored = self.stored(object).await?;
         let reserved = self.reserve(&request, &mut stored).await?;
-        let updated = self.store.update(key, &stored, raw, existing.modified).await;
+        drop(old);
+        let updated = self.store.write(key, stored, &raw, Some(existing.modified)).await;
         reserved.finish(updated.is_ok()).await;
         Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
     }
@@ -119,10 +121,10 @@ impl WriteContext<'_> {
     }
 
     async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
-        let track = || self.track_fields(Some(live), object.clone());
+        let track = || self.managed_fields(Some(live), object);
         // A failed conversion for managedFields does not fail the update.
-        let mut tracked = self.converting(track).await.unwrap_or_else(|_| track());
-        metadata::set(object, "managedFields", tracked["metadata"]["managedFields"].take());
+        let managed_fields = self.converting(track).await.unwrap_or_else(|_| track());
+        metadata::set(object, "managedFields", managed_fields);
     }
 
     /// Whether the object is being deleted and nothing blocks its removal.
@@ -180,8 +182,7 @@ impl WriteContext<'_> {
         if self.subresource.is_status() || !self.resource.strategy.has_generation() {
             return;
         }
-        let mut desired = object.clone();
-        self.resource.drop_empty(&mut desired);
+        let desired = self.resource.without_empty(object);
         let has_status = self.resource.has_status;
         if desired_state(&desired, has_status) != desired_state(live, has_status) {
             let generation = live["metadata"]["generation"].as_i64().unwrap_or(0);

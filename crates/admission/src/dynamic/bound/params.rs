@@ -150,10 +150,7 @@ fn selected(
     namespace: &str,
     selector: &Selector,
 ) -> Vec<Value> {
-    let separator = if namespace.is_empty() { "" } else { "/" };
-    let prefix = format!("{}{namespace}{separator}", resource.key_prefix());
-    let list = store.cache.peek_list();
-    let objects = list.below(&prefix).iter().map(|entry| entry.object.value(resource));
+    let objects = store.peek_in(namespace).into_iter().map(|entry| entry.object.value(resource));
     let mut found: Vec<Value> =
         objects.filter(|object| selector.matches(&object["metadata"]["labels"])).collect();
     found.sort_by_cached_key(|object| metadata::text(object, "name").to_owned());

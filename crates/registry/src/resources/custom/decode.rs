@@ -70,6 +70,13 @@ pub(super) fn drop_empty_metadata(object: &mut Value) {
     }
 }
 
+/// Whether [`drop_empty_metadata`] has anything to drop.
+pub(super) fn has_empty_metadata(object: &Value) -> bool {
+    let metadata = &object[METADATA];
+    ObjectMeta::type_def().is_some_and(|type_def| type_def.needs_pruning(metadata))
+        || metadata.as_object().is_some_and(|fields| fields.values().any(Value::is_null))
+}
+
 #[cfg(test)]
 mod tests {
     use api::decode::parse_json;

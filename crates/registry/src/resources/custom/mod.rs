@@ -191,10 +191,12 @@ impl ResourceBuilder<'_> {
         let Definition { group, namespaced, .. } = self.crd;
         let kind = GroupVersionKind::new(group, &version.name, &self.names.kind);
         let fields = version.selectable_fields.iter().map(|field| field.selector());
+        let of_any_version = self.crd.versions.iter().flat_map(|each| &each.selectable_fields);
         let parts = Parts {
             layout: Layout::Sorted,
             printer: Box::new(Columns(version.columns.clone())),
-            fields: SelectableFields::custom(fields, *namespaced),
+            fields: SelectableFields::custom(fields, *namespaced)
+                .caching(of_any_version.map(|field| field.selector())),
             strategy: Box::new(CustomStrategy {
                 schema: Arc::clone(&version.schema),
                 scale: version.scale.clone(),

@@ -57,6 +57,10 @@ impl Strategy for CustomStrategy {
         decode::drop_empty_metadata(object);
     }
 
+    fn has_empty(&self, _: &TypeDef, object: &Value) -> bool {
+        decode::has_empty_metadata(object)
+    }
+
     fn allows_unconditional_update(&self) -> bool {
         false
     }

@@ -1,0 +1,74 @@
+//! Which objects a list or watch is about.
+
+use std::borrow::Cow;
+use std::cell::OnceCell;
+
+use registry::objects::Object;
+use registry::resources::{Resource, field_text};
+use storage::cache::{Attribute, Filter};
+
+use super::Call;
+use super::options::ListOptions;
+
+const NAME: &str = "metadata.name";
+const NAMESPACE: &str = "metadata.namespace";
+
+impl Call<'_> {
+    /// What the watch cache can look up of the path and the selectors. It may select more than
+    /// they do, never less.
+    pub(super) fn filter(&self, options: &ListOptions) -> Filter {
+        let name = Some(self.name.as_str()).filter(|name| !name.is_empty());
+        let name = name.or_else(|| options.fields.required(NAME));
+        let prefix = match name {
+            Some(name) if self.is_in_one_scope() => self.resource.key(&self.namespace, name),
+            _ => self.resource.key_prefix_in(&self.namespace),
+        };
+        // The rarest come first: the name, then fields such as the node, labels, the namespace.
+        let mut values = Vec::from_iter(name.map(|name| field(NAME, name)));
+        // A conversion webhook may change the other fields and the labels.
+        if self.resource.reviewed.is_none() {
+            let fields = options.fields.requirements().filter_map(|(name, value)| {
+                let name = self.resource.fields.stored_name(name);
+                let is_known = self.store.resource.fields.is_cached(name);
+                (is_known && name != NAME && name != NAMESPACE).then(|| field(name, value))
+            });
+            let labels = options.labels.required_values();
+            let labels = labels.map(|(key, value)| (Attribute::Label(key.into()), value.into()));
+            values.extend(fields.chain(labels).take(VALUES_MAX));
+        }
+        values.extend(options.fields.required(NAMESPACE).map(|name| field(NAMESPACE, name)));
+        Filter { prefix, values }
+    }
+
+    /// The same for a watch, which the cache also finds by its namespace.
+    pub(super) fn watch_filter(&self, options: &ListOptions) -> Filter {
+        let mut filter = self.filter(options);
+        if filter.values.is_empty() && !self.namespace.is_empty() {
+            filter.values.push(field(NAMESPACE, &self.namespace));
+        }
+        filter
+    }
+
+    /// Whether a name would identify one object.
+    pub(super) fn is_in_one_scope(&self) -> bool {
+        !self.resource.described.namespaced || !self.namespace.is_empty()
+    }
+}
+
+/// The cache compares so many fields and labels under its lock; the rest is left to [`selects`].
+const VALUES_MAX: usize = 4;
+
+fn field(name: &str, value: &str) -> (Attribute, String) {
+    (Attribute::Field(name.to_owned()), value.to_owned())
+}
+
+/// Whether the selectors match an object.
+pub(super) fn selects(options: &ListOptions, resource: &Resource, object: &Object) -> bool {
+    // Only what a webhook has converted must be parsed.
+    let whole = OnceCell::new();
+    options.labels.matches(&object.metadata.labels)
+        && options.fields.matches(|field| match object.field(resource.fields.stored_name(field)) {
+            Some(value) => Some(Cow::Borrowed(value)),
+            None => field_text(object, Some(whole.get_or_init(|| object.value(resource))), field),
+        })
+}

@@ -1,0 +1,66 @@
+//! The values of an object's selectable fields, read once.
+
+use std::sync::Arc;
+
+use codec::json::Members;
+use serde_json::Value;
+
+use crate::resources::selectable_text;
+
+/// All values in one string, since most objects are never selected by them.
+#[derive(Debug, Clone)]
+pub(super) struct FieldValues {
+    /// Shared by all objects of the resource.
+    names: Arc<[String]>,
+    text: Box<str>,
+    /// Where the value of each name ends.
+    ends: Box<[usize]>,
+}
+
+impl FieldValues {
+    /// Reads the fields from an object's members; `None` if there are no names.
+    pub(super) fn read(names: &Arc<[String]>, object: &Members<'_>) -> Option<Self> {
+        if names.is_empty() {
+            return None;
+        }
+        let mut reader = Reader { object, section: (String::new(), Members::default()) };
+        let mut text = String::new();
+        let ends = names.iter().map(|name| {
+            text.push_str(&selectable_text(name, |path| reader.at(path)));
+            text.len()
+        });
+        let ends = ends.collect();
+        Some(Self { names: Arc::clone(names), text: text.into(), ends })
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&str> {
+        let index = self.names.iter().position(|known| known == name)?;
+        let start = index.checked_sub(1).map_or(0, |before| self.ends[before]);
+        Some(&self.text[start..self.ends[index]])
+    }
+}
+
+struct Reader<'r, 'a> {
+    object: &'r Members<'a>,
+    /// The top-level field that was split last. Names are sorted, so each is split once.
+    section: (String, Members<'a>),
+}
+
+impl Reader<'_, '_> {
+    fn at(&mut self, path: &str) -> Option<Value> {
+        let mut steps = path.split('.');
+        let first = steps.next()?;
+        let mut text = self.object.get(first)?;
+        if let Some(second) = steps.next() {
+            if self.section.0 != first {
+                self.section = (first.to_owned(), Members::parse(text)?);
+            }
+            text = self.section.1.get(second)?;
+        }
+        steps.try_fold(serde_json::from_str(text).ok()?, |value, step| match value {
+            Value::Object(mut fields) => fields.swap_remove(step),
+            Value::Array(items) => items.into_iter().nth(step.parse().ok()?),
+            _ => None,
+        })
+    }
+}

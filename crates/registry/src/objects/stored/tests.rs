@@ -1,0 +1,132 @@
+//! What is served from the store's bytes equals what is served from a parsed object.
+
+use api::meta::ObjectMeta;
+use serde_json::json;
+use storage::{Key, Revision};
+
+use super::*;
+use crate::RuntimeConfig;
+use crate::resources::custom::testing::widgets;
+use crate::resources::{Resources, field_text};
+
+fn built_in(plural: &str) -> Arc<Resource> {
+    Arc::clone(Resources::built_in(&RuntimeConfig::default()).find("", "v1", plural).unwrap())
+}
+
+fn decode(resource: &Arc<Resource>, value: &Bytes) -> Object {
+    let (created, modified) = (Revision(2), Revision(41));
+    let stored = KeyValue { key: Key::new("/k"), value: value.clone(), created, modified };
+    ObjectDecoder { resource: Arc::clone(resource) }.decode(&stored)
+}
+
+fn stored(resource: &Arc<Resource>, value: &Value) -> Bytes {
+    encode(value, resource.layout, &RawTexts::default())
+}
+
+fn shares(object: &Object, stored: &Bytes) -> bool {
+    stored.as_ptr_range().contains(&object.json.as_ptr())
+}
+
+#[track_caller]
+fn assert_served_as(object: &Object, resource: &Resource, value: &Value) {
+    let parsed = Object::with_raw(value.clone(), Some(41), resource.layout, RawTexts::default());
+    let text = |json: &[u8]| String::from_utf8(json.to_vec()).unwrap();
+    assert_eq!(text(&object.full_json(resource)), text(&parsed.full_json(resource)));
+    assert_eq!(text(object.item_json()), text(parsed.item_json()));
+    assert_eq!(object.item_len(), object.item_json().len());
+    assert_eq!(object.value_of_metadata(resource)["metadata"], parsed.value(resource)["metadata"]);
+}
+
+fn pod() -> Value {
+    json!({ "kind": "Pod", "apiVersion": "v1",
+        "metadata": { "name": "a", "namespace": "ns", "uid": "u", "resourceVersion": "7",
+            "generation": 3, "labels": { "app": "<web>" }, "annotations": { "uid": "\"}\n" },
+            "managedFields": [{ "manager": "m", "fieldsV1": { "f:spec": {} } }] },
+        "spec": { "nodeName": "n\u{e9}", "hostNetwork": true },
+        "status": { "podIPs": [{ "ip": "10.0.0.1" }, { "ip": "::1" }] } })
+}
+
+#[test]
+fn a_built_in_object_is_served_from_the_stored_bytes() {
+    let pods = built_in("pods");
+    let bytes = stored(&pods, &pod());
+    assert!(!String::from_utf8_lossy(&bytes).contains("resourceVersion"));
+    let object = decode(&pods, &bytes);
+    assert!(shares(&object, &bytes));
+    assert_served_as(&object, &pods, &pod());
+    assert_served_as(&object.clone(), &pods, &pod());
+}
+
+#[test]
+fn the_whole_metadata_is_there_for_whoever_asks() {
+    let pods = built_in("pods");
+    let object = decode(&pods, &stored(&pods, &pod()));
+    assert_eq!((object.metadata.generation, &*object.metadata.labels["app"]), (3, "<web>"));
+    let whole: ObjectMeta = object.metadata.clone();
+    assert_eq!((&*whole.resource_version, &*whole.managed_fields[0].manager), ("41", "m"));
+    assert!(object.metadata == whole);
+}
+
+#[test]
+fn every_selectable_field_is_read_as_from_the_whole_object() {
+    let event = json!({ "kind": "Event", "apiVersion": "v1", "metadata": { "name": "e" },
+        "involvedObject": { "kind": "Pod" }, "source": {}, "reportingComponent": "kubelet" });
+    for (plural, value, (field, expected)) in
+        [("pods", pod(), ("status.podIPs", "10.0.0.1")), ("events", event, ("source", "kubelet"))]
+    {
+        let resource = built_in(plural);
+        let object = decode(&resource, &stored(&resource, &value));
+        assert_eq!(object.field(field), Some(expected));
+        for field in resource.fields.cached().iter() {
+            assert_eq!(object.field(field), field_text(&object, Some(&value), field).as_deref());
+        }
+    }
+}
+
+#[test]
+fn bytes_that_another_tool_wrote_are_encoded_anew() {
+    let pods = built_in("pods");
+    let mut reordered = pod();
+    reordered.sort_all_objects();
+    let indented = serde_json::to_string_pretty(&pod()).unwrap();
+    let broken_line = String::from_utf8(stored(&pods, &pod()).into()).unwrap();
+    let broken_line = broken_line.replace(",\"spec\"", ",\n\"spec\"");
+    for (text, value) in [
+        (pod().to_string(), pod()),
+        (indented, pod()),
+        (broken_line, pod()),
+        (reordered.to_string(), reordered),
+    ] {
+        let bytes = Bytes::from(text);
+        let object = decode(&pods, &bytes);
+        assert!(!shares(&object, &bytes));
+        assert_eq!(object.value(&pods)["metadata"]["resourceVersion"], "41");
+        assert_eq!(object.value(&pods)["spec"], value["spec"]);
+        assert_eq!(object.field("spec.nodeName"), Some("n\u{e9}"));
+    }
+}
+
+#[test]
+fn damaged_bytes_are_listed_without_content() {
+    let pods = built_in("pods");
+    let bytes = stored(&pods, &pod());
+    let object = decode(&pods, &bytes.slice(..bytes.len() - 2));
+    assert_served_as(&object, &pods, &pods.zero());
+}
+
+#[test]
+fn a_custom_resource_shares_the_stored_bytes_unless_its_schema_changes_it() {
+    let widgets = widgets();
+    let mut value = json!({ "kind": "Widget", "spec": { "size": 1, "color": "red" },
+        "metadata": { "uid": "u", "name": "a", "resourceVersion": "7" },
+        "apiVersion": "example.com/v1" });
+    let bytes = stored(&widgets, &value);
+    assert!(shares(&decode(&widgets, &bytes), &bytes));
+    assert_served_as(&decode(&widgets, &bytes), &widgets, &value);
+
+    value["spec"] = json!({ "size": 1, "dropped": true });
+    let bytes = stored(&widgets, &value);
+    value["spec"] = json!({ "size": 1, "color": "blue" });
+    assert!(!shares(&decode(&widgets, &bytes), &bytes));
+    assert_served_as(&decode(&widgets, &bytes), &widgets, &value);
+}
