@@ -87,5 +87,6 @@ fn explained(resource: &Resource) -> String {
 }
 
 fn meaning(rule: &DescribedRule) -> String {
-    rule.meanings().collect::<Vec<_>>().join(" ")
+    let own = rule.tag.chain().filter_map(|tag| kinds::rules::meaning_of_own_tag(&tag.name));
+    rule.meanings().chain(own).collect::<Vec<_>>().join(" ")
 }

@@ -10,6 +10,7 @@ mod container;
 pub(crate) mod core;
 mod cron;
 pub(crate) mod csi;
+mod declared;
 pub(crate) mod devices;
 mod env;
 pub(crate) mod event;
@@ -20,6 +21,7 @@ mod match_conditions;
 mod metadata;
 pub(crate) mod migration;
 pub(crate) mod networking;
+mod own_tags;
 pub(crate) mod pod;
 mod pod_security;
 pub(crate) mod pod_spec;
@@ -46,14 +48,75 @@ pub(crate) mod workloads;
 
 use serde_json::Value;
 use validation::field::ErrorList;
+use validation::flowcontrol::{Context, Gates};
+use validation::lifecycle::Silent;
 
 pub(crate) use metadata::Names;
+pub use own_tags::meaning_of_own_tag;
 
 use crate::registry;
 
-/// The errors of a new object, which has its defaults and was prepared.
+/// A write to validate.
+#[derive(Debug, Clone, Copy)]
+pub struct Write<'a> {
+    /// The API group.
+    pub group: &'a str,
+    /// The kind.
+    pub kind: &'a str,
+    /// Empty for the main resource.
+    pub subresource: &'a str,
+    /// The new object, which has its defaults and was prepared.
+    pub object: &'a Value,
+    /// The stored object, in an update.
+    pub old: Option<&'a Value>,
+}
+
+/// The errors that the handwritten rules find, then those of the validation tags.
+#[must_use]
+pub fn validate(write: Write<'_>, context: Context<'_>) -> ErrorList {
+    let Write { group, kind, subresource, object, old } = write;
+    let handwritten = match (old, subresource) {
+        (None, _) => of_create(group, kind, object),
+        (Some(old), "") => of_update(group, kind, object, old),
+        (Some(old), "status") => of_status_update(group, kind, object, old),
+        (Some(old), _) => of_subresource_update((group, kind, subresource), object, old),
+    };
+    declared::combine(write, handwritten, context)
+}
+
+fn with_default_gates(write: Write<'_>) -> ErrorList {
+    validate(write, Context { gates: Gates::default(), observer: &Silent })
+}
+
+/// [`validate`] for a new object, with the default feature gates.
 #[must_use]
 pub fn validate_create(group: &str, kind: &str, object: &Value) -> ErrorList {
+    with_default_gates(Write { group, kind, subresource: "", object, old: None })
+}
+
+/// The same for a changed object.
+#[must_use]
+pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+    validate_part_update((group, kind, ""), object, old)
+}
+
+/// The same for an object whose status was changed.
+#[must_use]
+pub fn validate_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+    validate_part_update((group, kind, "status"), object, old)
+}
+
+/// The same for an object that was changed through a subresource.
+#[must_use]
+pub fn validate_part_update(
+    (group, kind, subresource): (&str, &str, &str),
+    object: &Value,
+    old: &Value,
+) -> ErrorList {
+    with_default_gates(Write { group, kind, subresource, object, old: Some(old) })
+}
+
+fn of_create(group: &str, kind: &str, object: &Value) -> ErrorList {
     let Some(kind) = registry::find(group, kind) else {
         return metadata::of_new(object, Names::Subdomain);
     };
@@ -67,10 +130,7 @@ pub fn validate_create(group: &str, kind: &str, object: &Value) -> ErrorList {
     errors
 }
 
-/// The errors of a changed object. Errors that two rules find are listed twice, as in
-/// kube-apiserver; whoever answers lists them once.
-#[must_use]
-pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+fn of_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     let mut errors = metadata::of_changed(object, old);
     if let Some(kind) = registry::find(group, kind) {
         match kind.validate_update {
@@ -81,21 +141,16 @@ pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> 
     errors
 }
 
-/// The errors of an object of which the status was changed.
-#[must_use]
-pub fn validate_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+fn of_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     let Some(found) = status::validate((group, kind), object, old) else {
-        return validate_update(group, kind, object, old);
+        return of_update(group, kind, object, old);
     };
     let mut errors = metadata::of_changed(object, old);
     errors.extend(found);
     errors
 }
 
-/// The errors of an object of which one part was changed through a subresource of its own, other
-/// than its status.
-#[must_use]
-pub fn validate_part_update(
+fn of_subresource_update(
     (group, kind, subresource): (&str, &str, &str),
     object: &Value,
     old: &Value,
@@ -118,7 +173,7 @@ pub fn validate_part_update(
             signing::decisions(&mut errors, object, old);
             errors
         }
-        _ => validate_update(group, kind, object, old),
+        _ => of_update(group, kind, object, old),
     }
 }
 

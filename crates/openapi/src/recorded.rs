@@ -6,6 +6,7 @@
 
 mod describe;
 mod resources;
+mod tags;
 mod types;
 
 use std::sync::{Arc, LazyLock};
@@ -13,6 +14,8 @@ use std::sync::{Arc, LazyLock};
 use api::schema::TypeDef;
 
 use crate::resource::{Group, GroupVersion, Resource, Version};
+
+pub use tags::tag_options;
 
 /// A group version of kube-apiserver.
 #[derive(Debug)]

@@ -8,6 +8,7 @@ mod compare;
 mod observer;
 
 use std::any::Any;
+use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use crate::field::{Error, ErrorList, ErrorType, Level, Trail};
@@ -68,6 +69,33 @@ impl Lifecycle<'_> {
             handwritten.into_iter().filter(|error| !replaced(error)).collect();
         errors.extend(declarative.into_iter().filter(|error| self.is_enforced(error)));
         errors
+    }
+
+    /// Like [`Self::combine`], for handwritten rules that do not mark their errors as covered: the
+    /// twin of an error in alpha or beta is a handwritten error of the same type at the same field.
+    /// Of several, it is the one with the same detail.
+    #[must_use]
+    pub fn combine_by_field(
+        &self,
+        handwritten: ErrorList,
+        declarative: impl FnOnce() -> ErrorList,
+    ) -> ErrorList {
+        let declarative = self.run(declarative);
+        let mut handwritten: Vec<Error> = handwritten.without_repetitions().into_iter().collect();
+        let mut by_field: BTreeMap<(ErrorType, String), Vec<usize>> = BTreeMap::new();
+        for (index, error) in handwritten.iter_mut().enumerate() {
+            error.covered = false;
+            by_field.entry((error.error_type, error.field.clone())).or_default().push(index);
+        }
+        for declared in declarative.iter().filter(|error| error.level != Level::Standard) {
+            let Some(found) = by_field.get(&(declared.error_type, declared.field.clone())) else {
+                continue;
+            };
+            let same = found.iter().find(|index| handwritten[**index].detail == declared.detail);
+            let twin = &mut handwritten[*same.unwrap_or(&found[0])];
+            (twin.covered, twin.origin) = (true, declared.origin);
+        }
+        self.combine(handwritten.into_iter().collect(), || declarative)
     }
 
     fn is_enforced(&self, error: &Error) -> bool {

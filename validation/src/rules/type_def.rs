@@ -43,6 +43,9 @@ impl Builder {
 
     fn field(&mut self, field: &Field) -> model::Field<Tag> {
         let value_type = match &field.value_type {
+            Some(items) if matches!(field.shape, Shape::List(_)) => {
+                Type::List(Box::new(self.named_text(&field.name, items)))
+            }
             Some(value_type) => self.named_text(&field.name, value_type),
             None => self.value_type(&field.shape),
         };

@@ -1,5 +1,6 @@
 //! Checks that many kinds share.
 
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use std::collections::BTreeSet;
@@ -23,7 +24,12 @@ const CONFIG_KEY_CHARACTERS_MAX: usize = 253;
 pub(super) const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
 
 /// Reports each message about a text.
-pub(super) fn each_message(errors: &mut ErrorList, path: &Path, text: &str, messages: Vec<String>) {
+pub(super) fn each_message(
+    errors: &mut ErrorList,
+    path: &impl Display,
+    text: &str,
+    messages: Vec<String>,
+) {
     errors.extend(messages.into_iter().map(|message| Error::invalid(path, text, message)));
 }
 
@@ -85,12 +91,12 @@ pub(super) fn required_label(errors: &mut ErrorList, object: &Value, path: &Path
 }
 
 /// A text that must be a DNS-1123 label.
-pub(super) fn label(errors: &mut ErrorList, path: &Path, text: &str) {
+pub(super) fn label(errors: &mut ErrorList, path: &impl Display, text: &str) {
     each_message(errors, path, text, format::dns_label(text, Unit::Characters));
 }
 
 /// A text that must be a DNS-1123 subdomain.
-pub(super) fn subdomain(errors: &mut ErrorList, path: &Path, text: &str) {
+pub(super) fn subdomain(errors: &mut ErrorList, path: &impl Display, text: &str) {
     each_message(errors, path, text, format::dns_subdomain(text, Unit::Characters));
 }
 
@@ -160,14 +166,14 @@ pub(super) fn not_found(path: &Path, name: &str) -> Error {
 }
 
 /// A number that must be one of a port.
-pub(super) fn port_number(errors: &mut ErrorList, path: &Path, number: i64) {
+pub(super) fn port_number(errors: &mut ErrorList, path: &impl Display, number: i64) {
     if !(1..=65535).contains(&number) {
         errors.push(Error::invalid(path, number, PORT_RANGE));
     }
 }
 
 /// A port by number or name.
-pub(super) fn port(errors: &mut ErrorList, path: &Path, port: &Value) {
+pub(super) fn port(errors: &mut ErrorList, path: &impl Display, port: &Value) {
     match port {
         Value::String(name) => each_message(errors, path, name, port_name(name)),
         number => port_number(errors, path, number.as_i64().unwrap_or(0)),

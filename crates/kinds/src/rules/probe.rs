@@ -54,18 +54,6 @@ pub(super) fn validate(errors: &mut ErrorList, container: &Value, path: &Path, g
 
 fn validate_probe(errors: &mut ErrorList, probe: &Value, path: &Path) {
     validate_handler(errors, probe, path, &["exec", "httpGet", "tcpSocket", "grpc"]);
-    checks::not_negative(
-        errors,
-        probe,
-        path,
-        &[
-            "initialDelaySeconds",
-            "timeoutSeconds",
-            "periodSeconds",
-            "successThreshold",
-            "failureThreshold",
-        ],
-    );
     if let Some(grace) = probe.int("terminationGracePeriodSeconds").filter(|grace| *grace <= 0) {
         let path = path.child("terminationGracePeriodSeconds");
         errors.push(Error::invalid(&path, grace, "must be greater than 0"));
@@ -88,9 +76,6 @@ fn validate_handler(errors: &mut ErrorList, handler: &Value, path: &Path, ways: 
         match *way {
             "exec" => drop(checks::required(errors, details, &path, "command")),
             "httpGet" => validate_http_get(errors, details, &path),
-            "tcpSocket" | "grpc" => {
-                checks::port(errors, &path.child("port"), details.member("port"));
-            }
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ use api::schema::{
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::describe;
+use super::{describe, tags};
 use crate::marks::{self, MapType};
 
 /// A type that is parsed when it is first asked for.
@@ -161,7 +161,7 @@ fn parse(line: &'static str) -> Parsed {
     let (package, name) = line.name.rsplit_once('.').unwrap_or(("", line.name));
     let wire_paths = line.fields.iter().filter(|field| !field.wire_path.is_empty());
     let wire_paths = wire_paths.map(|field| (field.name, field.wire_path.clone())).collect();
-    let type_def = TypeDef {
+    let mut type_def = TypeDef {
         name: name.to_owned(),
         openapi_name: line.name.to_owned(),
         description: describe::type_description(name),
@@ -171,6 +171,7 @@ fn parse(line: &'static str) -> Parsed {
         unions: line.unions.into_iter().map(Union::from).collect(),
         rules: Vec::new(),
     };
+    tags::declare(&mut type_def);
     Parsed { type_def: Arc::new(type_def), wire_paths }
 }
 

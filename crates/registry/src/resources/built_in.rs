@@ -33,6 +33,17 @@ struct BuiltIn {
 }
 
 impl BuiltIn {
+    fn validate(
+        &self,
+        subresource: &str,
+        object: &Value,
+        old: Option<&Value>,
+        context: Context<'_>,
+    ) -> ErrorList {
+        let write = rules::Write { group: &self.group, kind: &self.kind, subresource, object, old };
+        rules::validate(write, context).without_repetitions()
+    }
+
     /// Moves new fields, which are appended, to their position in the type.
     fn put_in_order(&self, object: &mut Value) {
         self.type_def.put_in_order(object);
@@ -131,21 +142,21 @@ impl Strategy for BuiltIn {
         warnings::before_creation(&self.group, &self.kind, object)
     }
 
-    fn validate_create(&self, object: &Value, _context: Context<'_>) -> ErrorList {
-        rules::validate_create(&self.group, &self.kind, object).without_repetitions()
+    fn validate_create(&self, object: &Value, context: Context<'_>) -> ErrorList {
+        self.validate("", object, None, context)
     }
 
-    fn validate_update(&self, object: &Value, old: &Value, _context: Context<'_>) -> ErrorList {
-        rules::validate_update(&self.group, &self.kind, object, old).without_repetitions()
+    fn validate_update(&self, object: &Value, old: &Value, context: Context<'_>) -> ErrorList {
+        self.validate("", object, Some(old), context)
     }
 
     fn validate_status_update(
         &self,
         object: &Value,
         old: &Value,
-        _context: Context<'_>,
+        context: Context<'_>,
     ) -> ErrorList {
-        rules::validate_status_update(&self.group, &self.kind, object, old).without_repetitions()
+        self.validate("status", object, Some(old), context)
     }
 
     fn validate_part_update(
@@ -153,9 +164,8 @@ impl Strategy for BuiltIn {
         subresource: &str,
         object: &Value,
         old: &Value,
-        _context: Context<'_>,
+        context: Context<'_>,
     ) -> ErrorList {
-        let target = (self.group.as_str(), self.kind.as_str(), subresource);
-        rules::validate_part_update(target, object, old).without_repetitions()
+        self.validate(subresource, object, Some(old), context)
     }
 }

@@ -1,0 +1,111 @@
+//! The validation tags of recorded types, from the files in `data/tags`.
+//!
+//! A line names a type or a field and gives its tags, in the notation of Kubernetes' sources:
+//! `core.v1.Probe.periodSeconds +k8s:minimum=0`. `io.k8s.api.` is left out of names.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use api::schema::tag::{Literal, Payload, Tag};
+use api::schema::{Field, Shape, TypeDef, ValueType};
+
+const FILES: [&str; 8] = [
+    include_str!("../../data/tags/access.txt"),
+    include_str!("../../data/tags/admission.txt"),
+    include_str!("../../data/tags/cluster.txt"),
+    include_str!("../../data/tags/networking.txt"),
+    include_str!("../../data/tags/pods.txt"),
+    include_str!("../../data/tags/resource.txt"),
+    include_str!("../../data/tags/storage.txt"),
+    include_str!("../../data/tags/workloads.txt"),
+];
+
+/// The first word of a line that sets an option of `ifEnabled` and `ifDisabled`.
+const OPTION: &str = "option";
+
+/// What follows the first word of each line, by that word.
+static LINES: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
+    let mut lines: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for line in FILES.into_iter().flat_map(str::lines) {
+        if !line.is_empty() && !line.starts_with('#') {
+            let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
+            lines.entry(name).or_default().push(rest.trim());
+        }
+    }
+    lines
+});
+
+/// The feature gates that tags ask for, from lines such as `option DRAAdminAccess=true`.
+#[must_use]
+pub fn tag_options() -> BTreeMap<String, bool> {
+    let lines = LINES.get(OPTION).into_iter().flatten().filter_map(|line| line.split_once('='));
+    lines.map(|(name, value)| (name.to_owned(), value == "true")).collect()
+}
+
+/// Puts its tags on a type and on its fields.
+pub(super) fn declare(type_def: &mut TypeDef) {
+    let name = short_name(&type_def.openapi_name);
+    type_def.rules = tags_of(name);
+    for field in &mut type_def.fields {
+        for tag in tags_of(&[name, ".", &field.name].concat()) {
+            declare_on_field(field, tag);
+        }
+    }
+}
+
+fn short_name(openapi_name: &str) -> &str {
+    openapi_name.strip_prefix("io.k8s.api.").unwrap_or(openapi_name)
+}
+
+#[expect(clippy::expect_used, reason = "a test parses every committed line")]
+fn tags_of(name: &str) -> Vec<Tag> {
+    let texts = LINES.get(name).into_iter().flatten().flat_map(|line| line.split(" +"));
+    texts.map(|text| format!("+{}", text.trim_start_matches('+')).parse().expect(name)).collect()
+}
+
+fn innermost(tag: &mut Tag) -> &mut Tag {
+    match tag.payload {
+        Payload::Tag(ref mut inner) => innermost(inner),
+        Payload::None | Payload::Literal(_) => tag,
+    }
+}
+
+/// `enum` belongs to a field's string type, which the tables do not name. Its constants are its
+/// arguments, or else the values that OpenAPI lists.
+fn declare_on_field(field: &mut Field, mut tag: Tag) {
+    let innermost = innermost(&mut tag);
+    if innermost.name != "enum" {
+        return field.rules.push(tag);
+    }
+    let text =
+        |value: Literal| if let Literal::Text(text) = value { text } else { value.to_string() };
+    let mut constants: Vec<_> =
+        innermost.arguments.drain(..).map(|each| text(each.value)).collect();
+    let shape = if let Shape::List(list) = &field.shape { &list.item } else { &field.shape };
+    if let (true, Shape::String(values)) = (constants.is_empty(), shape) {
+        constants.extend(values.iter().map(|value| (*value).to_owned()));
+    }
+    field.value_type = Some(ValueType { rules: vec![tag], constants });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::recorded::types;
+
+    #[test]
+    fn every_line_names_a_recorded_type_or_field_and_every_enum_has_constants() {
+        let mut unknown = LINES.clone();
+        unknown.remove(OPTION);
+        for type_def in types::names().map(types::required) {
+            let name = short_name(&type_def.openapi_name);
+            unknown.remove(name);
+            for field in &type_def.fields {
+                let name = format!("{name}.{}", field.name);
+                assert!(field.value_type.iter().all(|each| !each.constants.is_empty()), "{name}");
+                unknown.remove(name.as_str());
+            }
+        }
+        assert_eq!(Vec::from_iter(unknown.into_keys()), [""; 0]);
+    }
+}
