@@ -129,10 +129,9 @@ async fn delete_all(
     namespace: &str,
     remains: &mut Remains,
 ) -> Result<(), String> {
-    let prefix = format!("{}{namespace}/", store.resource.key_prefix());
-    let list = store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+    store.cache.wait_until(Freshness::Consistent).await.map_err(|e| e.to_string())?;
     let deletion = Deletion { registry: client, resource: &store.resource, store };
-    for entry in list.below(&prefix) {
+    for entry in &store.peek_in(namespace) {
         // Overrides kinds that orphan their dependents by default.
         let propagation = Some(Propagation::Background);
         let options = DeleteOptions { propagation, ..DeleteOptions::default() };
