@@ -52,7 +52,7 @@ pub async fn start(
             let again = retry.map(|after| Instant::now() + after);
             tokio::select! {
                 () = consumer.schemas.changed(schema_matters) => {}
-                () = consumer.levels.changed(level_matters) => {}
+                () = consumer.levels.changed(spec_matters) => {}
                 () = consumer.controller.unwanted_level_idle() => {}
                 () = sleep_until(again) => {}
                 () = client.stop.cancelled() => break,
@@ -77,7 +77,7 @@ fn schema_matters(event: &Event<Object>) -> bool {
 }
 
 /// Added, deleted, or changed in spec.
-fn level_matters(event: &Event<Object>) -> bool {
+fn spec_matters(event: &Event<Object>) -> bool {
     changed_besides_metadata(event, |field| field != "status")
 }
 
@@ -158,9 +158,12 @@ impl Consumer {
                 }
             }
             if updates.len() == WRITES_AT_A_TIME && self.has_changes() {
-                // Apply the new configuration first; the next sync finds the remaining updates.
+                // The next sync sees what these events say, and finds the remaining updates.
                 again_after = Some(Duration::ZERO);
-                break;
+                // Each write here is an event too. To sync after every batch would be quadratic.
+                if self.schemas.drain(spec_matters) | self.levels.drain(spec_matters) {
+                    break;
+                }
             }
         }
         if errors.is_empty() { Ok(again_after) } else { Err(errors.join("; ")) }

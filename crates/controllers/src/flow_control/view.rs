@@ -55,15 +55,21 @@ impl<T: DeserializeOwned> View<T> {
                 return;
             };
             self.count(&event);
-            let mut found = matters(&event);
-            while let Ok(event) = self.events.events.try_recv() {
-                self.count(&event);
-                found = found || matters(&event);
-            }
+            let found = matters(&event) | self.drain(matters);
             if found {
                 return;
             }
         }
+    }
+
+    /// Takes the queued events, and says whether any is relevant.
+    pub(super) fn drain(&mut self, matters: fn(&Event<Object>) -> bool) -> bool {
+        let mut found = false;
+        while let Ok(event) = self.events.events.try_recv() {
+            self.count(&event);
+            found = found || matters(&event);
+        }
+        found
     }
 
     /// Whether events are queued.
