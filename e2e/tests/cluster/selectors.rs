@@ -69,7 +69,8 @@ fn events_are_selected_by_the_field_names_of_either_group() {
 fn a_version_that_is_not_stored_is_selected_by_its_own_fields() {
     let server = Running::with(&[]);
     let version = |name: &str, field: &str| {
-        let spec = json!({ "type": "object", "properties": {
+        // Versions may differ in their selectable fields only if their schemas differ.
+        let spec = json!({ "type": "object", "description": name, "properties": {
             "color": { "type": "string" }, "size": { "type": "integer" } } });
         json!({ "name": name, "served": true, "storage": name == "v1",
             "selectableFields": [{ "jsonPath": field }],
