@@ -108,7 +108,8 @@ fn asked(stream: &mut Stream) -> std::io::Result<Value> {
 fn respond(stream: Stream, answer: &Value) -> std::io::Result<()> {
     let text = answer.to_string();
     let mut stream = stream.into_inner();
-    let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n\r\n", text.len());
+    let length = text.len();
+    let head = format!("HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n");
     stream.write_all(head.as_bytes())?;
     stream.write_all(text.as_bytes())?;
     stream.flush()
