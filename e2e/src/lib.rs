@@ -9,6 +9,7 @@ pub mod client;
 pub mod clock;
 pub mod crash;
 pub mod dice;
+pub mod diff;
 mod error;
 pub mod fresh;
 pub mod http;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
 
-use crate::commands::{bench, crash, ratchet, record_apf, replay, soak, upstream};
+use crate::commands::{bench, crash, diff, ratchet, record_apf, replay, soak, upstream};
 
 /// The server seen from outside.
 #[derive(Debug, Parser)]
@@ -24,6 +24,8 @@ enum Command {
     Ratchet(ratchet::Ratchet),
     /// Measure start-up, memory, requests per second and latencies.
     Bench(bench::Bench),
+    /// Send mutants of valid objects to the server and to kube-apiserver, and compare.
+    Diff(diff::Diff),
     /// Kill the server again and again, and look for what it lost.
     Crash(crash::Crash),
     /// Work the server for long, and measure what it holds meanwhile.
@@ -39,6 +41,7 @@ fn main() -> ExitCode {
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
+        Command::Diff(diff) => diff.run(),
         Command::Crash(crash) => crash.run(),
         Command::Soak(soak) => soak.run(),
         Command::Upstream(upstream) => upstream.run(),

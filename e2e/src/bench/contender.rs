@@ -26,7 +26,7 @@ const READY_POLL: Duration = Duration::from_millis(1);
 
 /// A program that can be measured. All requests of the load come from an ordinary user, whom API
 /// Priority and Fairness limits and to whom RBAC allows what it does.
-pub(super) enum Program {
+pub(crate) enum Program {
     Ours(PathBuf),
     Reference(Baseline),
 }
@@ -54,7 +54,7 @@ impl Program {
     }
 
     /// The same with more flags for the API server.
-    pub(super) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
+    pub(crate) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
         match self {
             Self::Ours(binary) => {
                 let launch = Launch::new(binary, folder, Backend::Sled);
@@ -66,13 +66,13 @@ impl Program {
 }
 
 /// A program that was started. Dropping it kills its processes.
-pub(super) enum Running {
+pub(crate) enum Running {
     Ours(Server),
     Reference { processes: Vec<Process>, target: Target },
 }
 
 impl Running {
-    pub(super) fn target(&self) -> &Target {
+    pub(crate) fn target(&self) -> &Target {
         match self {
             Self::Ours(server) => server.target(),
             Self::Reference { target, .. } => target,
@@ -80,7 +80,7 @@ impl Running {
     }
 
     /// Asks until `/readyz` says yes.
-    pub(super) fn wait_until_ready(&self) -> Result<(), Error> {
+    pub(crate) fn wait_until_ready(&self) -> Result<(), Error> {
         let ask = Call::of("GET", "/readyz");
         let ready = poll(READY_WAIT, READY_POLL, || {
             self.target().call(&ask).ok().filter(|answer| answer.head.status == 200)
@@ -150,7 +150,7 @@ impl Running {
 }
 
 /// A process that does not outlive its owner.
-pub(super) struct Process(Child);
+pub(crate) struct Process(Child);
 
 impl Process {
     fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {

@@ -2,7 +2,7 @@
 
 pub mod cluster;
 mod common;
-mod contender;
+pub(crate) mod contender;
 mod cost;
 mod fan_out;
 mod jail;

@@ -1,0 +1,72 @@
+//! `e2e diff`
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use e2e::bench::Baseline;
+use e2e::diff::{self, KubeApiserver, Plan};
+use e2e::{Error, binary};
+
+use super::say;
+
+/// Starts the server and a kube-apiserver, sends both the same mutants of valid objects, and
+/// reports where they differ. Exits with 1 if they do.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Diff {
+    /// The kube-apiserver to compare with.
+    #[arg(long)]
+    kube_apiserver: PathBuf,
+    /// The etcd for it.
+    #[arg(long)]
+    etcd: PathBuf,
+    /// The server's program; built where left out.
+    #[arg(long)]
+    server_binary: Option<PathBuf>,
+    /// A file or folder with more objects and CRDs to start from; may be repeated.
+    #[arg(long)]
+    manifests: Vec<PathBuf>,
+    /// Only these kinds, resources or groups, with commas between.
+    #[arg(long, value_delimiter = ',')]
+    kinds: Vec<String>,
+    /// The same seed gives the same mutants.
+    #[arg(long, default_value_t = 1)]
+    seed: u64,
+    /// How many mutants; without it, until every operation has reached every field.
+    #[arg(long)]
+    count: Option<usize>,
+    /// End after about this long, shrinking included.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+    seconds: Option<u32>,
+    /// How many smaller forms of each difference are tried.
+    #[arg(long, default_value_t = 60)]
+    shrink_steps: usize,
+    /// Write each group of differences into this folder as a recorded case.
+    #[arg(long)]
+    save: Option<PathBuf>,
+}
+
+impl Diff {
+    pub(crate) fn run(self) -> Result<ExitCode, Error> {
+        let binary = self.server_binary.map_or_else(binary::server, Ok)?;
+        let folder = tempfile::tempdir()
+            .map_err(|source| Error::Io { doing: "making a temporary folder", source })?;
+        let candidate = diff::launch(&binary, folder.path()).start()?;
+        let programs = Baseline { apiserver: self.kube_apiserver, etcd: self.etcd };
+        let reference = KubeApiserver::start(programs, folder.path())?;
+        let plan = Plan {
+            seed: self.seed,
+            manifests: self.manifests,
+            kinds: self.kinds,
+            count: self.count,
+            time_limit: self.seconds.map(|seconds| Duration::from_secs(seconds.into())),
+            shrink_steps: self.shrink_steps,
+        };
+        let report = diff::run(reference.target(), candidate.target(), &plan)?;
+        say(report.to_string().trim_end());
+        if let Some(folder) = &self.save {
+            report.save(folder)?;
+        }
+        Ok(ExitCode::from(u8::from(!report.is_clean())))
+    }
+}

@@ -1,0 +1,96 @@
+//! The resources that a server can create.
+
+use serde_json::Value;
+
+use super::pair::{Pair, Side};
+use super::schema::items;
+use super::trial::Operation;
+use crate::error::Error;
+
+#[derive(Debug, Clone)]
+pub(super) struct Resource {
+    pub(super) api_version: String,
+    pub(super) kind: String,
+    pub(super) plural: String,
+    pub(super) namespaced: bool,
+    /// Reviews and bindings are not.
+    pub(super) is_stored: bool,
+    pub(super) subresources: Vec<Operation>,
+    /// The CRD, for a custom resource.
+    pub(super) crd: Option<Value>,
+}
+
+/// The path of a group version.
+pub(super) fn prefix(api_version: &str) -> String {
+    format!("/{}/{api_version}", if api_version == "v1" { "api" } else { "apis" })
+}
+
+impl Resource {
+    pub(super) fn title(&self) -> String {
+        format!("{} {}", self.kind, self.api_version)
+    }
+
+    pub(super) fn group(&self) -> &str {
+        self.api_version.split_once('/').map_or("", |(group, _)| group)
+    }
+
+    pub(super) fn has(&self, subresource: Operation) -> bool {
+        self.subresources.contains(&subresource)
+    }
+
+    pub(super) fn collection(&self) -> String {
+        let namespace = match self.kind.as_str() {
+            _ if !self.namespaced => "",
+            // Admission caches these, and would apply them to the mutants of other kinds.
+            "LimitRange" | "ResourceQuota" => "/namespaces/kube-public",
+            _ => "/namespaces/default",
+        };
+        format!("{}{namespace}/{}", prefix(&self.api_version), self.plural)
+    }
+
+    /// Whether a stored object configures the server, or the server's own controllers write to it.
+    /// Only built-in seeds of these kinds are stored: another could make the server call a webhook.
+    pub(super) fn configures_server(&self) -> bool {
+        let groups = ["admissionregistration", "apiextensions", "apiregistration", "flowcontrol"];
+        (self.crd.is_none() && groups.iter().any(|group| self.group().starts_with(group)))
+            || matches!(self.kind.as_str(), "IPAddress" | "Namespace" | "ServiceCIDR")
+    }
+}
+
+/// Those of all group versions.
+pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Error> {
+    let groups = pair.get(side, "/apis")?.body;
+    let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
+    let versions = versions.filter_map(|version| version["groupVersion"].as_str());
+    let mut resources = Vec::new();
+    for api_version in std::iter::once("v1").chain(versions) {
+        let list = pair.get(side, &prefix(api_version))?.body;
+        let all = items(&list["resources"]);
+        for entry in all {
+            let can = |verb: &str| items(&entry["verbs"]).iter().any(|known| known == verb);
+            let (Some(plural), Some(kind)) = (entry["name"].as_str(), entry["kind"].as_str())
+            else {
+                continue;
+            };
+            // A Binding needs a pod, so it is compared as the pod's subresource.
+            if plural.contains('/') || plural == "bindings" || !can("create") {
+                continue;
+            }
+            let is_served = |subresource: &Operation| {
+                let name = format!("{plural}/{}", subresource.name());
+                all.iter().any(|entry| entry["name"] == name)
+            };
+            resources.push(Resource {
+                api_version: api_version.to_owned(),
+                kind: kind.to_owned(),
+                plural: plural.to_owned(),
+                namespaced: entry["namespaced"] == true,
+                is_stored: can("delete"),
+                subresources: Operation::SUBRESOURCES.into_iter().filter(is_served).collect(),
+                crd: None,
+            });
+        }
+    }
+    resources.sort_by_key(Resource::title);
+    Ok(resources)
+}

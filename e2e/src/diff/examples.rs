@@ -1,0 +1,82 @@
+//! Values that are likely to be valid: those that the seeds have, else made from the schema.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Map, Value, json};
+
+use super::schema::{Schema, Shape, Step, items};
+use crate::dice::Dice;
+
+/// How many different values are kept for each field.
+const MAX_EXAMPLES: usize = 48;
+
+/// Below this depth a made object has only its required fields.
+const OPTIONAL_DEPTH: usize = 3;
+
+/// The seeds' values by field label, so that a Pod's volumes serve a Deployment too.
+#[derive(Debug, Default)]
+pub(super) struct Examples(BTreeMap<String, Vec<Value>>);
+
+impl Examples {
+    pub(super) fn learn(&mut self, schema: &Schema, field: usize, value: &Value) {
+        for &id in &schema.0[field].children {
+            let child = &schema.0[id];
+            let values: Vec<_> = match &child.step {
+                Step::Property(name) => value.get(name).into_iter().collect(),
+                Step::ListItem => items(value).iter().collect(),
+                Step::MapValue => value.as_object().into_iter().flat_map(Map::values).collect(),
+            };
+            for value in values.into_iter().filter(|value| !value.is_null()) {
+                let known = self.0.entry(child.label.clone()).or_default();
+                if known.len() < MAX_EXAMPLES && !known.contains(value) {
+                    known.push(value.clone());
+                }
+                self.learn(schema, id, value);
+            }
+        }
+    }
+
+    pub(super) fn of(&self, label: &str) -> &[Value] {
+        self.0.get(label).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn plausible(&self, schema: &Schema, field: usize, dice: &mut Dice) -> Value {
+        self.make(schema, field, 0, dice)
+    }
+
+    fn make(&self, schema: &Schema, id: usize, depth: usize, dice: &mut Dice) -> Value {
+        let field = &schema.0[id];
+        let known = self.of(&field.label);
+        if !field.choices.is_empty() && (known.is_empty() || dice.percent(60)) {
+            return dice.pick(&field.choices).clone();
+        }
+        if !known.is_empty() && field.shape != Shape::Boolean && dice.percent(85) {
+            return dice.pick(known).clone();
+        }
+        let children = field.children.iter();
+        match field.shape {
+            Shape::List => children.map(|id| self.make(schema, *id, depth, dice)).collect(),
+            Shape::Map => children.map(|id| ("a", self.make(schema, *id, depth, dice))).collect(),
+            Shape::Object => {
+                let mut object = Map::new();
+                for &id in children {
+                    let Step::Property(name) = &schema.0[id].step else { continue };
+                    let optional = depth < OPTIONAL_DEPTH && dice.index(field.children.len()) == 0;
+                    if schema.0[id].required || name == "name" || optional {
+                        object.insert(name.clone(), self.make(schema, id, depth + 1, dice));
+                    }
+                }
+                object.into()
+            }
+            Shape::Text => json!(dice.pick(&["a", "a", "b", "example.com/a"])),
+            Shape::Bytes => json!("YQ=="),
+            Shape::Time => json!(dice.pick(&["2020-01-02T03:04:05Z", "2021-01-02T03:04:05Z"])),
+            Shape::MicroTime => json!("2020-01-02T03:04:05.000000Z"),
+            Shape::Quantity => json!(dice.pick(&["1", "2", "100m", "1Gi"])),
+            Shape::IntOrString => dice.pick(&[json!(1), json!("http"), json!("10%")]).clone(),
+            Shape::Number => json!(dice.pick(&[1, 2, 5, 80, 3600])),
+            Shape::Boolean => json!(dice.percent(50)),
+            Shape::Any => json!({}),
+        }
+    }
+}

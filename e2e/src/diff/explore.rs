@@ -1,0 +1,184 @@
+//! Chooses what to send next, until the plan is fulfilled.
+
+use std::rc::Rc;
+
+use serde_json::Value;
+
+use super::edit::{Edit, Segment};
+use super::examples::Examples;
+use super::pair::{Exchange, Pair};
+use super::seeds::{MAX_SEED_BYTES, Seed, Subject};
+use super::trial::{Operation, Trial};
+use super::{Plan, Report, mutate};
+use crate::clock::Deadline;
+use crate::dice::Dice;
+use crate::error::Error;
+
+/// Mutants of one seed and operation in a row, which share the cost of storing the seed.
+const BATCH: usize = 16;
+
+/// Accepted mutants become seeds until a kind has this many.
+const MAX_SEEDS: usize = 300;
+
+struct Explorer<'a> {
+    pair: &'a mut Pair,
+    report: &'a mut Report,
+    examples: Examples,
+    dice: Dice,
+    /// How many mutants may still be sent.
+    left: usize,
+}
+
+pub(super) fn run(
+    pair: &mut Pair,
+    mut subjects: Vec<Subject>,
+    plan: &Plan,
+    end: Option<Deadline>,
+    report: &mut Report,
+) -> Result<(), Error> {
+    let (dice, left) = (Dice::new(plan.seed), plan.count.unwrap_or(usize::MAX));
+    let mut explorer = Explorer { pair, report, examples: Examples::default(), dice, left };
+    for subject in &mut subjects {
+        explorer.check_seeds(subject)?;
+    }
+    while explorer.left > 0 && !end.is_some_and(Deadline::passed) {
+        let until_reached = plan.count.is_none();
+        let Some((subject, deck)) = choose(&subjects, until_reached, &mut explorer.dice) else {
+            break;
+        };
+        explorer.batch(&mut subjects[subject], deck)?;
+    }
+    for subject in &subjects {
+        let tally = report.kinds.entry(subject.resource.title()).or_default();
+        tally.fields = subject.decks.iter().map(|deck| deck.size()).sum();
+        tally.reached = subject.decks.iter().map(|deck| deck.reached()).sum();
+    }
+    Ok(())
+}
+
+/// The seeds that an operation can start from.
+fn usable(subject: &Subject, operation: Operation) -> impl Iterator<Item = usize> {
+    let stores_any = !operation.needs_stored_object() || !subject.resource.configures_server();
+    (0..subject.seeds.len()).filter(move |at| stores_any || subject.seeds[*at].is_built_in)
+}
+
+/// A subject and one of its decks.
+fn choose(subjects: &[Subject], until_reached: bool, dice: &mut Dice) -> Option<(usize, usize)> {
+    let (mut total, mut chosen) = (0, None);
+    for (at, subject) in subjects.iter().enumerate() {
+        for (number, deck) in subject.decks.iter().enumerate() {
+            let is_done = until_reached && deck.reached() == deck.size();
+            if is_done || usable(subject, deck.operation).next().is_none() {
+                continue;
+            }
+            total += deck.weight;
+            if dice.index(total) < deck.weight {
+                chosen = Some((at, number));
+            }
+        }
+    }
+    chosen
+}
+
+fn without_status(seed: &Rc<Value>) -> Rc<Value> {
+    let mut seed = (**seed).clone();
+    Edit { path: vec![Segment::Key("status".to_owned())], value: None }.apply(&mut seed);
+    Rc::new(seed)
+}
+
+impl Explorer<'_> {
+    fn send(&mut self, trial: &Trial) -> Result<Option<Exchange>, Error> {
+        let exchange = self.pair.run(trial)?;
+        exchange.iter().for_each(|exchange| self.report.count(trial, exchange));
+        Ok(exchange)
+    }
+
+    /// Sends each seed unchanged, and keeps those that both servers accept.
+    fn check_seeds(&mut self, subject: &mut Subject) -> Result<(), Error> {
+        let resource = &subject.resource;
+        for seed in std::mem::take(&mut subject.seeds) {
+            let stores = seed.is_built_in && resource.is_stored;
+            let create = Trial {
+                resource: Rc::clone(resource),
+                seed: Rc::clone(&seed.object),
+                operation: if stores { Operation::Store } else { Operation::Create },
+                edits: Vec::new(),
+            };
+            let status =
+                seed.object.get("status").filter(|_| stores && resource.has(Operation::Status));
+            let status = status.map(|status| Trial {
+                resource: Rc::clone(resource),
+                seed: without_status(&seed.object),
+                operation: Operation::Status,
+                edits: vec![Edit {
+                    path: vec![Segment::Key("status".to_owned())],
+                    value: Some(status.clone()),
+                }],
+            });
+            let mut is_valid = true;
+            for trial in std::iter::once(create).chain(status) {
+                let Some(Exchange { outcomes, .. }) = self.send(&trial)? else { continue };
+                is_valid &= outcomes.iter().all(|outcome| outcome.is_accepted());
+                if seed.is_built_in && !outcomes[0].is_accepted() {
+                    self.report.rejected_seeds.push(outcomes[0].message().to_owned());
+                }
+            }
+            if is_valid {
+                self.examples.learn(&subject.schema, 0, &seed.object);
+                subject.seeds.push(seed);
+            }
+        }
+        Ok(())
+    }
+
+    fn batch(&mut self, subject: &mut Subject, deck: usize) -> Result<(), Error> {
+        let operation = subject.decks[deck].operation;
+        let mut seeds: Vec<_> = usable(subject, operation).collect();
+        // The built-in seeds are the richest, and would be outnumbered.
+        if seeds.iter().any(|at| subject.seeds[*at].is_built_in) && self.dice.percent(50) {
+            seeds.retain(|at| subject.seeds[*at].is_built_in);
+        }
+        let chosen = *self.dice.pick(&seeds);
+        let mut seed = Rc::clone(&subject.seeds[chosen].object);
+        if self.dice.percent(30) {
+            seed = without_status(&seed);
+        }
+        let resource = Rc::clone(&subject.resource);
+        let mut trial = Trial { resource, seed, operation, edits: Vec::new() };
+        for _ in 0..BATCH.min(self.left) {
+            let Some(stored) = self.pair.prepare(&trial)? else {
+                subject.seeds.remove(chosen);
+                // The rejection may be a difference that a dry run does not show.
+                let store = Trial { operation: Operation::Store, edits: Vec::new(), ..trial };
+                return self.send(&store).map(|_| ());
+            };
+            let deck = &mut subject.decks[deck];
+            let (places, body) = (deck.draw(&mut self.dice), trial.unedited(&stored));
+            trial.edits =
+                mutate::edits(&deck.schema, &self.examples, body, &places, &mut self.dice);
+            self.left -= 1;
+            let exchange = self.send(&trial)?;
+            if exchange.is_some_and(|e| e.outcomes.iter().all(|outcome| outcome.is_accepted())) {
+                self.promote(subject, &trial);
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes some accepted mutants seeds, so that later ones combine with them and update them.
+    fn promote(&mut self, subject: &mut Subject, trial: &Trial) {
+        let metadata = Segment::Key("metadata".to_owned());
+        if !matches!(trial.operation, Operation::Create | Operation::Status)
+            || trial.edits.iter().any(|edit| edit.path.first() == Some(&metadata))
+            || subject.seeds.len() >= MAX_SEEDS
+            || !self.dice.percent(30)
+        {
+            return;
+        }
+        let mut object = (*trial.seed).clone();
+        trial.edits.iter().for_each(|edit| edit.apply(&mut object));
+        if object.to_string().len() <= MAX_SEED_BYTES {
+            subject.seeds.push(Seed { object: Rc::new(object), is_built_in: false });
+        }
+    }
+}

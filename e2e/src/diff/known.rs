@@ -1,0 +1,78 @@
+//! Changes between the versions of the two servers, which are no faults.
+
+use regex::Regex;
+
+use super::compare::Difference;
+use super::yaml;
+use crate::error::Error;
+
+const FILE: &str = "data/diff/known-changes.yaml";
+
+#[derive(Debug, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Entry {
+    change: String,
+    source: String,
+    pattern: String,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct KnownChanges(Vec<(Entry, Regex)>);
+
+impl KnownChanges {
+    pub(super) fn load() -> Result<Self, Error> {
+        let path = crate::binary::home().join(FILE);
+        Self::parse(&std::fs::read(&path).map_err(Error::file(&path))?)
+    }
+
+    fn parse(text: &[u8]) -> Result<Self, Error> {
+        let wrong = |why: &dyn ToString| Error::Case { place: FILE.into(), why: why.to_string() };
+        let mut changes = Vec::new();
+        for document in yaml::documents(text).map_err(|why| wrong(&why))? {
+            let entries: Vec<Entry> =
+                serde_json::from_value(document).map_err(|why| wrong(&why))?;
+            for entry in entries {
+                let pattern = Regex::new(&entry.pattern).map_err(|why| wrong(&why))?;
+                changes.push((entry, pattern));
+            }
+        }
+        Ok(Self(changes))
+    }
+
+    /// The change that explains a difference, with its source.
+    pub(super) fn explain(&self, kind: &str, difference: &Difference) -> Option<String> {
+        let Difference { class, field, reference, candidate } = difference;
+        let line = format!("{kind} {class:?} {field}: {reference} => {candidate}");
+        let (entry, _) = self.0.iter().find(|(_, pattern)| pattern.is_match(&line))?;
+        Some(format!("{} ({})", entry.change, entry.source))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::diff::Class;
+
+    #[test]
+    fn a_change_explains_only_what_it_matches() {
+        let difference = |class| Difference {
+            class,
+            field: "spec.updateStrategy".to_owned(),
+            reference: "must be 'RollingUpdate' or 'OnDelete'".to_owned(),
+            candidate: String::new(),
+        };
+        let known = KnownChanges::parse(b"[{change: c, source: s, pattern: '^Pod Causes spec'}]");
+        let known = known.unwrap();
+        assert_eq!(known.explain("Pod", &difference(Class::Causes)).unwrap(), "c (s)");
+        assert_eq!(known.explain("Pod", &difference(Class::Accepts)), None);
+        assert_eq!(known.explain("Job", &difference(Class::Causes)), None);
+    }
+
+    #[test]
+    fn every_change_needs_a_source() {
+        let why = KnownChanges::parse(b"[{change: c, pattern: p}]").unwrap_err();
+        assert!(why.to_string().contains("missing field `source`"), "{why}");
+        let listed = KnownChanges::load().unwrap().0;
+        assert!(!listed.is_empty() && listed.iter().all(|(entry, _)| !entry.source.is_empty()));
+    }
+}

@@ -1,0 +1,82 @@
+//! The differential tester: sends the same mutants of valid objects to two servers, and reports
+//! where their responses differ.
+
+mod compare;
+mod deck;
+mod discovery;
+mod edit;
+mod examples;
+mod explore;
+mod known;
+mod manifests;
+mod mutate;
+mod pair;
+mod record;
+mod report;
+mod schema;
+mod seeds;
+mod servers;
+mod shrink;
+mod trial;
+mod values;
+mod yaml;
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+pub use compare::Class;
+pub use report::{Report, Tally};
+pub use servers::{KubeApiserver, launch};
+
+use crate::clock::Deadline;
+use crate::error::Error;
+use crate::target::Target;
+
+/// The part of a time limit that mutants get. The rest is for shrinking.
+const MUTANTS_SHARE: f64 = 0.7;
+
+/// What is sent, and how much of it.
+#[derive(Debug, Clone, Default)]
+pub struct Plan {
+    /// The same seed and manifests give the same mutants.
+    pub seed: u64,
+    /// Files and folders with more objects to start from.
+    pub manifests: Vec<PathBuf>,
+    /// Kinds, resources or groups; all if empty.
+    pub kinds: Vec<String>,
+    /// How many mutants; without it, until every operation has reached every field.
+    pub count: Option<usize>,
+    /// How long the run may take.
+    pub time_limit: Option<Duration>,
+    /// How many smaller forms of each difference are tried.
+    pub shrink_steps: usize,
+}
+
+/// Compares two servers. Both must be new and disposable: objects are written and deleted.
+///
+/// # Errors
+///
+/// Where a manifest folder cannot be read, a kind is unknown, or a server stops responding.
+pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report, Error> {
+    let mutants_end = plan.time_limit.map(|limit| Deadline::after(limit.mul_f64(MUTANTS_SHARE)));
+    let end = plan.time_limit.map(Deadline::after);
+    let mut pair = pair::Pair::connect(reference, candidate)?;
+    let versions = pair.versions()?;
+    let known = match versions[0] == versions[1] {
+        true => known::KnownChanges::default(),
+        false => known::KnownChanges::load()?,
+    };
+    let mut report = Report::new(versions, plan.seed, known);
+    let subjects = seeds::gather(&mut pair, plan, &mut report)?;
+    explore::run(&mut pair, subjects, plan, mutants_end, &mut report)?;
+    // The cheap step comes first for all groups, in case time runs out.
+    let has_time = |_: &&mut report::Group| !end.is_some_and(Deadline::passed);
+    for group in report.groups.values_mut().take_while(has_time) {
+        shrink::edits(&mut pair, group)?;
+    }
+    for group in report.groups.values_mut().take_while(has_time) {
+        shrink::values(&mut pair, group, plan.shrink_steps)?;
+    }
+    pair.clear()?;
+    Ok(report)
+}

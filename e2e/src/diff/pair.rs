@@ -1,0 +1,229 @@
+//! The two servers, and the one object that both have stored for the current trial.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+
+use super::compare::Outcome;
+use super::trial::{Operation, RESOURCE_VERSION, Trial, UID, merge_patch};
+use crate::case::{Body, Call};
+use crate::client::Client;
+use crate::clock::Deadline;
+use crate::error::Error;
+use crate::target::Target;
+
+/// How long a server may take to serve, publish or delete something.
+const WAIT: Duration = Duration::from_secs(20);
+const POLL: Duration = Duration::from_millis(20);
+
+/// An object that has not changed for this long is taken to be left alone by controllers.
+const SETTLE: Duration = Duration::from_millis(100);
+
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Side {
+    Reference,
+    Candidate,
+}
+
+pub(super) const SIDES: [Side; 2] = [Side::Reference, Side::Candidate];
+
+/// A request, with the responses of the reference and the candidate.
+#[derive(Debug, Clone)]
+pub(super) struct Exchange {
+    pub(super) request: Call,
+    pub(super) outcomes: [Outcome; 2],
+}
+
+struct Stored {
+    trial: Trial,
+    /// The servers on which this pair created it.
+    sides: Vec<Side>,
+    /// Each server's metadata, and the reference's object with variables. `None` until both servers
+    /// have the object and its status.
+    ready: Option<([Value; 2], Rc<Value>)>,
+}
+
+pub(super) struct Pair {
+    targets: [Target; 2],
+    clients: [Client; 2],
+    stored: Option<Stored>,
+}
+
+impl Pair {
+    pub(super) fn connect(reference: &Target, candidate: &Target) -> Result<Self, Error> {
+        let clients = [Client::connect(reference)?, Client::connect(candidate)?];
+        Ok(Self { targets: [reference.clone(), candidate.clone()], clients, stored: None })
+    }
+
+    pub(super) fn versions(&mut self) -> Result<[String; 2], Error> {
+        let outcomes = self.both(&Call::of("GET", "/version"))?;
+        let part = |outcome: &Outcome, name| outcome.body[name].as_str().unwrap_or("?").to_owned();
+        Ok(outcomes.map(|o| format!("{}.{}", part(&o, "major"), part(&o, "minor"))))
+    }
+
+    fn send(&mut self, side: Side, call: &Call) -> Result<Outcome, Error> {
+        let (client, target) = (&mut self.clients[side as usize], &self.targets[side as usize]);
+        if let Ok(response) = client.call(call) {
+            return Ok(Outcome::of(&response));
+        }
+        // A server closes the connection when it was idle, or when a handler panics.
+        *client = Client::connect(target)?;
+        match client.call(call) {
+            Ok(response) => Ok(Outcome::of(&response)),
+            Err(why) => {
+                *client = Client::connect(target)?;
+                Ok(Outcome::without_response(&why))
+            }
+        }
+    }
+
+    pub(super) fn get(&mut self, side: Side, path: &str) -> Result<Outcome, Error> {
+        self.send(side, &Call::of("GET", path))
+    }
+
+    pub(super) fn both(&mut self, call: &Call) -> Result<[Outcome; 2], Error> {
+        Ok([self.send(Side::Reference, call)?, self.send(Side::Candidate, call)?])
+    }
+
+    /// Repeats a GET until `wanted` takes its response; `None` if that takes too long.
+    pub(super) fn wait<T>(
+        &mut self,
+        side: Side,
+        path: &str,
+        wanted: impl Fn(Outcome) -> Option<T>,
+    ) -> Result<Option<T>, Error> {
+        let deadline = Deadline::after(WAIT);
+        loop {
+            let found = wanted(self.get(side, path)?);
+            if found.is_some() || deadline.passed() {
+                return Ok(found);
+            }
+            std::thread::sleep(POLL);
+        }
+    }
+
+    /// `None` if the trial needs a stored object that one of the servers rejects.
+    pub(super) fn run(&mut self, trial: &Trial) -> Result<Option<Exchange>, Error> {
+        let exchange = self.run_once(trial)?;
+        let conflicts = |e: &Exchange| e.outcomes.iter().any(|o| o.body["reason"] == "Conflict");
+        if exchange.as_ref().is_some_and(conflicts) {
+            // A controller may have written since the object was read.
+            self.read_stored()?;
+            return self.run_once(trial);
+        }
+        Ok(exchange)
+    }
+
+    fn run_once(&mut self, trial: &Trial) -> Result<Option<Exchange>, Error> {
+        let Some(stored) = self.prepare(trial)? else { return Ok(None) };
+        let request = trial.request(&stored);
+        if trial.operation == Operation::Store {
+            return Ok(Some(Exchange { outcomes: self.store(trial)?, request }));
+        }
+        let [reference, candidate] = SIDES.map(|side| {
+            let mut call = request.clone();
+            let ready = self.stored.as_ref().and_then(|stored| stored.ready.as_ref());
+            if let (Some((metadata, _)), Body::Json(body)) = (ready, &mut call.body) {
+                let text = |name: &str| metadata[side as usize][name].as_str().unwrap_or_default();
+                replace(body, UID, text("uid"));
+                replace(body, RESOURCE_VERSION, text("resourceVersion"));
+            }
+            self.send(side, &call)
+        });
+        Ok(Some(Exchange { request, outcomes: [reference?, candidate?] }))
+    }
+
+    /// Stores the trial's seed if its operation needs that, and deletes any other. Returns the
+    /// stored object, null if none is needed, and `None` if a server rejects it.
+    pub(super) fn prepare(&mut self, trial: &Trial) -> Result<Option<Rc<Value>>, Error> {
+        if !trial.operation.needs_stored_object() {
+            self.clear()?;
+            return Ok(Some(Rc::new(Value::Null)));
+        }
+        let is_current =
+            |stored: &Stored| stored.ready.is_some() && Rc::ptr_eq(&stored.trial.seed, &trial.seed);
+        if !self.stored.as_ref().is_some_and(is_current) {
+            self.clear()?;
+            if !self.store(trial)?.iter().all(Outcome::is_accepted) {
+                return Ok(None);
+            }
+            if let Some(call) = trial.store_status()
+                && !self.both(&call)?.iter().all(Outcome::is_accepted)
+            {
+                return Ok(None);
+            }
+            self.read_stored()?;
+        }
+        let ready = self.stored.as_ref().and_then(|stored| stored.ready.as_ref());
+        Ok(ready.map(|(_, object)| Rc::clone(object)))
+    }
+
+    fn store(&mut self, trial: &Trial) -> Result<[Outcome; 2], Error> {
+        let outcomes = self.both(&trial.store())?;
+        let sides = SIDES.into_iter().filter(|side| outcomes[*side as usize].is_accepted());
+        self.stored = Some(Stored { trial: trial.clone(), sides: sides.collect(), ready: None });
+        Ok(outcomes)
+    }
+
+    fn read_stored(&mut self) -> Result<(), Error> {
+        let Some(mut stored) = self.stored.take() else { return Ok(()) };
+        let get = Call::of("GET", stored.trial.object_path());
+        let mut outcomes = self.both(&get)?;
+        let deadline = Deadline::after(WAIT);
+        while stored.trial.resource.configures_server() && !deadline.passed() {
+            std::thread::sleep(SETTLE);
+            if std::mem::replace(&mut outcomes, self.both(&get)?) == outcomes {
+                break;
+            }
+        }
+        let metadata = outcomes.each_ref().map(|outcome| outcome.body["metadata"].clone());
+        let [Outcome { body: mut object, .. }, _] = outcomes;
+        stored.ready = None;
+        if let (Some(uid), true) = (metadata[0]["uid"].as_str(), metadata[1]["uid"].is_string()) {
+            replace(&mut object, uid, UID);
+            if let Some(Value::Object(fields)) = object.get_mut("metadata") {
+                fields.shift_remove("managedFields");
+                fields.shift_remove("creationTimestamp");
+                fields.insert("resourceVersion".to_owned(), RESOURCE_VERSION.into());
+            }
+            stored.ready = Some((metadata, Rc::new(object)));
+        }
+        self.stored = Some(stored);
+        Ok(())
+    }
+
+    /// Deletes the stored object, doing the work of the controllers that would release it.
+    pub(super) fn clear(&mut self) -> Result<(), Error> {
+        let Some(Stored { trial, sides, .. }) = self.stored.take() else { return Ok(()) };
+        let path = trial.object_path();
+        let options = json!({"gracePeriodSeconds": 0, "propagationPolicy": "Background"});
+        let delete = Call::of("DELETE", &path).with_body(Body::Json(options));
+        for side in sides {
+            if self.send(side, &delete)?.body["metadata"]["deletionTimestamp"].is_null() {
+                continue;
+            }
+            self.send(side, &merge_patch(path.clone(), json!({"metadata": {"finalizers": null}})))?;
+            if trial.resource.has(Operation::Finalize) {
+                let mut namespace = self.get(side, &path)?.body;
+                namespace["spec"] = json!({});
+                let finalize = Call::of("PUT", format!("{path}/finalize"));
+                self.send(side, &finalize.with_body(Body::Json(namespace)))?;
+                self.send(side, &delete)?;
+            }
+            // An object that stays is reported as a difference by the next create.
+            self.wait(side, &path, |outcome| (outcome.code == 404).then_some(()))?;
+        }
+        Ok(())
+    }
+}
+
+/// Replaces a text in all strings of a value.
+fn replace(value: &mut Value, from: &str, to: &str) {
+    match value {
+        Value::String(text) if text == from => to.clone_into(text),
+        Value::Array(items) => items.iter_mut().for_each(|item| replace(item, from, to)),
+        Value::Object(fields) => fields.values_mut().for_each(|field| replace(field, from, to)),
+        _ => {}
+    }
+}

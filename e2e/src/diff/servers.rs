@@ -1,0 +1,52 @@
+//! Starts the servers that are compared, with flags that make them alike.
+
+use std::path::Path;
+
+use crate::bench::Baseline;
+use crate::bench::contender::{Program, Running};
+use crate::error::Error;
+use crate::server::{Backend, Launch};
+use crate::target::Target;
+
+/// The plugin adds a volume with a random name. The suite `cases-kinds` runs without it too.
+const NO_SERVICE_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
+
+const PRIVILEGED: &str = "--allow-privileged=true";
+
+/// This project's server without controllers, since kube-apiserver runs alone too.
+#[must_use]
+pub fn launch(binary: &Path, folder: &Path) -> Launch {
+    Launch::new(binary, folder, Backend::Memory)
+        .flag(NO_SERVICE_ACCOUNTS)
+        .flag(PRIVILEGED)
+        // An empty list would mean the default ones.
+        .flag("--controllers=-namespace")
+}
+
+/// kube-apiserver and its etcd. Dropping it kills both.
+pub struct KubeApiserver(Running);
+
+impl KubeApiserver {
+    /// Starts both with their files below `folder`, and waits until they are ready.
+    ///
+    /// # Errors
+    ///
+    /// Where a program cannot be started or does not get ready.
+    pub fn start(programs: Baseline, folder: &Path) -> Result<Self, Error> {
+        let flags = [
+            NO_SERVICE_ACCOUNTS,
+            PRIVILEGED,
+            "--advertise-address=127.0.0.1",
+            "--endpoint-reconciler-type=none",
+        ];
+        let running = Program::Reference(programs).start_with(folder, &flags.map(str::to_owned))?;
+        running.wait_until_ready()?;
+        Ok(Self(running))
+    }
+
+    /// Where it listens.
+    #[must_use]
+    pub fn target(&self) -> &Target {
+        self.0.target()
+    }
+}

@@ -1,0 +1,180 @@
+//! One comparison: an object, an operation and edits, and the requests that they stand for.
+
+use std::rc::Rc;
+
+use serde_json::{Value, json};
+
+use super::discovery::Resource;
+use super::edit::Edit;
+use crate::case::{Body, Call};
+
+/// In a body, these stand for what each server gave the stored object, as in recorded cases.
+pub(super) const UID: &str = "${uid}";
+pub(super) const RESOURCE_VERSION: &str = "${rv}";
+
+/// All but `Store` are dry runs, so that one stored object serves many mutants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Operation {
+    Store,
+    Create,
+    Update,
+    Apply,
+    Status,
+    Approval,
+    Binding,
+    EphemeralContainers,
+    Eviction,
+    Finalize,
+    Resize,
+    Scale,
+    Token,
+}
+
+impl Operation {
+    pub(super) const SUBRESOURCES: [Self; 9] = [
+        Self::Status,
+        Self::Approval,
+        Self::Binding,
+        Self::EphemeralContainers,
+        Self::Eviction,
+        Self::Finalize,
+        Self::Resize,
+        Self::Scale,
+        Self::Token,
+    ];
+
+    /// For a subresource, its name in paths.
+    pub(super) fn name(self) -> String {
+        format!("{self:?}").to_lowercase()
+    }
+
+    pub(super) fn needs_stored_object(self) -> bool {
+        !matches!(self, Self::Store | Self::Create)
+    }
+
+    /// Whether a field is worth changing. `spec` and `status` as a whole always are, to see that
+    /// the operations which ignore them do so.
+    pub(super) fn writes(self, names: &[&str]) -> bool {
+        match (self, names) {
+            (_, ["spec" | "status"]) => true,
+            (Self::Status | Self::Approval, _) => {
+                matches!(names, ["status", ..] | ["metadata", "labels" | "annotations"])
+            }
+            (Self::EphemeralContainers, _) => matches!(names, ["spec", "ephemeralContainers", ..]),
+            (Self::Finalize, _) => matches!(names, ["spec", ..]),
+            (Self::Resize, _) => matches!(
+                names,
+                ["spec", "resources", ..]
+                    | ["spec", "containers" | "initContainers"]
+                    | ["spec", "containers" | "initContainers", "resources" | "resizePolicy", ..]
+            ),
+            _ => !matches!(names, ["status", ..]),
+        }
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct Trial {
+    pub(super) resource: Rc<Resource>,
+    pub(super) seed: Rc<Value>,
+    pub(super) operation: Operation,
+    pub(super) edits: Vec<Edit>,
+}
+
+impl Trial {
+    pub(super) fn object_path(&self) -> String {
+        let name = self.seed["metadata"]["name"].as_str().unwrap_or_default();
+        format!("{}/{name}", self.resource.collection())
+    }
+
+    /// The request that stores the seed.
+    pub(super) fn store(&self) -> Call {
+        let mut seed = (*self.seed).clone();
+        pin_addresses(&mut seed);
+        Call::of("POST", self.resource.collection()).with_body(Body::Json(seed))
+    }
+
+    /// The request that then writes the seed's status, if it has one.
+    pub(super) fn store_status(&self) -> Option<Call> {
+        let status = self.seed.get("status").filter(|_| self.resource.has(Operation::Status))?;
+        Some(merge_patch(self.object_path() + "/status", json!({ "status": status })))
+    }
+
+    /// The body before the edits. `stored` is the reference's object, which a client would send back.
+    pub(super) fn unedited(&self, stored: &Value) -> Value {
+        let metadata = json!({"name": self.seed["metadata"]["name"]});
+        let mut body = match self.operation {
+            Operation::Store | Operation::Create | Operation::Apply => return (*self.seed).clone(),
+            Operation::Binding => {
+                json!({"apiVersion": "v1", "kind": "Binding", "target": {"name": "node"}})
+            }
+            Operation::Eviction => json!({"apiVersion": "policy/v1", "kind": "Eviction"}),
+            Operation::Scale => {
+                json!({"apiVersion": "autoscaling/v1", "kind": "Scale", "spec": {"replicas": 2}})
+            }
+            Operation::Token => {
+                json!({"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {}})
+            }
+            _ => return stored.clone(),
+        };
+        body["metadata"] = metadata;
+        body
+    }
+
+    pub(super) fn request(&self, stored: &Value) -> Call {
+        let mut body = self.unedited(stored);
+        self.edits.iter().for_each(|edit| edit.apply(&mut body));
+        // A generated name would differ between the servers.
+        if body["metadata"]["name"].as_str().is_none_or(str::is_empty)
+            && let Some(Value::Object(metadata)) = body.get_mut("metadata")
+        {
+            metadata.shift_remove("generateName");
+        }
+        let object = self.object_path();
+        let subresource = format!("{object}/{}?dryRun=All", self.operation.name());
+        let call = match self.operation {
+            Operation::Store => return self.store(),
+            Operation::Create => Call::of("POST", self.resource.collection() + "?dryRun=All"),
+            Operation::Update => Call::of("PUT", object + "?dryRun=All"),
+            Operation::Apply => Call::of("PATCH", object + "?dryRun=All&fieldManager=m&force=true")
+                .with_header("Content-Type", "application/apply-patch+yaml"),
+            Operation::Binding | Operation::Eviction | Operation::Token => {
+                Call::of("POST", subresource)
+            }
+            _ => Call::of("PUT", subresource),
+        };
+        call.with_body(Body::Json(body))
+    }
+}
+
+pub(super) fn merge_patch(path: String, patch: Value) -> Call {
+    Call::of("PATCH", path)
+        .with_header("Content-Type", "application/merge-patch+json")
+        .with_body(Body::Json(patch))
+}
+
+/// Chooses what each server would allocate at random, so that one update fits both.
+fn pin_addresses(seed: &mut Value) {
+    if seed["apiVersion"] != "v1" || seed["kind"] != "Service" {
+        return;
+    }
+    let Some(spec) = seed.get_mut("spec").filter(|spec| spec.is_object()) else { return };
+    let is_unset = |value: &Value| value.is_null() || value == "" || value == 0;
+    if spec["type"] != "ExternalName" && is_unset(&spec["clusterIP"]) {
+        spec["clusterIP"] = json!("10.0.0.10");
+    }
+    let is_balanced = spec["type"] == "LoadBalancer";
+    let is_checked = is_balanced && spec["externalTrafficPolicy"] == "Local";
+    if is_checked && is_unset(&spec["healthCheckNodePort"]) {
+        spec["healthCheckNodePort"] = json!(30_009);
+    }
+    if (spec["type"] == "NodePort" || is_balanced && spec["allocateLoadBalancerNodePorts"] != false)
+        && let Some(Value::Array(ports)) = spec.get_mut("ports")
+    {
+        for (port, number) in ports.iter_mut().zip(30_010..) {
+            if port.is_object() && is_unset(&port["nodePort"]) {
+                port["nodePort"] = json!(number);
+            }
+        }
+    }
+}
