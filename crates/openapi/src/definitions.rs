@@ -223,7 +223,9 @@ impl<'a> Definitions<'a> {
         }
         marked_extensions(&mut extras, type_name, field);
         let mut schema = self.shape(&field.shape);
-        if self.dialect == Dialect::V3 && schema.get("$ref").is_some() && !extras.is_empty() {
+        // The form is kube-apiserver's also where only it has a description.
+        let has_extras = !extras.is_empty() || recorded::is_described(type_name, &field.name);
+        if self.dialect == Dialect::V3 && schema.get("$ref").is_some() && has_extras {
             // In version 3.0 what stands beside a reference is ignored.
             schema = json!({ "allOf": [schema] });
         }

@@ -79,5 +79,10 @@ pub fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
     types::wire_path(openapi_name, field)
 }
 
+/// Whether kube-apiserver has a description for a field of a recorded type.
+pub(crate) fn is_described(openapi_name: &str, field: &str) -> bool {
+    types::is_described(openapi_name, field)
+}
+
 #[cfg(test)]
 mod tests;

@@ -1,55 +1,99 @@
-//! What clients are told about recorded types and fields, in our own words: a sentence where there
-//! is one, else what the name says.
+//! Descriptions of recorded types and fields, in our own words: the text in `data/descriptions.txt`
+//! if there is one, then what the tables know. Where nothing is known, nothing is said.
 
-/// Of a type.
-pub(super) fn type_description(name: &str) -> String {
-    find(TYPES, name).unwrap_or_else(|| format!("{}.", capitalized(&words(name))))
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use api::schema::tag::{Payload, Tag};
+use api::schema::{Field, Shape, TypeDef};
+use serde_json::Value;
+
+/// The name under which the file describes a type itself.
+const OF_TYPE: &str = ".";
+
+/// The texts by type and field.
+static TEXTS: LazyLock<BTreeMap<(&str, &str), &str>> = LazyLock::new(|| entries().collect());
+
+fn entries() -> impl Iterator<Item = ((&'static str, &'static str), &'static str)> {
+    include_str!("../../data/descriptions.txt").split("\n[").skip(1).flat_map(|section| {
+        let (types, lines) = section.split_once("]\n").unwrap_or_default();
+        let lines = lines.lines().filter(|line| !line.starts_with('#'));
+        lines
+            .filter_map(|line| line.split_once(' '))
+            .flat_map(move |(field, text)| types.split(' ').map(move |name| ((name, field), text)))
+    })
 }
 
-/// Of a field.
-pub(super) fn field_description(name: &str) -> String {
-    find(FIELDS, name).unwrap_or_else(|| format!("The {}.", words(name)))
+fn short_name(openapi_name: &str) -> &str {
+    let prefixes = ["io.k8s.api.", "io.k8s.apimachinery.pkg.apis."];
+    prefixes.iter().find_map(|prefix| openapi_name.strip_prefix(prefix)).unwrap_or(openapi_name)
 }
 
-/// Of a query parameter of a subresource.
-pub(super) fn parameter_description(name: &str) -> String {
-    find(PARAMETERS, name).unwrap_or_else(|| format!("The {}.", words(name)))
-}
-
-fn find(table: &[(&str, &str)], name: &str) -> Option<String> {
-    let index = table.binary_search_by_key(&name, |(name, _)| *name).ok()?;
-    table.get(index).map(|(_, description)| (*description).to_owned())
-}
-
-/// The words of a name in camel case. Runs of capitals stay together: `clusterIPs` is
-/// `cluster IPs`.
-fn words(name: &str) -> String {
-    let letters: Vec<char> = name.chars().collect();
-    let mut words = String::new();
-    for (index, letter) in letters.iter().enumerate() {
-        let before = index.checked_sub(1).and_then(|before| letters.get(before));
-        let after = letters.get(index + 1);
-        let begins = letter.is_ascii_uppercase()
-            && before.is_some_and(|before| {
-                !before.is_ascii_uppercase() || after.is_some_and(char::is_ascii_lowercase)
-            })
-            // The `s` of a plural such as `IPs` begins no word.
-            && !(before.is_some_and(char::is_ascii_uppercase) && after == Some(&'s'));
-        if begins {
-            words.push(' ');
-        }
-        let in_run = after.is_some_and(char::is_ascii_uppercase)
-            || !begins && before.is_some_and(char::is_ascii_uppercase);
-        words.push(if in_run { *letter } else { letter.to_ascii_lowercase() });
+/// Describes a type and its fields, which already have their tags.
+pub(super) fn describe(type_def: &mut TypeDef) {
+    let name = short_name(&type_def.openapi_name);
+    let written = |field: &str| TEXTS.get(&(name, field)).copied();
+    let is_kind =
+        ["apiVersion", "kind", "metadata"].iter().all(|name| type_def.field(name).is_some());
+    let of_type = written(OF_TYPE).or_else(|| find(TYPES, &type_def.name));
+    type_def.description = of_type.unwrap_or_default().to_owned();
+    for field in &mut type_def.fields {
+        let common = || find(FIELDS_OF_KINDS, &field.name).filter(|_| is_kind);
+        let text = written(&field.name).or_else(common).map(str::to_owned);
+        field.description = Vec::from_iter(text.into_iter().chain(facts(field))).join(" ");
     }
-    words
 }
 
-fn capitalized(text: &str) -> String {
-    let mut letters = text.chars();
-    let head = letters.next().map(|letter| letter.to_ascii_uppercase());
-    head.into_iter().chain(letters).collect()
+/// The description of a query parameter of a subresource.
+pub(super) fn parameter_description(name: &str) -> String {
+    find(PARAMETERS, name).unwrap_or_default().to_owned()
 }
+
+fn find(table: &[(&str, &'static str)], name: &str) -> Option<&'static str> {
+    let index = table.binary_search_by_key(&name, |(name, _)| *name).ok()?;
+    table.get(index).map(|(_, description)| *description)
+}
+
+/// A field's values, default and bounds, each as a sentence.
+fn facts(field: &Field) -> impl Iterator<Item = String> {
+    let shape = if let Shape::List(list) = &field.shape { &list.item } else { &field.shape };
+    let values = match shape {
+        Shape::String(values) if !values.is_empty() => {
+            let values = values.iter().map(|value| if value.is_empty() { "\"\"" } else { value });
+            Some(format!("Values: {}.", Vec::from_iter(values).join(", ")))
+        }
+        _ => None,
+    };
+    let default = field.default.as_ref().and_then(|default| match default {
+        Value::String(text) if !text.is_empty() => Some(format!("Default: {text}.")),
+        Value::Number(_) | Value::Bool(_) => Some(format!("Default: {default}.")),
+        _ => None,
+    });
+    values.into_iter().chain(default).chain(field.rules.iter().filter_map(bound))
+}
+
+/// What a tag demands of every value. Conditional tags are left out.
+fn bound(tag: &Tag) -> Option<String> {
+    match (&*tag.name, &tag.payload) {
+        ("alpha" | "beta", Payload::Tag(inner)) => bound(inner),
+        ("immutable", _) => Some("Immutable.".to_owned()),
+        (name, Payload::Literal(value)) => Some(format!("{}: {value}.", find(BOUNDS, name)?)),
+        _ => None,
+    }
+}
+
+/// Tags and what they are called, sorted by name.
+const BOUNDS: &[(&str, &str)] = &[
+    ("format", "Format"),
+    ("maxBytes", "Maximum bytes"),
+    ("maxItems", "Maximum items"),
+    ("maxLength", "Maximum length"),
+    ("maxProperties", "Maximum entries"),
+    ("maximum", "Maximum"),
+    ("minItems", "Minimum items"),
+    ("minLength", "Minimum length"),
+    ("minimum", "Minimum"),
+];
 
 /// Sorted by name.
 const TYPES: &[(&str, &str)] = &[
@@ -101,7 +145,7 @@ const TYPES: &[(&str, &str)] = &[
     ("MutatingAdmissionPolicy", "Changes objects as they are written, by expressions."),
     ("MutatingAdmissionPolicyBinding", "Says where a MutatingAdmissionPolicy applies."),
     ("MutatingWebhookConfiguration", "Names webhooks that may change objects as they are written."),
-    ("Namespace", "A room for names: objects in it are apart from those in others."),
+    ("Namespace", "A scope for the names of objects, and for permissions and quotas."),
     ("NetworkPolicy", "Says which network traffic some Pods allow."),
     ("Node", "A machine that Pods run on."),
     ("PersistentVolume", "A piece of storage in the cluster."),
@@ -148,62 +192,13 @@ const TYPES: &[(&str, &str)] = &[
 ];
 
 /// Sorted by name.
-const FIELDS: &[(&str, &str)] = &[
-    ("apiGroup", "The API group; empty for the core group."),
-    ("apiGroups", "The API groups; the core group is the empty text."),
-    ("apiVersion", "The API group and version, such as `apps/v1`."),
-    ("conditions", "What holds of the object, one entry for each type of condition."),
-    ("data", "The data."),
-    ("effect", "What becomes of Pods that do not tolerate it."),
-    ("expression", "The expression, in the Common Expression Language."),
-    ("image", "The container image."),
-    ("items", "The items."),
-    ("key", "The key."),
-    ("kind", "The kind."),
-    ("labelSelector", "Which objects are meant, by their labels."),
-    ("lastProbeTime", "When it was last looked at."),
-    ("lastTransitionTime", "When the status last changed."),
-    ("lastUpdateTime", "When the entry was last written."),
-    ("matchExpressions", "Conditions on labels; all have to hold."),
-    ("matchLabels", "Labels with the values they must have."),
-    ("message", "Why, in a sentence for people."),
-    ("metadata", "The object's name and what the server keeps about it."),
+const FIELDS_OF_KINDS: &[(&str, &str)] = &[
+    ("apiVersion", "The API group and version in which the object is written, such as `apps/v1`."),
+    ("kind", "The object's type, such as `Deployment`."),
     (
-        "minReadySeconds",
-        "For how many seconds a Pod has to be ready before it counts as available.",
+        "metadata",
+        "The object's name, labels and annotations, and what the server records about it.",
     ),
-    ("name", "The name."),
-    ("namespace", "The namespace."),
-    ("namespaceSelector", "Which namespaces are meant, by their labels."),
-    ("nodeName", "The name of the Node."),
-    ("observedGeneration", "The generation of the object that this was found out of."),
-    ("operator", "How key and values are compared."),
-    ("optional", "Whether it may be missing."),
-    ("path", "The path."),
-    ("port", "The port, as a number or by its name."),
-    ("ports", "The ports."),
-    ("protocol", "The network protocol."),
-    ("readOnly", "Whether writing is not allowed."),
-    ("reason", "Why, in one word for programs."),
-    ("replicas", "How many there are to be; in a status, how many there are."),
-    ("resourceVersion", "The revision of the object."),
-    ("resources", "The resources."),
-    ("secretRef", "The Secret that holds what is sensitive."),
-    ("selector", "Which objects are meant."),
-    ("spec", "What is asked for."),
-    (
-        "status",
-        "What was found out; of a condition whether it holds: `True`, `False` or `Unknown`.",
-    ),
-    ("template", "What to make the objects from."),
-    ("timeoutSeconds", "How many seconds it may take."),
-    ("type", "Which of several sorts it is."),
-    ("uid", "The uid of the object."),
-    ("user", "The user."),
-    ("value", "The value."),
-    ("values", "The values."),
-    ("verbs", "The verbs; `*` stands for all."),
-    ("volumeName", "The name of the volume."),
 ];
 
 /// Sorted by name.
@@ -232,23 +227,40 @@ const PARAMETERS: &[(&str, &str)] = &[
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::recorded::types;
+
+    fn of(name: &str, field: &str) -> &'static str {
+        &types::required(&format!("io.k8s.api.{name}")).field(field).unwrap().description
+    }
 
     #[test]
-    fn names_become_words() {
-        assert_eq!(field_description("clusterIPs"), "The cluster IPs.");
-        assert_eq!(
-            field_description("terminationGracePeriodSeconds"),
-            "The termination grace period seconds."
-        );
-        assert_eq!(field_description("podCIDR"), "The pod CIDR.");
-        assert_eq!(field_description("hostIPC"), "The host IPC.");
-        assert_eq!(type_description("HTTPGetAction"), "HTTP get action.");
-        assert_eq!(type_description("Pod"), "Containers that run together on one Node.");
+    fn a_field_has_its_text_then_what_the_tables_know_or_else_nothing() {
+        let strategy = of("apps.v1.DeploymentStrategy", "type");
+        assert!(strategy.starts_with("RollingUpdate, the default,"), "{strategy}");
+        assert!(strategy.contains("Values: Recreate, RollingUpdate."), "{strategy}");
+        let period = of("core.v1.Probe", "periodSeconds");
+        assert!(period.starts_with("The time between checks. Default: 10."), "{period}");
+        assert!(period.contains("Minimum: 0."), "{period}");
+        assert!(of("core.v1.ServicePort", "protocol").contains("Default: TCP."));
+        assert_eq!(of("core.v1.ScaleIOVolumeSource", "sslEnabled"), "");
+    }
+
+    #[test]
+    fn every_line_describes_a_recorded_field_once() {
+        assert_eq!(entries().count(), TEXTS.len());
+        let mut unknown = TEXTS.clone();
+        for type_def in types::names().map(types::required) {
+            let name = short_name(&type_def.openapi_name);
+            for field in type_def.fields.iter().map(|field| &*field.name).chain([OF_TYPE]) {
+                unknown.remove(&(name, field));
+            }
+        }
+        assert_eq!(Vec::from_iter(unknown.into_keys()), []);
     }
 
     #[test]
     fn the_tables_are_sorted() {
-        for table in [TYPES, FIELDS, PARAMETERS] {
+        for table in [TYPES, FIELDS_OF_KINDS, PARAMETERS, BOUNDS] {
             assert!(table.is_sorted_by_key(|(name, _)| *name));
         }
     }

@@ -24,6 +24,8 @@ struct Entry {
 struct Parsed {
     type_def: Arc<TypeDef>,
     wire_paths: BTreeMap<&'static str, Vec<u32>>,
+    /// The fields that have no description in kube-apiserver.
+    undescribed: Vec<&'static str>,
 }
 
 impl Entry {
@@ -58,6 +60,10 @@ pub(super) fn find(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
 
 pub(super) fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
     entry(openapi_name)?.parsed().wire_paths.get(field).map(Vec::as_slice)
+}
+
+pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
+    entry(openapi_name).is_some_and(|entry| !entry.parsed().undescribed.contains(&field))
 }
 
 /// Types that are described in Rust.
@@ -161,10 +167,12 @@ fn parse(line: &'static str) -> Parsed {
     let (package, name) = line.name.rsplit_once('.').unwrap_or(("", line.name));
     let wire_paths = line.fields.iter().filter(|field| !field.wire_path.is_empty());
     let wire_paths = wire_paths.map(|field| (field.name, field.wire_path.clone())).collect();
+    let undescribed = line.fields.iter().filter(|field| field.undescribed);
+    let undescribed = undescribed.map(|field| field.name).collect();
     let mut type_def = TypeDef {
         name: name.to_owned(),
         openapi_name: line.name.to_owned(),
-        description: describe::type_description(name),
+        description: String::new(),
         fields: line.fields.into_iter().map(|field| field.into_field(line.name, package)).collect(),
         atomic: line.atomic,
         open: false,
@@ -172,7 +180,8 @@ fn parse(line: &'static str) -> Parsed {
         rules: Vec::new(),
     };
     tags::declare(&mut type_def);
-    Parsed { type_def: Arc::new(type_def), wire_paths }
+    describe::describe(&mut type_def);
+    Parsed { type_def: Arc::new(type_def), wire_paths, undescribed }
 }
 
 impl From<UnionLine> for Union {
@@ -193,11 +202,7 @@ impl FieldLine {
         let openapi_default = self.openapi_default.or_else(|| self.default.clone()).or(zero);
         Field {
             name: self.name.to_owned(),
-            description: if self.undescribed {
-                String::new()
-            } else {
-                describe::field_description(self.name)
-            },
+            description: String::new(),
             shape,
             presence,
             number: self.number,
