@@ -1,11 +1,13 @@
 //! The string formats of OpenAPI schemas that kube-apiserver validates. It ignores all others.
 
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::LazyLock;
 
 use api::time::parse_go_duration;
 use regex::Regex;
 use validation::format::{Unit, dns_label, dns_subdomain};
+
+use crate::{go_url, mail};
 
 /// A format that is validated.
 #[derive(Debug, Clone)]
@@ -31,10 +33,10 @@ impl Format {
             "bsonobjectid" => {
                 |text| text.len() == 24 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
             }
-            "uri" => is_request_uri,
-            "email" => is_email,
+            "uri" => |text| go_url::request_uri(text).is_ok(),
+            "email" => mail::is_address,
             "hostname" => is_hostname,
-            "ipv4" => |text| text.parse::<Ipv4Addr>().is_ok(),
+            "ipv4" => |text| text.contains('.') && lenient_ip(text).is_some(),
             "ipv6" => |text| text.parse::<Ipv6Addr>().is_ok(),
             "cidr" => is_cidr,
             "mac" => is_mac,
@@ -110,38 +112,13 @@ expressions! {
     UUID3 = "(?i)^[0-9a-f]{8}-?[0-9a-f]{4}-?3[0-9a-f]{3}-?[0-9a-f]{4}-?[0-9a-f]{12}$";
     UUID4 = "(?i)^[0-9a-f]{8}-?[0-9a-f]{4}-?4[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}$";
     UUID5 = "(?i)^[0-9a-f]{8}-?[0-9a-f]{4}-?5[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}$";
-    SSN = "^[0-9]{3}[- ]?[0-9]{2}[- ]?[0-9]{4}$";
+    SSN = "^[0-9]{3}[- ][0-9]{2}[- ][0-9]{4}$";
     HEX_COLOR = "^#?([0-9a-fA-F]{3}|[0-9a-fA-F]{6})$";
-    DATE_TIME = r"^([0-9]{4})-([0-9]{2})-([0-9]{2})[Tt ]([0-9]{2}):([0-9]{2}):([0-9]{2})(\.[0-9]+)?([Zz]|[+-][0-9]{2}:?[0-9]{2})$";
-    EMAIL = r#"^[^\s"(),:;<>@\[\\\]]+@[^\s"(),:;<>@\[\\\]]+$"#;
+    TIME = "^([01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9](.[0-9]+)?([Zz]|[+-][0-9]{2}:[0-9]{2})$";
     WORDED = r"([0-9]+)\s*([A-Za-zµ]+)";
     SINGLE_LABEL = r"^[a-zA-Z0-9\p{S}\p{L}]-?[a-zA-Z0-9\p{S}\p{L}]{0,62}$";
     TOP_LABEL = r"^[a-zA-Z\p{L}]{2,63}$";
     LABEL = r"^[a-zA-Z0-9\p{S}\p{L}]([-a-zA-Z0-9\p{S}\p{L}]*[a-zA-Z0-9\p{S}\p{L}])?$";
-}
-
-fn is_request_uri(text: &str) -> bool {
-    let is_plain = !text.chars().any(|character| character.is_control() || character == ' ');
-    let scheme = text.split_once(':').map(|(scheme, _)| scheme);
-    let is_scheme = |scheme: &str| {
-        scheme.starts_with(|first: char| first.is_ascii_alphabetic())
-            && scheme.chars().all(|each| each.is_ascii_alphanumeric() || "+-.".contains(each))
-    };
-    let rest = scheme.and_then(|scheme| text.get(scheme.len() + 1..)).unwrap_or_default();
-    is_plain && (text.starts_with('/') || (scheme.is_some_and(is_scheme) && !rest.is_empty()))
-}
-
-/// An address, or a name followed by an address in angle brackets.
-fn is_email(text: &str) -> bool {
-    let address = match text.strip_suffix('>') {
-        Some(start) => start.rsplit_once('<').map_or(text, |(_, address)| address),
-        None => text,
-    };
-    let local = address.split('@').next().unwrap_or_default();
-    EMAIL.is_match(address.trim())
-        && !local.starts_with('.')
-        && !local.ends_with('.')
-        && !local.contains("..")
 }
 
 /// One label, or several of which the last has letters only.
@@ -155,16 +132,21 @@ fn is_hostname(text: &str) -> bool {
     is_name && text.len() <= 255 && text.split('.').all(|label| label.len() <= 63)
 }
 
+/// An IP address whose numbers may have leading zeros, as before Go 1.17.
+fn lenient_ip(text: &str) -> Option<IpAddr> {
+    let trimmed = text.split_inclusive(['.', ':']).map(|part| {
+        let rest = part.trim_start_matches('0');
+        let is_zero = rest.len() < part.len() && matches!(rest, "" | "." | ":");
+        &part[part.len() - rest.len() - usize::from(is_zero)..]
+    });
+    trimmed.collect::<String>().parse().ok()
+}
+
 fn is_cidr(text: &str) -> bool {
     let Some((address, bits)) = text.split_once('/') else { return false };
-    let is_number = !bits.is_empty()
-        && bits.bytes().all(|byte| byte.is_ascii_digit())
-        && (bits.len() == 1 || !bits.starts_with('0'));
-    let bits = bits.parse::<u8>().ok().filter(|_| is_number);
-    bits.is_some_and(|bits| {
-        (address.parse::<Ipv4Addr>().is_ok() && bits <= 32)
-            || (address.parse::<Ipv6Addr>().is_ok() && bits <= 128)
-    })
+    let bits = bits.parse::<u8>().ok().filter(|_| !bits.starts_with('+'));
+    let width = lenient_ip(address).map(|address| if address.is_ipv4() { 32 } else { 128 });
+    bits.zip(width).is_some_and(|(bits, width)| bits <= width)
 }
 
 fn is_mac(text: &str) -> bool {
@@ -186,7 +168,7 @@ fn is_isbn10(text: &str) -> bool {
     let text = without_dashes(text);
     let digit = |(index, byte): (usize, u8)| match byte {
         b'0'..=b'9' => Some(u32::from(byte - b'0')),
-        b'X' | b'x' if index == 9 => Some(10),
+        b'X' if index == 9 => Some(10),
         _ => None,
     };
     let digits: Option<Vec<u32>> = text.bytes().enumerate().map(digit).collect();
@@ -261,16 +243,14 @@ fn is_base64(text: &str) -> bool {
 }
 
 fn is_date(text: &str) -> bool {
-    text.len() == 10 && text.parse::<jiff::civil::Date>().is_ok()
+    let has_dashes = matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _]);
+    has_dashes && text.parse::<jiff::civil::Date>().is_ok()
 }
 
+/// kube-apiserver takes any character before the fraction, and ignores what follows a second `T`.
 fn is_date_time(text: &str) -> bool {
-    let Some(parts) = DATE_TIME.captures(text) else { return false };
-    let number = |index: usize| {
-        parts.get(index).and_then(|part| part.as_str().parse::<u32>().ok()).unwrap_or(u32::MAX)
-    };
-    let date = text.get(..10).unwrap_or_default();
-    is_date(date) && number(4) < 24 && number(5) < 60 && number(6) < 60
+    let mut parts = text.split(['T', 't']);
+    parts.next().is_some_and(is_date) && parts.next().is_some_and(|time| TIME.is_match(time))
 }
 
 /// A duration as in Go (`1h30m`), or a number and the name of a unit (`3 days`).
@@ -345,6 +325,12 @@ mod tests {
         for (format, good, bad) in [
             ("date-time", "2024-02-29T01:02:03.5Z", "2023-02-29T01:02:03Z"),
             ("datetime", "2024-02-29T01:02:03+01:00", "2024-02-29"),
+            ("date-time", "2020-01-02T03:04:05,1Z", "2020-01-02T03:04:05+0200"),
+            ("date-time", "2020-01-02t03:04:05z", "2020-01-02 03:04:05Z"),
+            ("ipv4", "192.0.2.01", "192.0.2.256"),
+            ("ipv4", "::ffff:192.0.2.0", "::1"),
+            ("cidr", "192.0.02.0/024", "192.0.2.0/+24"),
+            ("uri", "/a b", "http://127.0.0.1:b/"),
             ("date", "2024-02-29", "2024-2-9"),
             ("duration", "1h30m", "1 parsec"),
             ("duration", "3 days", "x"),
@@ -361,6 +347,8 @@ mod tests {
             ("isbn13", "978-0321751041", "978-0321751042"),
             ("creditcard", "4111 1111 1111 1111", "4111 1111 1111 1112"),
             ("ssn", "111-11-1111", "11-111-1111"),
+            ("ssn", "111 11-1111", "111111111"),
+            ("isbn10", "097522980X", "097522980x"),
             ("hexcolor", "#FFFFFF", "#FFFF"),
             ("rgbcolor", "rgb(1, 2, 255)", "rgb(1,2,256)"),
             ("bsonobjectid", "507f1f77bcf86cd799439011", "x"),

@@ -13,4 +13,6 @@ pub mod authentication;
 pub mod cel;
 mod declared;
 pub mod format;
+mod go_url;
+mod mail;
 pub mod pattern;

@@ -1,7 +1,10 @@
 //! RE2 regular expressions, as in Go's `regexp`, on top of the `regex` crate.
 //!
-//! Both run in linear time. They differ in the Perl classes (ASCII only in RE2) and in the syntax
-//! inside brackets, so patterns are rewritten before they are compiled.
+//! Both run in linear time. They differ in what they accept, so patterns are checked and rewritten
+//! before they are compiled.
+
+mod alphabet;
+mod syntax;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -9,8 +12,9 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 
+use alphabet::Alphabet;
+
 /// Size limits for a compiled pattern: the normal one, and a higher one for a few large patterns.
-/// `\p{L}{1,256}` needs most of the higher one.
 pub(crate) const COMPILED_BYTES_MAX: usize = 1 << 20;
 const LARGE_BYTES_MAX: usize = 16 << 20;
 const LARGE_COUNT_MAX: usize = 16;
@@ -23,7 +27,7 @@ static LARGE: Large = Large(Mutex::new(Vec::new()));
 static SHARED: Mutex<Shared> = Mutex::new(Shared { by_source: BTreeMap::new(), sweep_at: 0 });
 
 struct Shared {
-    by_source: BTreeMap<String, Weak<Regex>>,
+    by_source: BTreeMap<String, Weak<Matcher>>,
     /// The size at which the entries of dropped patterns are removed.
     sweep_at: usize,
 }
@@ -48,7 +52,7 @@ impl Shared {
 }
 
 /// Large patterns by source. They are shared and limited in number, to bound memory.
-struct Large(Mutex<Vec<(String, Weak<Regex>)>>);
+struct Large(Mutex<Vec<(String, Weak<Matcher>)>>);
 
 impl Large {
     /// `None` if the pattern is too large even for this, or all slots are taken.
@@ -62,7 +66,8 @@ impl Large {
         if all.len() >= LARGE_COUNT_MAX {
             return None;
         }
-        let pattern = Pattern::compile_within(text, LARGE_BYTES_MAX).ok()?;
+        let pattern = Pattern::reduced(text, LARGE_BYTES_MAX)
+            .or_else(|| Pattern::compile_within(text, LARGE_BYTES_MAX).ok())?;
         all.push((text.to_owned(), Arc::downgrade(&pattern.regex)));
         Some(pattern)
     }
@@ -73,7 +78,14 @@ impl Large {
 pub struct Pattern {
     /// The source, for error messages.
     pub text: String,
-    pub(crate) regex: Arc<Regex>,
+    regex: Arc<Matcher>,
+}
+
+#[derive(Debug)]
+struct Matcher {
+    regex: Regex,
+    /// Set if the regex searches a translation of the text.
+    alphabet: Option<Alphabet>,
 }
 
 /// An invalid pattern, with the message of Go's `regexp`.
@@ -85,6 +97,10 @@ pub struct PatternError {
 }
 
 impl PatternError {
+    fn new(reason: &'static str, part: &str) -> Self {
+        Self { reason, part: part.to_owned() }
+    }
+
     pub(crate) fn is_of_size(&self) -> bool {
         self.reason == TOO_LARGE
     }
@@ -101,254 +117,58 @@ impl Pattern {
             return Ok(known);
         }
         let compiled = match Self::compile_within(text, COMPILED_BYTES_MAX) {
-            Err(error) if error.is_of_size() => LARGE.compile(text).ok_or(error),
+            Err(error) if error.is_of_size() => {
+                Self::reduced(text, COMPILED_BYTES_MAX).or_else(|| LARGE.compile(text)).ok_or(error)
+            }
             compiled => compiled,
         }?;
         Ok(SHARED.lock().add(compiled))
     }
 
     pub(crate) fn compile_within(text: &str, bytes_max: usize) -> Result<Self, PatternError> {
-        let error = |reason| PatternError { reason, part: text.to_owned() };
-        let rewritten = rewrite(text)?;
-        let regex = RegexBuilder::new(&rewritten).size_limit(bytes_max).octal(true).build();
+        let rewritten = syntax::rewrite(text)?;
+        let regex = RegexBuilder::new(&rewritten.text).size_limit(bytes_max).build();
         let regex = regex.map_err(|problem| match problem {
-            regex::Error::CompiledTooBig(_) => error(TOO_LARGE),
-            problem => reason(text, &problem.to_string()),
+            regex::Error::CompiledTooBig(_) => PatternError::new(TOO_LARGE, text),
+            _ => rewritten
+                .unknown_class()
+                .unwrap_or_else(|| PatternError::new("expression nests too deeply", text)),
         })?;
-        Ok(Self { text: text.to_owned(), regex: Arc::new(regex) })
+        Ok(Self { text: text.to_owned(), regex: Arc::new(Matcher { regex, alphabet: None }) })
+    }
+
+    /// Compiles a valid pattern over its own alphabet; `None` if that does not make it fit.
+    fn reduced(text: &str, bytes_max: usize) -> Option<Self> {
+        let (alphabet, reduced) = Alphabet::reduce(&syntax::rewrite(text).ok()?.text)?;
+        let regex = RegexBuilder::new(&reduced).size_limit(bytes_max).build().ok()?;
+        let matcher = Matcher { regex, alphabet: Some(alphabet) };
+        Some(Self { text: text.to_owned(), regex: Arc::new(matcher) })
     }
 
     /// Whether the expression matches anywhere in the text.
     #[must_use]
     pub fn is_match(&self, text: &str) -> bool {
-        self.regex.is_match(text)
-    }
-}
-
-/// Translates an error of the `regex` crate into Go's.
-fn reason(text: &str, problem: &str) -> PatternError {
-    let whole = |reason| PatternError { reason, part: text.to_owned() };
-    let part = |reason, part: &str| PatternError { reason, part: part.to_owned() };
-    for look_around in ["(?=", "(?!", "(?<=", "(?<!"] {
-        if text.contains(look_around) {
-            let shown = look_around.get(..3).unwrap_or(look_around);
-            return part("invalid or unsupported Perl syntax", shown);
-        }
-    }
-    if problem.contains("unclosed group") {
-        whole("missing closing )")
-    } else if problem.contains("unopened group") {
-        whole("unexpected )")
-    } else if problem.contains("unclosed character class") {
-        let start = text.rfind('[').unwrap_or(0);
-        part("missing closing ]", text.get(start..).unwrap_or(text))
-    } else if problem.contains("repetition operator missing expression") {
-        let operator = text.find(['*', '+', '?']).and_then(|at| text.get(at..=at));
-        part("missing argument to repetition operator", operator.unwrap_or("*"))
-    } else if problem.contains("invalid character class range") {
-        let dash = text.find('-').unwrap_or(0);
-        let around = text.get(dash.saturating_sub(1)..(dash + 2).min(text.len()));
-        part("invalid character class range", around.unwrap_or(text))
-    } else if problem.contains("unrecognized escape sequence") {
-        let start = text.find('\\').unwrap_or(0);
-        part("invalid escape sequence", text.get(start..start + 2).unwrap_or(text))
-    } else if problem.contains("repetition") {
-        let start = text.find('{').unwrap_or(0);
-        let end = text.find('}').map_or(text.len(), |at| at + 1);
-        part("invalid repeat count", text.get(start..end).unwrap_or(text))
-    } else {
-        whole("invalid or unsupported Perl syntax")
-    }
-}
-
-struct Rewriter<'t> {
-    rest: std::iter::Peekable<std::str::Chars<'t>>,
-    out: String,
-}
-
-/// Rewrites RE2 syntax for the `regex` crate.
-fn rewrite(text: &str) -> Result<String, PatternError> {
-    let mut rewriter = Rewriter { rest: text.chars().peekable(), out: String::new() };
-    while let Some(character) = rewriter.rest.next() {
-        match character {
-            '\\' => rewriter.escape(text)?,
-            '[' => rewriter.class(text)?,
-            '*' | '+' | '?' => rewriter.repetition(character)?,
-            '{' if !rewriter.is_at_counts() => rewriter.out.push_str(r"\{"),
-            other => rewriter.out.push(other),
-        }
-    }
-    Ok(rewriter.out)
-}
-
-impl Rewriter<'_> {
-    /// A repetition operator cannot follow another, except for the `?` that makes it lazy.
-    fn repetition(&mut self, operator: char) -> Result<(), PatternError> {
-        self.out.push(operator);
-        if self.out.ends_with("(?") {
-            return Ok(());
-        }
-        if self.rest.peek() == Some(&'?') {
-            self.rest.next();
-            self.out.push('?');
-        }
-        match self.rest.peek() {
-            Some(next @ ('*' | '+' | '?')) => {
-                let part = format!("{operator}{next}");
-                Err(PatternError { reason: "invalid nested repetition operator", part })
-            }
-            _ => Ok(()),
+        let Matcher { regex, alphabet } = &*self.regex;
+        match alphabet {
+            None => regex.is_match(text),
+            Some(alphabet) => regex.is_match(&alphabet.translate(text)),
         }
     }
 
-    fn escape(&mut self, text: &str) -> Result<(), PatternError> {
-        let Some(character) = self.rest.next() else {
-            return Err(PatternError {
-                reason: "trailing backslash at end of expression",
-                part: text
-                    .chars()
-                    .last()
-                    .filter(|last| *last != '\\')
-                    .map(String::from)
-                    .unwrap_or_default(),
-            });
+    /// The first `count` matches in the text.
+    pub(crate) fn find<'t>(&self, text: &'t str, count: usize) -> Vec<&'t str> {
+        let Matcher { regex, alphabet } = &*self.regex;
+        let Some(alphabet) = alphabet else {
+            return regex.find_iter(text).take(count).map(|found| found.as_str()).collect();
         };
-        match character {
-            'b' => self.out.push_str(r"(?-u:\b)"),
-            'B' => self.out.push_str(r"(?-u:\B)"),
-            'Q' => self.literal(),
-            other => match short_class(other) {
-                Some((negated, members)) => {
-                    let caret = if negated { "^" } else { "" };
-                    self.out.extend(["[", caret, members, "]"]);
-                }
-                None => self.escaped(other)?,
-            },
-        }
-        Ok(())
+        let translated = alphabet.translate(text);
+        // A character and the one that stands for it may differ in length.
+        let starts = |text: &str| Vec::from_iter(text.char_indices().map(|(at, _)| at));
+        let (from, to) = (starts(&translated), starts(text));
+        let original = |at| from.binary_search(&at).map_or(text.len(), |index| to[index]);
+        let found = regex.find_iter(&translated).take(count);
+        found.map(|found| &text[original(found.start())..original(found.end())]).collect()
     }
-
-    /// Copies an escape sequence that means the same inside and outside brackets.
-    fn escaped(&mut self, character: char) -> Result<(), PatternError> {
-        // A single digit would be a backreference.
-        let is_octal = self.rest.peek().is_some_and(|next| next.is_digit(8));
-        if matches!((character, is_octal), ('Z' | '8' | '9', _) | ('1'..='7', false)) {
-            let part = format!("\\{character}");
-            return Err(PatternError { reason: "invalid escape sequence", part });
-        }
-        match character {
-            '<' | '>' => self.out.push(character),
-            other => self.out.extend(['\\', other]),
-        }
-        if matches!(character, 'p' | 'P' | 'x') {
-            if self.rest.peek() == Some(&'{') {
-                self.out.extend(std::iter::from_fn(|| self.rest.next_if(|next| *next != '}')));
-            }
-            self.out.extend(self.rest.next());
-        }
-        Ok(())
-    }
-
-    /// Whether `:name:]` follows.
-    fn is_at_class_name(&self) -> bool {
-        let mut rest = self.rest.clone();
-        let is_of_name = |next: &char| next.is_ascii_alphabetic() || *next == '^';
-        rest.next() == Some(':') && rest.skip_while(is_of_name).take(2).eq([':', ']'])
-    }
-
-    /// Whether `n}`, `n,}` or `n,m}` follows; any other brace is a literal.
-    fn is_at_counts(&self) -> bool {
-        let mut rest = self.rest.clone();
-        let mut has_comma = false;
-        let is_within = |next: &char| {
-            next.is_ascii_digit() || (*next == ',' && !std::mem::replace(&mut has_comma, true))
-        };
-        rest.next_if(char::is_ascii_digit).is_some() && rest.skip_while(is_within).take(1).eq(['}'])
-    }
-
-    /// `\Q…\E`: the text in between is literal.
-    fn literal(&mut self) {
-        let mut literal = String::new();
-        while let Some(character) = self.rest.next() {
-            if character == '\\' && self.rest.peek() == Some(&'E') {
-                self.rest.next();
-                break;
-            }
-            literal.push(character);
-        }
-        self.out.push_str(&regex::escape(&literal));
-    }
-
-    fn class(&mut self, text: &str) -> Result<(), PatternError> {
-        self.out.push('[');
-        if self.rest.peek() == Some(&'^') {
-            self.rest.next();
-            self.out.push('^');
-        }
-        let (mut first, mut is_named) = (true, false);
-        while let Some(character) = self.rest.next() {
-            match character {
-                ']' if !first => {
-                    self.out.push(']');
-                    return Ok(());
-                }
-                ']' => self.out.push_str(r"\]"),
-                '[' if self.is_at_class_name() => {
-                    is_named = true;
-                    self.out.push('[');
-                }
-                ':' if first => self.out.push_str(r"\:"),
-                '[' => self.out.push_str(r"\["),
-                '&' | '~' => self.out.extend(['\\', character]),
-                '-' if first => self.out.push_str(r"\-"),
-                '-' if self.rest.peek() == Some(&'-') => {
-                    self.rest.next();
-                    self.out.push_str(r"-\-");
-                }
-                ':' if self.rest.peek() == Some(&']') && is_named => {
-                    is_named = false;
-                    self.rest.next();
-                    self.out.push_str(":]");
-                }
-                '\\' => self.escape_in_class(text)?,
-                other => self.out.push(other),
-            }
-            first = false;
-        }
-        let start = text.rfind('[').unwrap_or(0);
-        let part = text.get(start..).unwrap_or(text).to_owned();
-        Err(PatternError { reason: "missing closing ]", part })
-    }
-
-    fn escape_in_class(&mut self, text: &str) -> Result<(), PatternError> {
-        match self.rest.next() {
-            None => Err(PatternError { reason: "missing closing ]", part: text.to_owned() }),
-            Some(character) => {
-                match short_class(character) {
-                    Some((true, members)) => self.out.extend(["[^", members, "]"]),
-                    Some((false, members)) => self.out.push_str(members),
-                    None => self.escaped(character)?,
-                }
-                // A class cannot start a range.
-                let is_class = short_class(character).is_some() || matches!(character, 'p' | 'P');
-                if is_class && self.rest.next_if_eq(&'-').is_some() {
-                    self.out.push_str(r"\-");
-                }
-                Ok(())
-            }
-        }
-    }
-}
-
-/// Whether a Perl class such as `\d` is negated, and its ranges.
-fn short_class(character: char) -> Option<(bool, &'static str)> {
-    let members = match character.to_ascii_lowercase() {
-        'd' => "0-9",
-        'w' => "0-9A-Za-z_",
-        's' => r"\t\n\x0C\r ",
-        _ => return None,
-    };
-    Some((character.is_ascii_uppercase(), members))
 }
 
 #[cfg(test)]
@@ -381,10 +201,33 @@ mod tests {
             ("a[b", "error parsing regexp: missing closing ]: `[b`"),
             ("*a", "error parsing regexp: missing argument to repetition operator: `*`"),
             ("(?=a)", "error parsing regexp: invalid or unsupported Perl syntax: `(?=`"),
+            (r"[\u0041]", r"error parsing regexp: invalid escape sequence: `\u`"),
+            ("a{1,1024}", "error parsing regexp: invalid repeat count: `{1,1024}`"),
+            ("(a{40}){40}", "error parsing regexp: invalid repeat count: `{40}`"),
+            ("a{2}+", "error parsing regexp: invalid nested repetition operator: `{2}+`"),
+            (r"\p{Alpha}", r"error parsing regexp: invalid character class range: `\p{Alpha}`"),
+            ("[[:no:]]", "error parsing regexp: invalid character class range: `[:no:]`"),
+            ("(?x)a", "error parsing regexp: invalid or unsupported Perl syntax: `(?x`"),
             ("a)", "error parsing regexp: unexpected ): `a)`"),
         ] {
             assert_eq!(Pattern::compile(pattern).unwrap_err().to_string(), text);
         }
+    }
+
+    #[test]
+    fn what_only_go_accepts_matches_as_in_go() {
+        assert!(matches(r"^[^\p{Cs}]*$", "aé") && matches(r"^[^\x{D800}-\x{DFFF}]$", "\u{E000}"));
+        assert!(matches(r"\p{^Greek}", "a") && !matches(r"\p{^Greek}", "α"));
+        assert!(matches("(?P<n>a)|(?P<n>b)", "b") && matches(r"^a{01}\_\101$", "a{01}_A"));
+        assert!(matches("^(?i)a(?-i)b$", "Ab") && !matches("^((?i)a)b$", "AB"));
+    }
+
+    #[test]
+    fn a_large_class_may_be_repeated_often() {
+        let pattern = Pattern::compile(r"[\p{L}\p{Z}\p{N}_.:/=+\-@]{2,512}€?").unwrap();
+        assert!(pattern.regex.alphabet.is_some());
+        assert!(pattern.is_match("日本") && !pattern.is_match("日☃本"));
+        assert_eq!(pattern.find("☃日本€☃aé£", 9), ["日本€", "aé"]);
     }
 
     #[test]

@@ -17,7 +17,7 @@ use super::literals::{self, Agreed};
 use super::made::{self, Dialect};
 use super::names;
 use super::signature::{self, Overload};
-use super::sizes::{sized, sizes_of};
+use super::sizes::sized;
 use super::source;
 use super::types::{self, ObjectType, Type};
 use super::value::Value;
@@ -37,6 +37,8 @@ pub(super) struct Checker<'p> {
     text: &'p str,
     places: &'p SourceInfo,
     pub(super) scope: Vec<(String, Type)>,
+    /// The indexes of the variables that have no path in a schema.
+    pub(super) computed: BTreeSet<usize>,
     used: Vec<bool>,
     /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
@@ -63,6 +65,7 @@ impl<'p> Checker<'p> {
             text,
             places,
             scope: scope.collect(),
+            computed: BTreeSet::new(),
             used,
             members: BTreeSet::new(),
             problems: Vec::new(),
@@ -248,7 +251,8 @@ impl<'p> Checker<'p> {
             Access::Get if was_optional => Type::Optional(found.into()),
             Access::Get => found,
         };
-        let cost = operand.cost.saturating_add(u64::from(access != Access::Has));
+        let is_free = access == Access::Has || (was_optional && access == Access::Get);
+        let cost = operand.cost.saturating_add(u64::from(!is_free));
         let name = match &of {
             Type::Object(object) => field_name(object, field),
             _ => field.into(),
@@ -404,9 +408,9 @@ impl<'p> Checker<'p> {
         let model = first.model;
         let own = matching
             .iter()
-            .map(|(overload, _)| cost::of_call(overload.model, &sizes_of(overload.model, &args)))
+            .map(|(overload, _)| self.estimate(name, is_member, overload.model, &args))
             .max();
-        let (native, ty) = (first.native, sized(ty, model, name, &args));
+        let (native, ty) = (first.native, self.resized(name, sized(ty, model, name, &args), &args));
         let cost = args.iter().fold(own.unwrap_or(1), |sum, arg| sum.saturating_add(arg.cost));
         match (name, args.len()) {
             (operators::LOGICAL_AND, 2) => Some(both(args, Expr::And)),

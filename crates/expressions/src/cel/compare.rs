@@ -62,7 +62,8 @@ impl Value<'_> {
         if left.len() != right.len() {
             return false;
         }
-        let in_any_order = in_any_order(self) || in_any_order(other);
+        // The left operand alone decides how the two are compared.
+        let in_any_order = in_any_order(self);
         let is_elsewhere = |item| in_any_order && right.iter().any(|each| each.equals(item));
         left.iter().zip(&right).all(|(item, opposite)| item.equals(opposite) || is_elsewhere(item))
     }

@@ -109,7 +109,7 @@ pub(super) fn of_call(model: Model, sizes: &[u64]) -> u64 {
         Model::Pairs => pairs.saturating_add(1),
         Model::PairsTwice => pairs.saturating_mul(2).saturating_add(1),
         Model::Authorize => AUTHORIZATION,
-        Model::Format => tenth(size(1)).saturating_mul(64),
+        Model::Format => tenth(size(1)).saturating_mul(32),
     }
 }
 

@@ -181,11 +181,12 @@ impl Checker<'_> {
         match each.names.as_slice() {
             [one] => {
                 let is_list = matches!(range.ty, Type::List(_));
-                self.scope.push(((*one).to_owned(), if is_list { second } else { first }));
+                self.bind_item(one, if is_list { second } else { first }, &range.expr);
             }
             names => {
-                let types = [first, second];
-                self.scope.extend(names.iter().map(|name| (*name).to_owned()).zip(types));
+                for (name, ty) in names.iter().zip([first, second]) {
+                    self.bind_item(name, ty, &range.expr);
+                }
             }
         }
         (range, size)
@@ -372,7 +373,7 @@ impl Checker<'_> {
             }
         };
         let is_known = !matches!(inner, Type::Error);
-        self.scope.push((name.to_owned(), inner));
+        self.bind(name, super::estimate::unwrapped(inner), false);
         let checked = self.or_error(body);
         self.scope.pop();
         let ty = match (&checked.ty, flat) {

@@ -12,6 +12,7 @@ mod compare;
 mod cost;
 mod depth;
 mod effort;
+mod estimate;
 mod eval;
 mod expr;
 mod functions;

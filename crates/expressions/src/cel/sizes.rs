@@ -38,6 +38,10 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
         (Type::Text(_), _) if name == "strings.quote" => {
             Type::Text(size(0).saturating_mul(2).saturating_add(2))
         }
+        (Type::List(_), _) if name == "split" && args.len() == 3 => {
+            let count = args.last().map(count_max).filter(|count| !matches!(*count, 0 | UNKNOWN));
+            Type::list(Type::Text(size(0)), count.unwrap_or(size(0)))
+        }
         (Type::Text(_), Model::Concat) => Type::Text(sum),
         (Type::Bytes(_), Model::Concat) => Type::Bytes(sum),
         (Type::Text(_), Model::Read | Model::Regex) if name != "format" => Type::Text(size(0)),

@@ -292,7 +292,7 @@ impl<'v> Value<'v> {
 }
 
 fn moment(text: &str) -> Option<UtcTime> {
-    if let Ok(moment) = text.parse() {
+    if let Ok(moment) = text.replacen(',', ".", 1).parse() {
         return Some(moment);
     }
     let date: Date = text.parse().ok()?;

@@ -11,7 +11,12 @@ pub(super) fn same<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 }
 
 pub(super) fn type_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    args.first().map(|value| Value::Type(value.type_name())).ok_or(EvalError::NoSuchOverload)
+    match args {
+        // Only the type checker tells objects from maps.
+        [Value::Object(..)] => Ok(Value::Type("map")),
+        [value] => Ok(Value::Type(value.type_name())),
+        _ => Err(EvalError::NoSuchOverload),
+    }
 }
 
 /// The error for a string that cannot be converted to the type.

@@ -7,6 +7,7 @@ use validation::format::{self as rules, Unit};
 use super::{Evaluated, mismatch};
 use crate::cel::value::Value;
 use crate::format::{Format, label_problem};
+use crate::go_url;
 
 const NAMES: [&str; 13] = [
     "dns1123Label",
@@ -85,7 +86,10 @@ pub(super) fn validate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         name => {
             let holds = Format::of_text(name).is_none_or(|format| format.holds(text));
             let problem = match name {
-                "uri" => format!("parse {text:?}: invalid URI for request"),
+                "uri" => go_url::request_uri(text)
+                    .err()
+                    .map(|error| error.to_string())
+                    .unwrap_or_default(),
                 "uuid" => "does not match the UUID format".to_owned(),
                 "byte" => "invalid base64".to_owned(),
                 name => format!("invalid {name}"),

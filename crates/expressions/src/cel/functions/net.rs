@@ -6,31 +6,69 @@ use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
 use crate::cel::value::Value;
 
-/// Parses an address. IPv4-mapped IPv6 addresses and zones are rejected.
-fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
-    let address: IpAddr = text.parse().map_err(|_| {
-        EvalError::message(format!("IP Address {text:?} parse error during conversion from string: ParseAddr({text:?}): unable to parse IP"))
-    })?;
+/// Parses an address as Go's `netip` does, but without a zone.
+fn parse_address(text: &str) -> Result<IpAddr, String> {
+    text.parse().map_err(|_| {
+        let is_dotted = text.chars().find(|each| ".:%".contains(*each)) == Some('.');
+        let problem = if is_dotted { ipv4_problem(text) } else { "unable to parse IP".to_owned() };
+        format!("ParseAddr({text:?}): {problem}")
+    })
+}
+
+fn ipv4_problem(text: &str) -> String {
+    let mut start = 0;
+    for (index, field) in text.split('.').enumerate() {
+        let digits = field.bytes().take_while(u8::is_ascii_digit).count();
+        let end = start + field.len();
+        if digits > 1 && field.starts_with('0') {
+            return "IPv4 field has octet with leading zero".to_owned();
+        } else if digits > 0 && field[..digits].parse::<u8>().is_err() {
+            return "IPv4 field has value >255".to_owned();
+        } else if digits < field.len() {
+            return format!("unexpected character (at {:?})", &text[start + digits..]);
+        } else if field.is_empty() || end + 1 == text.len() {
+            return format!("IPv4 field must have at least one digit (at {:?})", &text[end..]);
+        } else if index == 3 {
+            return "IPv4 address too long".to_owned();
+        }
+        start = end + 1;
+    }
+    "IPv4 address too short".to_owned()
+}
+
+fn unmapped(address: IpAddr, text: &str) -> Result<IpAddr, String> {
     match address {
         IpAddr::V6(address) if address.to_ipv4_mapped().is_some() => {
-            let why = format!("IPv4-mapped IPv6 address {text:?} is not allowed");
-            Err(EvalError::message(why))
+            Err(format!("IPv4-mapped IPv6 address {text:?} is not allowed"))
         }
         address => Ok(address),
     }
 }
 
+fn parse_ip(text: &str) -> Result<IpAddr, EvalError> {
+    let address = parse_address(text).map_err(|problem| {
+        format!("IP Address {text:?} parse error during conversion from string: {problem}")
+    });
+    address.and_then(|address| unmapped(address, text)).map_err(EvalError::message)
+}
+
+fn parse_prefix(text: &str) -> Result<(IpAddr, u8), String> {
+    let (address, bits) = text.rsplit_once('/').ok_or("no '/'")?;
+    let address = parse_address(address)?;
+    let is_plain = bits.len() == 1 || !bits.starts_with(['0', '+', '-']);
+    let number = bits.parse::<i64>().ok().filter(|_| is_plain);
+    let number = number.ok_or_else(|| format!("bad bits after slash: {bits:?}"))?;
+    let bits = u8::try_from(number).ok().filter(|bits| *bits <= width(address));
+    Ok((address, bits.ok_or("prefix length out of range")?))
+}
+
 fn parse_cidr(text: &str) -> Result<(IpAddr, u8), EvalError> {
-    let unreadable = || {
-        EvalError::message(format!(
-            "network address parse error during conversion from string: netip.ParsePrefix({text:?}): no '/'"
-        ))
-    };
-    let (address, bits) = text.split_once('/').ok_or_else(unreadable)?;
-    let address = parse_ip(address)?;
-    let is_plain = bits.len() == 1 || !bits.starts_with(['0', '+']);
-    let bits = bits.parse::<u8>().ok().filter(|bits| is_plain && *bits <= width(address));
-    bits.map(|bits| (address, bits)).ok_or_else(unreadable)
+    // kube-apiserver says this twice about a syntax error.
+    const FAILED: &str = "network address parse error during conversion from string";
+    parse_prefix(text)
+        .map_err(|problem| format!("{FAILED}: netip.ParsePrefix({text:?}): {problem}"))
+        .and_then(|(address, bits)| Ok((unmapped(address, text)?, bits)))
+        .map_err(|problem| EvalError::message(format!("{FAILED}: {problem}")))
 }
 
 fn width(address: IpAddr) -> u8 {
@@ -150,7 +188,9 @@ fn contains(range: (IpAddr, u8), address: IpAddr) -> bool {
 pub(super) fn contains_ip<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let (range, address) = match args {
         [Value::Cidr(address, bits), Value::Ip(other)] => ((*address, *bits), *other),
-        [Value::Cidr(address, bits), Value::Text(text)] => ((*address, *bits), parse_ip(text)?),
+        [Value::Cidr(address, bits), Value::Text(text)] => {
+            ((*address, *bits), parse_ip(text).map_err(|_| EvalError::NoSuchOverload)?)
+        }
         _ => return mismatch(),
     };
     Ok(Value::Bool(contains(range, address)))

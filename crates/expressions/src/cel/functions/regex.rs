@@ -54,7 +54,7 @@ pub(super) fn matches<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 pub(super) fn find<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text), pattern] = args else { return mismatch() };
     let pattern = compiled(pattern)?;
-    Ok(Value::text(pattern.regex.find(text).map(|found| found.as_str()).unwrap_or_default()))
+    Ok(Value::text(pattern.find(text, 1).pop().unwrap_or_default()))
 }
 
 pub(super) fn find_all<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -66,6 +66,5 @@ pub(super) fn find_all<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         _ => return mismatch(),
     };
     let pattern = compiled(pattern)?;
-    let found = pattern.regex.find_iter(text).take(count);
-    Ok(Value::list(found.map(|found| Value::text(found.as_str())).collect()))
+    Ok(Value::list(pattern.find(text, count).into_iter().map(Value::text).collect()))
 }
