@@ -2,6 +2,7 @@
 //! `v:<value>`, `i:<index>`, and `.` for the node itself.
 
 use serde_json::{Map, Value};
+use validation::text;
 
 use super::{FieldSet, Literal, PathElement, Steps};
 
@@ -75,9 +76,9 @@ impl PathElement {
             Self::Key(fields) => {
                 let fields: Map<String, Value> =
                     fields.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();
-                format!("k:{}", Value::Object(fields))
+                format!("k:{}", text::json(&fields))
             }
-            Self::Value(value) => format!("v:{}", value.0),
+            Self::Value(value) => format!("v:{}", text::json(&value.0)),
             Self::Index(index) => format!("i:{index}"),
         }
     }

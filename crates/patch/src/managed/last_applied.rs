@@ -56,7 +56,7 @@ fn annotation_text(applied: &Value) -> String {
     if let Some(annotations) = annotations_mut(&mut applied) {
         annotations.shift_remove(LAST_APPLIED);
     }
-    let mut text = sorted(&applied).to_string();
+    let mut text = validation::text::json(&sorted(&applied));
     text.push('\n');
     text
 }
@@ -81,5 +81,14 @@ fn sorted(value: &Value) -> Value {
         }
         Value::Array(items) => Value::Array(items.iter().map(sorted).collect()),
         scalar => scalar.clone(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_annotation_is_escaped_as_kubectl_escapes_it() {
+        let text = super::annotation_text(&serde_json::json!({ "a": "<&>" }));
+        assert_eq!(text, "{\"a\":\"\\u003c\\u0026\\u003e\"}\n");
     }
 }
