@@ -7,6 +7,7 @@ use registry::objects::metadata;
 use serde_json::Value;
 
 use super::Call;
+use super::options::sent_field_validation;
 
 /// A request for such a subresource.
 pub(super) struct SubresourceRequest<'a> {
@@ -34,6 +35,9 @@ impl Call<'_> {
             subresource,
             kind,
             old,
+            field_manager: Some(self.request.query.text("fieldManager"))
+                .filter(|name| !name.is_empty()),
+            field_validation: sent_field_validation(&self.request.query),
             user: Some(&self.request.user),
             recorder: Some(&*self.request.record),
             ..Attributes::new(

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use api::status::Status;
 use serde_json::Value;
 
-use super::options::{Write, WriteQuery};
+use super::options::{Write, WriteQuery, sent_field_validation};
 use super::{Call, body_type};
 use crate::request::read_body;
 use crate::response::Reply;
@@ -42,6 +42,8 @@ impl Call<'_> {
             subresource: self.subresource,
             options: WriteOptions {
                 manager: self.request.field_manager(&options.field_manager),
+                names_manager: !options.field_manager.is_empty(),
+                field_validation: sent_field_validation(&self.request.query),
                 user: Some(Arc::clone(&self.request.user)),
                 dry_run: options.dry_run,
                 recorder: Some(Arc::clone(&self.request.record) as _),

@@ -31,7 +31,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
         call.request.record.warn(warning.to_owned());
     }
     let key = call.resource.key(&call.namespace, &call.name);
-    match call.deletion().delete_for(&key, &call.name, &options, call.deleter()).await? {
+    match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
         Deleted::Gone(object) if !call.resource.described.returns_deleted_object => {
             let details = Details {
                 uid: object.metadata.uid.clone(),
@@ -69,7 +69,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     for entry in page.entries.iter() {
         let name = &entry.object.metadata.name;
         let deletion = call.deletion();
-        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter()).await {
+        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
             Ok(_) => {}
             // Somebody else was quicker.
             Err(status) if status.code == 404 => {}
@@ -103,8 +103,8 @@ impl Call<'_> {
         DeleteOptions::read(value)
     }
 
-    fn deleter(&self) -> Option<Deleter<'_>> {
-        Some(Deleter { user: &self.request.user, recorder: &*self.request.record })
+    fn deleter(&self, of_collection: bool) -> Option<Deleter<'_>> {
+        Some(Deleter { user: &self.request.user, recorder: &*self.request.record, of_collection })
     }
 
     pub(super) fn deletion(&self) -> Deletion<'_> {

@@ -90,6 +90,12 @@ impl WriteQuery {
     }
 }
 
+/// The `fieldValidation` option, if the query has a valid one.
+pub(super) fn sent_field_validation(query: &Query) -> Option<&'static str> {
+    let sent = query.text("fieldValidation");
+    ["Ignore", "Strict", "Warn"].into_iter().find(|known| *known == sent)
+}
+
 /// The options of a deletion as they stand in the query.
 ///
 /// # Errors

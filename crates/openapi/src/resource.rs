@@ -184,7 +184,8 @@ impl Resource {
     /// Whether a verb is offered.
     #[must_use]
     pub fn offers(&self, verb: Verb) -> bool {
-        self.verbs.contains(&verb)
+        // A custom resource has every route, also while discovery lists no writes for it.
+        self.published.is_some() || self.verbs.contains(&verb)
     }
 
     /// `storageVersionHash` of discovery; `None` for kinds that are not stored.

@@ -131,7 +131,11 @@ impl TestCluster {
     pub async fn delete(&self, object: &Value, options: &DeleteOptions) -> Result<Deleted, Status> {
         let (store, name) = (self.store(object), metadata::text(object, "name"));
         let key = store.resource.key(metadata::text(object, "namespace"), name);
-        let deleter = self.user.as_deref().map(|user| Deleter { user, recorder: &*self.warnings });
+        let deleter = self.user.as_deref().map(|user| Deleter {
+            user,
+            recorder: &*self.warnings,
+            of_collection: false,
+        });
         let deletion =
             Deletion { registry: &self.registry, resource: &store.resource, store: &store };
         deletion.delete_for(&key, name, options, deleter).await

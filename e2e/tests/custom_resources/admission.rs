@@ -134,7 +134,7 @@ fn a_webhook_refuses_whatever_is_done() {
     assert_eq!(message(running.merge(&old, gone)), "UPDATE old by admin", "it was selected before");
     assert_eq!(message(running.call("DELETE", &old, None)), "DELETE old by admin");
     let all = format!("{MAPS}?labelSelector=hook");
-    assert_eq!(message(running.call("DELETE", &all, None)), "DELETE old by admin");
+    assert_eq!(message(running.call("DELETE", &all, None)), "DELETE  by admin");
     assert_eq!(running.get(&old).0, 200);
     running.done("POST", MAPS, map("other", "none"));
 

@@ -24,7 +24,7 @@ fn versions_differ_in_their_schemas_and_come_and_go() {
     let response = running.server.target().call(&Call::of("GET", beta_path)).unwrap();
     assert_eq!(
         response.head.header("warning"),
-        Some("299 - \"example.com/v1beta1 Widget is deprecated\"")
+        Some("299 - \"example.com/v1beta1 Widget is deprecated; use example.com/v1 Widget\"")
     );
     let object: Value = serde_json::from_slice(&response.body).unwrap();
     assert_eq!(object["apiVersion"], "example.com/v1beta1");

@@ -25,6 +25,11 @@ const FIELD_MANAGER: &str = "kube-apiserver";
 /// How often a pod is looked at again that changed while it was to go.
 const CONFLICT_TRIES: u32 = 20;
 
+/// The other version of an Eviction that is still accepted. It has the same fields.
+pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind> {
+    (kind.kind == "Eviction").then(|| GroupVersionKind::new("policy", "v1beta1", "Eviction"))
+}
+
 /// Deletes the pod of the path as the body says.
 pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("policy", "v1", "Eviction");

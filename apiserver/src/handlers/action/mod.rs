@@ -119,9 +119,17 @@ impl Call<'_> {
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
         let Some(type_def) = known::type_of(kind) else { return Err(Status::unknown_resource()) };
-        let read_as = body::Typed { kind, type_def: &type_def };
         let kinds = &self.server.served().resources;
-        let read = body::read(&text, media_type, &read_as, kinds, options.field_validation)?;
+        let read_as = |kind: &GroupVersionKind| {
+            let typed = body::Typed { kind, type_def: &type_def };
+            body::read(&text, media_type, &typed, kinds, options.field_validation)
+        };
+        let read = read_as(kind).or_else(|error| {
+            let older = eviction::older_version(kind).and_then(|older| read_as(&older).ok());
+            let mut read = older.ok_or(error)?;
+            body::set_type_meta(&mut read.object, kind);
+            Ok::<_, Status>(read)
+        })?;
         read.warnings.into_iter().for_each(|warning| self.request.record.warn(warning));
         self.request.record.audit.note_object(&read.object, || {
             let mut told = read.object.clone();

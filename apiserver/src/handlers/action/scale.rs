@@ -1,5 +1,7 @@
 //! `scale`: how many of something there are to be, in the same form for every kind.
 
+mod table;
+
 use api::decode::{Decoded, Tree, decode};
 use api::status::Status;
 use registry::admission::Operation;
@@ -14,7 +16,7 @@ use super::super::review::in_form;
 use super::answer;
 use crate::request::read_body;
 use crate::response::Reply;
-use codec::accept::{self, Accepted};
+use codec::accept::{self, Accepted, Transform};
 use codec::body::FieldValidation;
 use codec::protobuf::known;
 use codec::{json as json_text, yaml};
@@ -28,12 +30,16 @@ fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
 }
 
-fn respond(scale: Value, accepted: Accepted) -> Result<Reply, Status> {
-    Ok(answer(200, &in_form(scale, &kind(), accepted.transform)?, accepted))
+fn respond(call: &Call<'_>, scale: Value, accepted: Accepted) -> Result<Reply, Status> {
+    let shown = match accepted.transform {
+        Transform::Table(version) => table::of(call, scale, version)?,
+        form => in_form(scale, &kind(), form)?,
+    };
+    Ok(answer(200, &shown, accepted))
 }
 
 pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.negotiate(&accept::ANSWER)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let entry = call.entry(Freshness::Consistent).await?;
     let object = entry.object.value(&call.resource);
     if let Some(paths) = call.resource.strategy.scale()
@@ -44,11 +50,11 @@ pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
             "the spec replicas field {path:?} does not exist"
         )));
     }
-    respond(scale_of(&call.resource, &object), accepted)
+    respond(&call, scale_of(&call.resource, &object), accepted)
 }
 
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
-    let accepted = call.negotiate(&accept::ANSWER)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let asked = call.asked_for(&kind(), Write::Update, accepted).await?;
     let mut context = call.context(&asked.options, &call.name);
     context.check_name(&asked.object)?;
@@ -58,12 +64,12 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     context.options.is_admitted = true;
     let tracked = scale_context(&call, &asked.options);
     let written = context.update(|live| Ok(scaled(&tracked, live, &scale))).await?;
-    respond(scale_of(&call.resource, &written.value(&call.resource)), asked.accepted)
+    respond(&call, scale_of(&call.resource, &written.value(&call.resource)), asked.accepted)
 }
 
 pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     let patch_type = PatchType::of(&call.request, &call.resource)?;
-    let accepted = call.negotiate(&accept::ANSWER)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     // JSON, which it is not certain to be yet, is all that is told.
     call.request.record.audit.note_request_text(|| text.clone());
@@ -79,6 +85,9 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
     let unknown = check_members(&scale, options.field_validation)?;
     unknown.into_iter().for_each(|warning| call.request.record.warn(warning));
     let decided = admit(&call, &scale, &live, &options).await?;
+    if decided.is_none() {
+        check_names_replicas(&call, patch_type, &patch).await?;
+    }
     context.options.is_admitted = true;
     let tracked = scale_context(&call, &options);
     let propose = |live: &Value| {
@@ -87,7 +96,7 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
         Ok(scaled(&tracked, live, &with_replicas(scale, decided)))
     };
     let written = context.update(propose).await?;
-    respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
+    respond(&call, scale_of(&call.resource, &written.value(&call.resource)), accepted)
 }
 
 /// Whoever applies a Scale owns the count in the object itself.
@@ -102,6 +111,7 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
         context.check_name(&scale)?;
     }
     let live = current(call).await?;
+    check_names_replicas(call, PatchType::Merge, &Tree::from(scale.clone())).await?;
     let wished = patched(live.clone(), PatchType::Merge, Tree::from(scale.clone()))?;
     let scale = with_replicas(scale, admit(call, &wished, &live, &options).await?);
     context.options.is_admitted = true;
@@ -113,7 +123,27 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
         Ok(UpdatedObject { uid: metadata::uid(&scale), ..updated })
     };
     let written = context.update(propose).await?;
-    respond(scale_of(&call.resource, &written.value(&call.resource)), accepted)
+    respond(call, scale_of(&call.resource, &written.value(&call.resource)), accepted)
+}
+
+/// A patch must set the count of a custom resource that has none; it does not default to 0.
+async fn check_names_replicas(
+    call: &Call<'_>,
+    patch_type: PatchType,
+    patch: &Tree,
+) -> Result<(), Status> {
+    const UNSET: i64 = i32::MIN as i64;
+    let Some(paths) = call.resource.strategy.scale() else { return Ok(()) };
+    let object = call.entry(Freshness::Consistent).await?.object.value(&call.resource);
+    if paths.spec_replicas.get(&object).is_some() {
+        return Ok(());
+    }
+    let unset = with_replicas(scale_of(&call.resource, &object), Some(UNSET));
+    if replicas(&patched(unset, patch_type, patch.clone())?) != UNSET {
+        return Ok(());
+    }
+    let path = format!(".{}", paths.spec_replicas.selector());
+    Err(Status::bad_request(format!("the spec replicas field {path:?} cannot be empty")))
 }
 
 fn check_kind(scale: &Value) -> Result<(), Status> {

@@ -67,6 +67,11 @@ impl Criteria {
         Ok(None)
     }
 
+    /// Whether the rules match, whatever the selectors say.
+    pub(super) fn may_match(&self, request: &Request<'_>) -> bool {
+        self.rule(request).is_some()
+    }
+
     /// The version in which a rule matches, preferring the request's.
     fn rule(&self, request: &Request<'_>) -> Option<Arc<Resource>> {
         if self.match_rules(&self.excluded, request).is_some() {

@@ -25,6 +25,7 @@ use arc_swap::ArcSwap;
 use registry::catalog::Served;
 use serde_json::Value;
 
+use self::criteria::Criteria;
 use self::mutating_policies::MutatingPolicies;
 pub(crate) use self::plugins::{
     MutatingPolicy, MutatingWebhook, ValidatingPolicy, ValidatingWebhook,
@@ -51,6 +52,16 @@ struct Compiled {
     validating: Vec<AdmissionWebhook>,
     policies: Policies,
     mutations: MutatingPolicies,
+    /// The criteria of all mutating webhooks and policies, and of all validating ones.
+    mutators: Vec<Criteria>,
+    validators: Vec<Criteria>,
+}
+
+fn all_criteria(configurations: &[Value], policies: &[Value]) -> Vec<Criteria> {
+    let webhooks = configurations.iter().filter_map(|each| each["webhooks"].as_array()).flatten();
+    let policies =
+        policies.iter().map(|each| Criteria::of_policy(&each["spec"]["matchConstraints"]));
+    webhooks.map(Criteria::of_webhook).chain(policies).collect()
 }
 
 fn webhooks(mut configurations: Vec<Value>) -> Vec<AdmissionWebhook> {
@@ -72,6 +83,8 @@ impl DynamicAdmission {
         let [mutating, validating, policies, bindings, mutations, mutation_bindings] =
             PLURALS.map(|plural| served.objects(GROUP, plural, ""));
         self.0.store(Arc::new(Compiled {
+            mutators: all_criteria(&mutating, &mutations),
+            validators: all_criteria(&validating, &policies),
             mutating: webhooks(mutating),
             validating: webhooks(validating),
             policies: Policies::compile(&policies, &bindings),

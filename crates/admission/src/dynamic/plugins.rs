@@ -25,6 +25,13 @@ struct Progress<K> {
 }
 
 impl DynamicAdmission {
+    fn may_match(&self, phase: Phase, attributes: &Attributes<'_>) -> bool {
+        let compiled = self.0.load();
+        let all = if phase == Phase::Mutate { &compiled.mutators } else { &compiled.validators };
+        Request::of(attributes)
+            .is_some_and(|request| all.iter().any(|each| each.may_match(&request)))
+    }
+
     fn progress<K: Ord + Send + 'static>(
         &self,
         pass: &mut Pass,
@@ -43,6 +50,10 @@ impl DynamicAdmission {
 }
 
 impl Plugin for MutatingPolicy {
+    fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.handles(phase, request) && self.0.may_match(phase, request)
+    }
+
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutations.is_empty()
     }
@@ -74,6 +85,10 @@ impl Plugin for MutatingPolicy {
 }
 
 impl Plugin for MutatingWebhook {
+    fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.handles(phase, request) && self.0.may_match(phase, request)
+    }
+
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Mutate && sender(request).is_some() && !self.0.0.load().mutating.is_empty()
     }
@@ -100,6 +115,10 @@ impl Plugin for MutatingWebhook {
 }
 
 impl Plugin for ValidatingPolicy {
+    fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.handles(phase, request) && self.0.may_match(phase, request)
+    }
+
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
             && sender(request).is_some()
@@ -116,6 +135,10 @@ impl Plugin for ValidatingPolicy {
 }
 
 impl Plugin for ValidatingWebhook {
+    fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.handles(phase, request) && self.0.may_match(phase, request)
+    }
+
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         phase == Phase::Validate
             && sender(request).is_some()

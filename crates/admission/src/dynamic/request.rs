@@ -52,7 +52,7 @@ impl<'a> Request<'a> {
     /// `None` for the server's own writes and for those that carry out an admitted request, which
     /// webhooks and policies do not see.
     pub(super) fn of(attributes: &Attributes<'a>) -> Option<Self> {
-        let Attributes { registry, operation, dry_run, field_manager, .. } = *attributes;
+        let Attributes { registry, operation, dry_run, .. } = *attributes;
         Some(Self {
             catalog: &registry.catalog,
             resource: attributes.resource,
@@ -65,8 +65,8 @@ impl<'a> Request<'a> {
             dry_run,
             record: attributes.recorder,
             options: match operation {
-                Operation::Create => options("CreateOptions", field_manager, dry_run),
-                Operation::Update => options("UpdateOptions", field_manager, dry_run),
+                Operation::Create => write_options("CreateOptions", attributes),
+                Operation::Update => write_options("UpdateOptions", attributes),
                 Operation::Delete => attributes.delete_options.map_or(Value::Null, delete_options),
                 Operation::Connect => Value::Null,
             },
@@ -240,13 +240,23 @@ fn resource_json(resource: &Resource) -> Value {
 }
 
 /// The `options` field of an `AdmissionRequest`.
-fn options(kind: &str, manager: Option<&str>, dry_run: bool) -> Value {
+fn options(kind: &str, dry_run: bool) -> Value {
     let mut options = json!({ "kind": kind, "apiVersion": "meta.k8s.io/v1" });
-    if let Some(manager) = manager {
-        options["fieldManager"] = json!(manager);
-    }
     if dry_run {
         options["dryRun"] = json!(["All"]);
+    }
+    options
+}
+
+/// The options of a create or update, as the client sent them.
+fn write_options(kind: &str, request: &Attributes<'_>) -> Value {
+    let mut options = options(kind, request.dry_run);
+    let sent =
+        [("fieldManager", request.field_manager), ("fieldValidation", request.field_validation)];
+    for (name, value) in sent {
+        if let Some(value) = value {
+            options[name] = json!(value);
+        }
     }
     options
 }
@@ -254,7 +264,7 @@ fn options(kind: &str, manager: Option<&str>, dry_run: bool) -> Value {
 /// The options of a deletion as webhooks and policies see them.
 fn delete_options(delete: &DeleteOptions) -> Value {
     let propagation = delete.propagation.filter(|_| delete.orphans_asked.is_none());
-    let mut json = options("DeleteOptions", None, delete.dry_run);
+    let mut json = options("DeleteOptions", delete.dry_run);
     for (field, value) in [("uid", &delete.uid), ("resourceVersion", &delete.resource_version)] {
         if let Some(value) = value {
             json["preconditions"][field] = json!(value);

@@ -1,5 +1,6 @@
 //! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 
+mod api_services;
 mod cleanup;
 mod known;
 mod names;
@@ -15,6 +16,7 @@ use kinds::definition;
 use serde_json::Value;
 use storage::Revision;
 use storage::cache::{Freshness, Subscription};
+use tokio::sync::Notify;
 
 use crate::Client;
 use crate::client::ResourceClient;
@@ -36,6 +38,7 @@ pub async fn start(client: &Client) -> Result<(), String> {
     let mut watch = crds.store.cache.subscribe_with_state();
     let mut controller = Controller::new(crds);
     controller.pass().await?;
+    api_services::start(client, Arc::clone(&controller.served));
     client.spawn(async move {
         loop {
             controller.next(&mut watch).await;
@@ -56,6 +59,8 @@ struct Controller {
     cleanups: FuturesUnordered<BoxFuture<'static, String>>,
     cleaning: BTreeSet<String>,
     retry: bool,
+    /// Notified when the served resources have changed.
+    served: Arc<Notify>,
 }
 
 impl Controller {
@@ -66,6 +71,7 @@ impl Controller {
             cleanups: FuturesUnordered::new(),
             cleaning: BTreeSet::new(),
             retry: false,
+            served: Arc::default(),
         }
     }
 
@@ -131,6 +137,7 @@ impl Controller {
                 self.known.forget_served();
             }
             swapped.map_err(|error| error.to_string())?;
+            self.served.notify_one();
         }
         Ok(())
     }

@@ -9,6 +9,7 @@ mod identity;
 mod json_path;
 mod list_types;
 mod names;
+mod nested;
 mod parse;
 mod schema_rules;
 mod shown;
@@ -16,6 +17,7 @@ mod structural;
 #[cfg(test)]
 mod tests;
 mod validate;
+mod version_order;
 
 use std::sync::Arc;
 
@@ -25,7 +27,9 @@ use validation::text;
 
 pub(crate) use field_path::resolve as resolve_field_path;
 pub use formats::unrecognized_formats;
+pub use nested::decode_nested_schemas;
 pub use validate::{validate_create, validate_update};
+pub use version_order::version_order;
 
 #[doc(hidden)]
 pub use crate::compat::label_problem;

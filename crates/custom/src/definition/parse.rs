@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{
     Column, Conversion, Definition, DefinitionError, FieldPath, JsonPath, Names, Scale, Version,
-    Webhook,
+    Webhook, version_order,
 };
 use crate::schema::{KindName, SchemaReader};
 
@@ -20,8 +20,10 @@ pub(super) fn definition(definition: &Value) -> Result<Definition, DefinitionErr
     let group = spec.text("group").to_owned();
     let mut schemas = SchemaReader::default();
     let versions = spec.items("versions").iter();
+    let current = versions.clone().filter(|each| each.flag("served") && !each.flag("deprecated"));
+    let newest = current.map(|each| each.text("name")).min_by_key(|name| version_order(name));
     let versions = versions
-        .map(|each| version(&group, &names.kind, each, &mut schemas))
+        .map(|each| version(&group, &names.kind, each, newest, &mut schemas))
         .collect::<Result<_, _>>()?;
     Ok(Definition {
         namespaced: spec.text("scope") == "Namespaced",
@@ -62,6 +64,7 @@ fn version(
     group: &str,
     kind: &str,
     version: &Value,
+    newest: Option<&str>,
     schemas: &mut SchemaReader,
 ) -> Result<Version, DefinitionError> {
     let name = version.text("name").to_owned();
@@ -79,7 +82,7 @@ fn version(
         storage: version.flag("storage"),
         deprecation_warning: version.flag("deprecated").then(|| {
             let warning = version.member("deprecationWarning").as_str();
-            warning.map_or_else(|| format!("{group}/{name} {kind} is deprecated"), str::to_owned)
+            warning.map_or_else(|| default_warning(kind_name, newest), str::to_owned)
         }),
         status: subresources.has("status"),
         scale: scale.is_object().then(|| Scale::parse(scale)).flatten(),
@@ -88,6 +91,14 @@ fn version(
         schema: Arc::new(schema),
         name,
     })
+}
+
+/// The warning of a deprecated version. It recommends the newest other version, if that is newer.
+fn default_warning(name: KindName<'_>, newest: Option<&str>) -> String {
+    let KindName { group, version, kind } = name;
+    let newer = newest.filter(|newest| version_order(newest) < version_order(version));
+    let advice = newer.map(|newer| format!("; use {group}/{newer} {kind}")).unwrap_or_default();
+    format!("{group}/{version} {kind} is deprecated{advice}")
 }
 
 impl Scale {
@@ -128,4 +139,16 @@ fn columns(columns: &[Value]) -> Vec<Column> {
     };
     // kube-apiserver gives up at the first path that it cannot read.
     columns.iter().map(column).take_while(|column| column.path.is_valid()).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_default_warning_recommends_only_a_newer_version() {
+        let name = KindName { group: "g", version: "v1", kind: "K" };
+        assert_eq!(default_warning(name, Some("v2")), "g/v1 K is deprecated; use g/v2 K");
+        assert_eq!(default_warning(name, Some("v2beta1")), "g/v1 K is deprecated");
+    }
 }

@@ -118,6 +118,14 @@ impl Walker {
         for (junctor, nested) in junctors(schema) {
             found.merge(self.walk(nested, &path.child_path(&junctor), &scope.nested()));
         }
+        for keyword in ["patternProperties", "definitions", "dependencies"] {
+            for (name, nested) in schema.sorted(keyword) {
+                found.merge(self.walk(nested, &path.child(keyword).key(name), &scope.nested()));
+            }
+        }
+        for (index, nested) in schema.items("items").iter().enumerate() {
+            found.merge(self.walk(nested, &path.child("items").index(index), &scope.nested()));
+        }
         let items = schema.member("items");
         if items.is_object() {
             let mut below = scope.below(scope.node.and_then(|node| node.items.as_deref()));

@@ -24,6 +24,31 @@ pub(super) fn validate(schema: &Value, path: &Path) -> ErrorList {
     errors.into_iter().collect()
 }
 
+/// Why kube-apiserver cannot represent a schema as a structural one, and so does not check it.
+pub(super) fn unconvertible(schema: &Value) -> Option<String> {
+    let keywords = schema.as_object()?;
+    keywords.iter().find_map(|(keyword, value)| match (keyword.as_str(), value) {
+        ("id" | "$schema" | "$ref" | "patternProperties" | "dependencies" | "definitions", _) => {
+            let name = if keyword == "$schema" { "schema" } else { keyword };
+            (!schema.is_blank(keyword))
+                .then(|| format!("OpenAPIV3Schema '{name}' is not supported"))
+        }
+        ("additionalItems", Value::Bool(_) | Value::Object(_)) => {
+            Some("OpenAPIV3Schema 'additionalItems' is not supported".to_owned())
+        }
+        ("items", Value::Array(_)) => {
+            Some("OpenAPIV3Schema 'items' must be a schema, but is an array".to_owned())
+        }
+        ("x-kubernetes-preserve-unknown-fields", Value::Bool(false)) => {
+            Some(format!("internal error: '{keyword}' must be true or undefined"))
+        }
+        ("items" | "additionalProperties" | "not", _) => unconvertible(value),
+        ("allOf" | "anyOf" | "oneOf", Value::Array(all)) => all.iter().find_map(unconvertible),
+        ("properties", Value::Object(all)) => all.values().find_map(unconvertible),
+        _ => None,
+    })
+}
+
 fn walk(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     if !schema.is_object() {
         return;

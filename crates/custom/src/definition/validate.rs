@@ -275,6 +275,13 @@ fn validate_schema(errors: &mut ErrorList, schema: &Value, has_status: bool, pat
         errors.push(Error::forbidden(&path, "nullable cannot be true at the root"));
     }
     let path = path.child("openAPIV3Schema");
+    if let Some(problem) = structural::unconvertible(schema) {
+        // Nearly all such keywords are forbidden anyway, with a better message.
+        let found = schema_rules::validate(schema, None, &path);
+        errors.extend(found.is_empty().then(|| Error::invalid(&path, "", problem)));
+        errors.extend(found);
+        return;
+    }
     let found = structural::validate(schema, &path);
     let node = if found.is_empty() { Node::parse(schema).ok() } else { None };
     errors.extend(found);

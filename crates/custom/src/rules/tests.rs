@@ -172,3 +172,44 @@ fn what_was_wrong_before_is_told_and_let_through() {
     assert_eq!(told, ["spec: Invalid value: too large"]);
     assert!(schema.tolerated(&wrong, &right).is_empty());
 }
+
+fn estimate(value: &Value, rule: &str) -> u64 {
+    let mut schema = value.clone();
+    schema["x-kubernetes-validations"] = json!([{ "rule": rule }]);
+    super::check(&crate::schema::Node::parse(&schema).unwrap(), false).unwrap()[0].cost
+}
+
+#[test]
+fn estimates_take_sizes_from_the_schema_as_kube_apiserver_does() {
+    let text = json!({"type": "string", "maxLength": 250});
+    assert_eq!(estimate(&json!({"type": "integer"}), "self == 1 || self == 2"), 2);
+    assert_eq!(estimate(&text, "format.dns1123Subdomain().validate(self).hasValue()"), 3_203);
+    assert_eq!(estimate(&text, "matches(url(self).getEscapedPath(), '^/a$')"), 103);
+    let object = json!({"type": "object", "properties": {"a": text}});
+    assert!(estimate(&object, "self.?a.optMap(x, x + 'a').hasValue()") > 1 << 60);
+    assert!(estimate(&object, "self.?a.orValue('').matches('a')") > 1 << 60);
+    assert_eq!(estimate(&object, "self.a.split(',')[0].matches('a')"), 204);
+}
+
+#[test]
+fn values_behave_as_in_kube_apiserver() {
+    let set =
+        json!({"type": "array", "items": {"type": "string"}, "x-kubernetes-list-type": "set"});
+    for rule in [
+        "type(self) == map",
+        "self.set == ['a', 'b'] && ['a', 'b'] != self.set",
+        "url('https://example.com/a b').getEscapedPath() == '/a%20b' && !isURL('http://%zz')",
+    ] {
+        let schema = compile(&json!({"type": "object", "properties": {"set": set},
+            "x-kubernetes-validations": [{"rule": rule}]}));
+        assert_eq!(texts(&schema, &json!({"set": ["b", "a"]}), None), [""; 0]);
+    }
+}
+
+#[test]
+fn a_missing_name_keeps_rules_from_running() {
+    let missing = validation::field::Error::required(&"metadata.name", "");
+    let schema = with_rules(&json!([{"rule": "false"}]));
+    let errors = schema.validate_after([missing].into_iter().collect(), &json!({"spec": {}}), None);
+    assert!(Schema::skipped_rules(&errors));
+}

@@ -30,6 +30,9 @@ pub(crate) use validate::validate_below;
 
 use source::Source;
 
+const RULES_SKIPPED: &str = "some validation rules were not checked because the object was invalid; \
+                             correct the existing errors to complete validation";
+
 /// Why something is no structural schema.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum SchemaError {
@@ -177,7 +180,19 @@ impl Schema {
     /// Of the metadata of the object itself only what the schema says is looked at.
     #[must_use]
     pub fn validate(&self, object: &Value, old: Option<&Value>) -> ErrorList {
-        self.complete(validate::validate(self.root(), object, old, ""), object, old)
+        self.validate_after(ErrorList::default(), object, old)
+    }
+
+    /// The same after `errors` in the metadata, which may keep the rules from running.
+    #[must_use]
+    pub fn validate_after(
+        &self,
+        mut errors: ErrorList,
+        object: &Value,
+        old: Option<&Value>,
+    ) -> ErrorList {
+        errors.extend(validate::validate(self.root(), object, old, ""));
+        self.complete(errors, object, old)
     }
 
     /// The same where only the status was written: of the schema, that of the status is looked at, by
@@ -209,9 +224,7 @@ impl Schema {
             }
         };
         if errors.iter().any(keeps_rules_from_running) {
-            let detail = "some validation rules were not checked because the object was invalid; \
-                          correct the existing errors to complete validation";
-            errors.push(Error::invalid(&Path::nil(), Shown::null(), detail));
+            errors.push(Error::invalid(&Path::nil(), Shown::null(), RULES_SKIPPED));
         } else {
             errors.extend(rules.validate(self.root(), object, old));
         }
@@ -230,6 +243,12 @@ impl Schema {
     pub fn tolerated(&self, object: &Value, old: &Value) -> ErrorList {
         let rules = self.source.rules().ok().flatten();
         rules.map(|rules| rules.tolerated(self.root(), object, old)).unwrap_or_default()
+    }
+
+    /// Whether the rules were skipped in a validation that gave these errors.
+    #[must_use]
+    pub fn skipped_rules(errors: &ErrorList) -> bool {
+        errors.iter().any(|error| error.to_string().ends_with(RULES_SKIPPED))
     }
 
     /// The type, for server-side apply and managed fields. Not for decoding: what has the wrong type is

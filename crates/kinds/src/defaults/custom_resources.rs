@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Map, Value, json};
 
 /// The members of a schema that say something when they are empty.
-const EMPTY_COUNTS: [&str; 8] = [
+const EMPTY_COUNTS: [&str; 10] = [
     "$ref",
     "additionalItems",
     "additionalProperties",
@@ -12,6 +12,8 @@ const EMPTY_COUNTS: [&str; 8] = [
     "example",
     "items",
     "not",
+    "x-kubernetes-list-type",
+    "x-kubernetes-map-type",
     "x-kubernetes-preserve-unknown-fields",
 ];
 

@@ -70,8 +70,10 @@ pub struct Attributes<'a> {
     pub recorder: Option<&'a dyn Recorder>,
     /// Nothing will be stored.
     pub dry_run: bool,
-    /// The field manager of a create or update.
+    /// The `fieldManager` option, if the client sent one.
     pub field_manager: Option<&'a str>,
+    /// The `fieldValidation` option, if the client sent one.
+    pub field_validation: Option<&'a str>,
     /// The options of a deletion.
     pub delete_options: Option<&'a DeleteOptions>,
     /// The write carries out a request for a subresource, which was admitted with its own object.
@@ -101,6 +103,7 @@ impl<'a> Attributes<'a> {
             recorder: None,
             dry_run: false,
             field_manager: None,
+            field_validation: None,
             delete_options: None,
             is_admitted: false,
         }

@@ -32,6 +32,11 @@ impl Chain {
         phases.any(|phase| self.0.iter().any(|plugin| plugin.handles(phase, request)))
     }
 
+    /// See [`Plugin::shows_object`].
+    pub(crate) fn shows_object(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        self.0.iter().any(|plugin| plugin.shows_object(phase, request))
+    }
+
     /// Runs the mutating plugins, and once more if a webhook or policy changed the object.
     pub(crate) async fn mutate(
         &self,

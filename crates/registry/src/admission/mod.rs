@@ -34,6 +34,12 @@ pub trait Plugin: Send + Sync {
     /// Whether the method of that phase is to be called for this request.
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool;
 
+    /// Whether the rules of a webhook or policy match the request. The write then spends the effort
+    /// to show them exactly the object that kube-apiserver would.
+    fn shows_object(&self, _phase: Phase, _request: &Attributes<'_>) -> bool {
+        false
+    }
+
     /// Changes the object before it is validated.
     fn mutate<'a>(
         &'a self,

@@ -91,6 +91,10 @@ impl Hooks {
         self.of(write.resource).filter(|_| write.subresource.is_none())
     }
 
+    pub(crate) fn has_hook(&self, write: &WriteContext<'_>) -> bool {
+        self.of_write(write).is_some()
+    }
+
     pub(crate) fn prepare(
         &self,
         write: &WriteContext<'_>,

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use kinds::{convert, defaults, deletion, rules, table, warnings};
 use openapi::resource::{GroupVersion, Resource as Described};
@@ -11,6 +12,9 @@ use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
 use super::{Resource, Strategy};
+
+const SCHEMA_TYPE: &str =
+    "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSONSchemaProps";
 
 /// The resource of a built-in kind.
 pub(super) fn resource(group_version: &GroupVersion, described: Described) -> Resource {
@@ -51,6 +55,16 @@ impl BuiltIn {
 }
 
 impl Strategy for BuiltIn {
+    fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
+        let mut decoded = decode(type_def, tree).map_err(|mismatch| mismatch.to_string())?;
+        if self.kind == "CustomResourceDefinition"
+            && let Some(props) = openapi::recorded::type_def(SCHEMA_TYPE)
+        {
+            custom::definition::decode_nested_schemas(&mut decoded.value, props)?;
+        }
+        Ok(decoded)
+    }
+
     fn has_generation(&self) -> bool {
         // `prepare_create` and `prepare_update` set it: kinds differ in which changes count.
         false

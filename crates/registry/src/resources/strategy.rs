@@ -18,6 +18,22 @@ pub trait Strategy: Send + Sync {
         decode(type_def, tree).map_err(|mismatch| mismatch.to_string())
     }
 
+    /// Drops the fields of an applied object that merging allows but the schema does not know.
+    fn prune_applied(&self, _object: &mut Value) {}
+
+    /// Gives a valid object the form in which it would be read back from the store.
+    fn normalize(&self, _object: &mut Value) {}
+
+    /// The warnings of an update that is rejected with `errors`.
+    fn rejection_warnings(
+        &self,
+        _object: &Value,
+        _old: &Value,
+        _errors: &ErrorList,
+    ) -> Vec<String> {
+        Vec::new()
+    }
+
     /// Applies the type's defaults, then [`Self::fill_defaults`].
     fn apply_defaults(&self, type_def: &TypeDef, object: &mut Value) {
         type_def.apply_defaults(object);

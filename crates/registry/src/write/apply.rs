@@ -29,6 +29,7 @@ impl WriteContext<'_> {
             let only = serde_json::json!({ "metadata": object["metadata"].take() });
             let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
             object["metadata"] = decoded.value["metadata"].take();
+            self.resource.strategy.prune_applied(&mut object);
             // Skip defaults in a no-op: those of only this version are never stored, and would look
             // like a change each time.
             if live.is_none_or(|live| desired_state(live, false) != desired_state(&object, false)) {

@@ -86,7 +86,9 @@ impl WriteContext<'_> {
         errors::invalid_object(self.resource, &object, &name, &self.errors_of_new(&object))?;
         hooks.validate(self, &object, None)?;
         self.warn(&object, None);
+        let unallocated = self.allocate_tentatively(&request, &mut object).await?;
         admission.validate(&request, &object).await?;
+        self.resource.strategy.normalize(&mut object);
         let version = metadata::text(&object, "resourceVersion").to_owned();
         let set_by_client = parse_uint(&version).is_ok_and(|version| version != 0);
         metadata::set(&mut object, "resourceVersion", Value::Null);
@@ -113,7 +115,7 @@ impl WriteContext<'_> {
         }
         let key = self.resource.key(self.namespace, &name);
         let mut stored = self.stored(object).await?;
-        let reserved = self.reserve(&request, &mut stored).await?;
+        let reserved = self.reserve_new(&request, &mut stored, unallocated).await?;
         let created = self.store.write(&key, stored, &raw, None).await;
         // Before the response is converted, which may wait for a webhook.
         reserved.finish(created.is_ok()).await;

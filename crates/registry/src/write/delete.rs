@@ -37,6 +37,8 @@ pub struct Deleter<'a> {
     pub user: &'a User,
     /// Takes warnings and audit annotations.
     pub recorder: &'a dyn Recorder,
+    /// The request is for a collection, so admission gets no name.
+    pub of_collection: bool,
 }
 
 /// Deletes objects of a kind, for clients and for the server itself.
@@ -88,7 +90,8 @@ impl Deletion<'_> {
             }
             self.check_preconditions(&entry, name, options)?;
             if self.registry.admission.handles_unstored(&request) {
-                Box::pin(self.admit(request, &entry)).await?;
+                let name = if deleter.is_some_and(|by| by.of_collection) { "" } else { name };
+                Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
             }
             match self.try_delete(key, &entry, options).await {
                 Ok(deleted) => return Ok(deleted),
@@ -142,11 +145,18 @@ impl Deletion<'_> {
         let grace = strategy.deletion_grace_seconds(&object, options.grace_period_seconds);
         let ends_at_once = grace.unwrap_or(0) == 0;
         if finalizers.is_empty() && ends_at_once && !strategy.holds(&object) {
-            if grace.is_some() {
+            let mut revision = entry.modified;
+            if grace.is_some() && object["metadata"]["deletionGracePeriodSeconds"] != 0 {
                 self.mark_deleted(&mut object, 0);
+                if !options.dry_run {
+                    // Watchers see the mark on a kind with a grace period, even if that is 0.
+                    let marked = self.resource.to_stored(object.clone());
+                    revision =
+                        self.store.update(key, &marked, raw.clone(), revision).await?.modified;
+                }
             }
             if !options.dry_run {
-                let gone = self.store.delete(key, entry.modified).await?;
+                let gone = self.store.delete(key, revision).await?;
                 metadata::set_resource_version(&mut object, gone.0);
                 self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
             }

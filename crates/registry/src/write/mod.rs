@@ -44,6 +44,10 @@ const LEVELS_MAX: usize = 120;
 pub struct WriteOptions {
     /// The field manager.
     pub manager: String,
+    /// Whether the client named the field manager in an option, rather than by its user agent.
+    pub names_manager: bool,
+    /// The `fieldValidation` option, if the client sent one.
+    pub field_validation: Option<&'static str>,
     /// The user; `None` for the server itself.
     pub user: Option<Arc<User>>,
     /// Runs every step but stores nothing.
@@ -63,6 +67,8 @@ impl WriteOptions {
     pub fn internal(manager: &str) -> Self {
         Self {
             manager: manager.to_owned(),
+            names_manager: false,
+            field_validation: None,
             user: None,
             dry_run: false,
             recorder: None,
@@ -144,7 +150,8 @@ impl<'c> WriteContext<'c> {
             user: self.options.user.as_deref(),
             recorder: self.options.recorder.as_deref(),
             dry_run: self.options.dry_run,
-            field_manager: Some(&self.options.manager),
+            field_manager: self.options.names_manager.then_some(&self.options.manager),
+            field_validation: self.options.field_validation,
             is_admitted: self.options.is_admitted,
             ..Attributes::new(self.registry, self.resource, operation, self.namespace, name)
         }

@@ -3,9 +3,9 @@
 use api::status::Status;
 use serde_json::Value;
 
-use super::WriteContext;
+use super::{WriteContext, WriteOptions};
 use crate::Registry;
-use crate::admission::{Attributes, Reservation};
+use crate::admission::{Attributes, Phase, Reservation};
 
 /// The reservations of one write.
 pub(super) struct Reserved<'a> {
@@ -14,6 +14,39 @@ pub(super) struct Reserved<'a> {
 }
 
 impl<'c> WriteContext<'c> {
+    /// Lets validating webhooks and policies see what a new object will be allocated. Nothing is
+    /// held while they run, or a slow one would block all allocation. Returns the spec as it was.
+    pub(super) async fn allocate_tentatively(
+        &self,
+        request: &Attributes<'_>,
+        object: &mut Value,
+    ) -> Result<Option<Value>, Status> {
+        let Registry { admission, hooks, .. } = self.registry;
+        if !hooks.has_hook(self) || !admission.shows_object(Phase::Validate, request) {
+            return Ok(None);
+        }
+        let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
+        let before = object.get("spec").cloned();
+        hooks.allocate(&Self { options, ..*self }, object, None).await?;
+        Ok(before.filter(|before| *before != object["spec"]))
+    }
+
+    /// Like [`Self::reserve`]. If another write took what was allocated tentatively, it allocates
+    /// anew from the `unallocated` spec.
+    pub(super) async fn reserve_new(
+        &self,
+        request: &Attributes<'_>,
+        object: &mut Value,
+        unallocated: Option<Value>,
+    ) -> Result<Reserved<'c>, Status> {
+        match (self.reserve(request, object).await, unallocated) {
+            (Err(_), Some(spec)) => object["spec"] = spec,
+            (reserved, _) => return reserved,
+        }
+        self.resource.drop_empty(object);
+        Box::pin(self.reserve(request, object)).await
+    }
+
     /// Takes the reservations of the plugins and then those of the hook: all, or none.
     pub(super) async fn reserve(
         &self,

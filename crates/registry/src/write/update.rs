@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use storage::Revision;
 
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
-use crate::admission::Mutated;
+use crate::admission::{Mutated, Phase};
 use crate::objects::{ObjectEntry, metadata};
 use crate::{Registry, errors};
 
@@ -57,6 +57,9 @@ impl WriteContext<'_> {
         if !applied && tracks_as_sent {
             self.update_managed_fields(&mut object, live).await;
         }
+        let Registry { admission, hooks, .. } = self.registry;
+        let request = self.attributes(self.name, Some(live));
+        let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
         self.prepare_update(&mut object, live)?;
         if !applied && !tracks_as_sent {
             self.update_managed_fields(&mut object, live).await;
@@ -64,10 +67,19 @@ impl WriteContext<'_> {
         if self.subresource.is_none() {
             self.resource.drop_empty(&mut object);
         }
-        let Registry { admission, hooks, .. } = self.registry;
-        let request = self.attributes(self.name, Some(live));
-        if admission.mutate(&request, &mut object).await? == Mutated::Changed {
+        let is_as_sent = sent.is_some();
+        if let Some(mut sent) = sent {
+            // Webhooks and policies also see the fields that the write will reset.
+            self.ensure_namespace(&mut sent)?;
+            metadata::set(&mut sent, "managedFields", object["metadata"]["managedFields"].take());
+            self.resource.drop_empty(&mut sent);
+            object = sent;
+        }
+        let is_mutated = admission.mutate(&request, &mut object).await? == Mutated::Changed;
+        if is_mutated {
             raw = raw.compacted();
+        }
+        if is_mutated || is_as_sent {
             self.prepare_update(&mut object, live)?;
         }
         if self.subresource.is_none() {
@@ -87,12 +99,17 @@ impl WriteContext<'_> {
             subresource => strategy.validate_part_update(subresource, &object, live, context),
         };
         raw::check(&changed_raw, &object, &raw, &mut errors);
+        if let Some(recorder) = self.options.recorder.as_ref().filter(|_| !errors.is_empty()) {
+            let warnings = strategy.rejection_warnings(&object, live, &errors);
+            warnings.into_iter().for_each(|warning| recorder.warn(warning));
+        }
         errors::invalid_object(self.resource, &object, self.name, &errors)?;
         hooks.validate(self, &object, Some(live))?;
         self.warn(&object, Some(live));
         metadata::set_resource_version(&mut object, existing.modified.0);
         admission.validate(&request, &object).await?;
         self.resource.drop_empty(&mut object);
+        strategy.normalize(&mut object);
         // `selfLink` is never stored.
         metadata::set(&mut object, "selfLink", Value::Null);
 

@@ -8,7 +8,6 @@ mod strategy;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 
-use std::cmp::Reverse;
 use std::sync::Arc;
 
 use api::schema::TypeDef;
@@ -41,6 +40,7 @@ const VERBS: [Verb; 8] = [
     Verb::Watch,
 ];
 
+pub use custom::definition::version_order;
 pub use review::Reviewed;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
@@ -126,32 +126,6 @@ impl Compiled {
     pub fn stored(&self) -> &Arc<Resource> {
         &self.stored
     }
-}
-
-/// The order in which the versions of a group are preferred: `v2`, `v1`, `v1beta1`, then others by
-/// name.
-#[must_use]
-pub fn version_order(version: &str) -> (u8, Reverse<(u64, u64)>, String) {
-    match parse_version(version) {
-        Some((major, stage, minor)) => (stage, Reverse((major, minor)), String::new()),
-        None => (3, Reverse((0, 0)), version.to_owned()),
-    }
-}
-
-/// Major number, stage (0 for stable, 1 for beta, 2 for alpha) and minor number.
-fn parse_version(version: &str) -> Option<(u64, u8, u64)> {
-    let rest = version.strip_prefix('v')?;
-    let digits = rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len());
-    let major = rest[..digits].parse().ok()?;
-    let (stage, minor) = match &rest[digits..] {
-        "" => return Some((major, 0, 0)),
-        rest => match (rest.strip_prefix("beta"), rest.strip_prefix("alpha")) {
-            (Some(minor), _) => (1, minor),
-            (_, Some(minor)) => (2, minor),
-            _ => return None,
-        },
-    };
-    Some((major, stage, minor.parse().ok()?))
 }
 
 /// A schema as OpenAPI documents show it.
@@ -241,13 +215,16 @@ impl ResourceBuilder<'_> {
     fn described(&self, version: &Version) -> Described {
         let Definition { group, namespaced, names, .. } = self.crd;
         let type_def = version.schema.type_def();
+        let is_listed = |verb: &Verb| {
+            !self.terminating || !matches!(verb, Verb::Patch | Verb::Create | Verb::Update)
+        };
         Described {
             plural: names.plural.clone(),
             singular: self.names.singular.clone(),
             kind: self.names.kind.clone(),
             list_kind: self.names.list_kind.clone(),
             namespaced: *namespaced,
-            verbs: VERBS.to_vec(),
+            verbs: VERBS.into_iter().filter(is_listed).collect(),
             short_names: self.names.short_names.clone(),
             categories: self.names.categories.clone(),
             storage: Some(GroupVersion::new(group, &self.storage.name)),

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use custom::Schema;
 use custom::definition;
+use patch::go_text;
 use serde_json::{Value, json};
+use validation::object_meta::{self, Metadata, NameRule};
 
 use crate::resources::GroupVersionKind;
 use codec::json as text;
@@ -207,6 +209,23 @@ fn converted(
         .collect()
 }
 
+/// Validates the labels or annotations that a webhook changed.
+fn check_changed(field: &str, value: &Value) -> Result<(), String> {
+    let Value::Object(entries) = value else {
+        let found = go_text::type_name(value);
+        return Err(format!("invalid metadata.{field} of type {found} in converted object"));
+    };
+    if let Some((key, other)) = entries.iter().find(|(_, value)| !value.is_string()) {
+        let found = go_text::type_name(other);
+        return Err(format!(
+            "metadata.{field}[{key}] must be a string, but is {found} in converted object"
+        ));
+    }
+    let alone = json!({ "metadata": { "name": "any", field: value } });
+    let errors = object_meta::validate(&Metadata::of(&alone), NameRule::PathSegment);
+    errors.aggregate().map_or(Ok(()), Err)
+}
+
 fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, String> {
     for (member, expected) in [("apiVersion", json!(wanted)), ("kind", original["kind"].clone())] {
         if object[member] != expected {
@@ -223,7 +242,11 @@ fn restored(mut object: Value, original: &Value, wanted: &str) -> Result<Value, 
     let mut metadata = original["metadata"].clone();
     for member in ["labels", "annotations"] {
         match changed.get(member).filter(|value| !value.is_null()) {
-            Some(value) => metadata[member] = value.clone(),
+            Some(value) if *value == metadata[member] => {}
+            Some(value) => {
+                check_changed(member, value)?;
+                metadata[member] = value.clone();
+            }
             None => {
                 if let Value::Object(fields) = &mut metadata {
                     fields.shift_remove(member);

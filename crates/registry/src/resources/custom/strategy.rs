@@ -42,6 +42,21 @@ impl Strategy for CustomStrategy {
         self.schema.fill_defaults(object);
     }
 
+    fn prune_applied(&self, object: &mut Value) {
+        self.schema.prune(object);
+    }
+
+    fn normalize(&self, object: &mut Value) {
+        decode::whole_floats_to_integers(object);
+    }
+
+    fn rejection_warnings(&self, object: &Value, old: &Value, errors: &ErrorList) -> Vec<String> {
+        if Schema::skipped_rules(errors) {
+            return Vec::new();
+        }
+        self.schema.tolerated(object, old).iter().map(ToString::to_string).collect()
+    }
+
     fn read_stored(&self, mut object: Value) -> Value {
         if self.reviewed {
             return object;
@@ -95,7 +110,7 @@ impl Strategy for CustomStrategy {
             return errors;
         }
         errors.extend(object_meta::validate(&Metadata::of(object), NameRule::DnsSubdomain));
-        errors.extend(self.schema.validate(object, None));
+        errors = self.schema.validate_after(errors, object, None);
         errors.extend(self.check_scale(object, true));
         errors
     }
@@ -118,11 +133,11 @@ impl CustomStrategy {
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
         errors.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
-        errors.extend(if whole {
-            self.schema.validate(object, Some(old))
+        if whole {
+            errors = self.schema.validate_after(errors, object, Some(old));
         } else {
-            self.schema.validate_status(object, old)
-        });
+            errors.extend(self.schema.validate_status(object, old));
+        }
         errors.extend(self.check_scale(object, whole));
         errors.without_repetitions()
     }

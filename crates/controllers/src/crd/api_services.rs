@@ -1,0 +1,89 @@
+//! Keeps a local APIService for each group version that CRDs serve (upstream: the aggregator's
+//! auto-registration controller).
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use api::status::Status;
+use registry::Subresource;
+use registry::options::DeleteOptions;
+use registry::write::Deletion;
+use serde_json::{Value, json};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+
+use super::{FIELD_MANAGER, RETRY};
+use crate::Client;
+use crate::client::ResourceClient;
+use crate::pause::pause_after;
+use crate::watched::{WatchSet, find_all};
+
+const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
+
+/// Syncs now, when an APIService changes, and when `served` says that the catalog did.
+pub(super) fn start(client: &Client, served: Arc<Notify>) {
+    // The API group may be disabled.
+    let Ok(clients) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else { return };
+    let mut watches = WatchSet::new(clients);
+    client.spawn(async move {
+        loop {
+            let begin = Instant::now();
+            if let Err(status) = pass(&watches.clients[0]).await {
+                tracing::error!(error = status.message, "the APIServices of CRDs are out of date");
+                tokio::time::sleep(RETRY).await;
+                continue;
+            }
+            tokio::time::sleep(pause_after(begin.elapsed())).await;
+            tokio::select! {
+                () = watches.changed() => {}
+                () = served.notified() => {}
+            }
+        }
+    });
+}
+
+async fn pass(api_services: &ResourceClient) -> Result<(), Status> {
+    let ResourceClient { client, store } = api_services;
+    let mut missing = wanted(client);
+    for entry in store.cache.peek_list().entries.iter() {
+        let name = &entry.object.metadata.name;
+        let metadata = || entry.object.value_of_metadata(&store.resource);
+        if missing.remove(name).is_some() || metadata()["metadata"]["labels"][AUTOMANAGED] != "true"
+        {
+            continue;
+        }
+        let deletion = Deletion { registry: client, resource: &store.resource, store };
+        match deletion.delete(entry.key.as_str(), name, &DeleteOptions::default()).await {
+            Err(status) if status.code != 404 => return Err(status),
+            _ => {}
+        }
+    }
+    for (name, (group, version)) in missing {
+        let context = api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
+        api_services.create_missing(&context, &api_service(&name, &group, &version)).await?;
+    }
+    Ok(())
+}
+
+/// The group versions of custom resources, by the name of their APIService.
+fn wanted(client: &Client) -> BTreeMap<String, (String, String)> {
+    let served = client.served();
+    let kinds = served.resources.iter().filter(|each| !each.is_typed()).map(|each| &each.kind);
+    kinds
+        .map(|kind| {
+            (format!("{}.{}", kind.version, kind.group), (kind.group.clone(), kind.version.clone()))
+        })
+        .collect()
+}
+
+fn api_service(name: &str, group: &str, version: &str) -> Value {
+    json!({
+        "metadata": { "name": name, "labels": { AUTOMANAGED: "true" } },
+        "spec": {
+            "group": group,
+            "version": version,
+            "groupPriorityMinimum": 1_000,
+            "versionPriority": 100,
+        },
+    })
+}
