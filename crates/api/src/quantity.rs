@@ -26,6 +26,10 @@ const DECIMAL: [(&str, u32); 10] = [
 
 /// More digits than any amount in range has.
 const DIGITS_MAX: usize = 64;
+/// The largest decimal amount is ten to this power, in nanos.
+const POWER_MAX: u32 = 36;
+/// So many digits always fit the 64 bits in which Kubernetes keeps most amounts.
+const SHORT_DIGITS_MAX: usize = 18;
 
 /// An amount and the family of suffixes it was written with.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -66,7 +70,8 @@ impl std::str::FromStr for Quantity {
         let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
         let (number, suffix) = rest.split_at(end);
         let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
+        // Digits may be left out: `Gi` is zero.
+        if text.is_empty() || fraction.contains('.') {
             return Err(QuantityError::Format);
         }
         let scale = Scale::parse(suffix)?;
@@ -111,7 +116,10 @@ impl Scale {
         if whole.is_empty() && fraction.is_empty() {
             return 0;
         }
-        let largest = i128::from(i64::MAX) * NANOS;
+        let largest = match self {
+            Self::Binary(_) => i128::from(i64::MAX) * NANOS,
+            Self::Decimal(..) => 10_i128.pow(POWER_MAX),
+        };
         if whole.len() + fraction.len() > DIGITS_MAX {
             return largest;
         }
@@ -140,6 +148,32 @@ fn shift(digits: &str, places: i64) -> (String, bool) {
     (format!("0{}", &digits[..kept]), digits[kept..].bytes().any(|digit| digit != b'0'))
 }
 
+/// Whether Kubernetes gives a valid quantity back as it was written, such as `+1` or `1E3`: it does
+/// where a quick look finds no better digits or suffix.
+pub(crate) fn keeps_spelling(text: &str) -> bool {
+    let rest = text.trim_start_matches(['+', '-']).trim_start_matches('0');
+    let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len());
+    let (number, suffix) = rest.split_at(end);
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    match Scale::parse(suffix) {
+        _ if whole.is_empty() => false,
+        Ok(Scale::Binary(bits)) => {
+            let is_short = whole.len() + bits as usize * 3 / 10 < 15;
+            is_short
+                && fraction.is_empty()
+                && whole.parse::<u64>().is_ok_and(|count| count % 8 != 0)
+        }
+        Ok(Scale::Decimal(exponent, _)) if whole.len() + fraction.len() <= SHORT_DIGITS_MAX => {
+            let scale = i64::from(exponent) - i64::try_from(fraction.len()).unwrap_or(0);
+            let digits = whole.bytes().chain(fraction.bytes());
+            scale >= -9
+                && scale % 3 == 0
+                && digits.rev().take_while(|digit| *digit == b'0').count() < 3
+        }
+        Ok(Scale::Decimal(..)) | Err(_) => false,
+    }
+}
+
 fn unknown_suffix(suffix: &str) -> QuantityError {
     let mut letters = suffix.trim_start_matches(|c| "eEinumkKMGTP".contains(c));
     letters = letters.strip_prefix(['-', '+']).unwrap_or(letters);
@@ -166,13 +200,15 @@ impl std::fmt::Display for Quantity {
             return write!(f, "{}{suffix}", value >> bits);
         }
         let fits = |power: u32| self.nanos % 10_i128.pow(power) == 0;
+        if self.format == Format::Exponent {
+            let power = (0..=POWER_MAX).rev().step_by(3).find(|power| fits(*power)).unwrap_or(0);
+            if power != 9 {
+                return write!(f, "{}e{}", self.nanos / 10_i128.pow(power), i64::from(power) - 9);
+            }
+        }
         let (suffix, power) =
             DECIMAL.iter().rev().find(|(_, power)| fits(*power)).copied().unwrap_or(("n", 0));
-        let number = self.nanos / 10_i128.pow(power);
-        match self.format {
-            Format::Exponent if power != 9 => write!(f, "{number}e{}", i64::from(power) - 9),
-            _ => write!(f, "{number}{suffix}"),
-        }
+        write!(f, "{}{suffix}", self.nanos / 10_i128.pow(power))
     }
 }
 
@@ -216,6 +252,20 @@ impl Quantity {
     #[must_use]
     pub fn is_whole(self) -> bool {
         self.nanos % NANOS == 0
+    }
+
+    /// Rounded away from zero to thousandths.
+    #[must_use]
+    pub fn rounded_to_millis(self) -> Self {
+        const MILLI: i128 = NANOS / 1000;
+        let up = if self.nanos % MILLI == 0 { 0 } else { self.nanos.signum() };
+        Self { nanos: (self.nanos / MILLI + up).saturating_mul(MILLI), format: self.format }
+    }
+
+    /// Whether it is a whole number of times another amount, which is not zero.
+    #[must_use]
+    pub fn is_multiple_of(self, unit: Self) -> bool {
+        self.nanos.checked_rem(unit.nanos) == Some(0)
     }
 
     /// Less than, equal to or more than nothing.
@@ -295,17 +345,42 @@ mod tests {
         assert_eq!(quantity("1").less(quantity("2")).to_string(), "0");
     }
 
+    fn quantity(text: &str) -> Quantity {
+        text.parse().unwrap()
+    }
+
     #[test]
-    fn huge_amounts_become_the_largest() {
-        for text in ["1e999999999", "99999999999999999999", "9999E", &"9".repeat(500)] {
-            let quantity = text.parse::<Quantity>().unwrap();
-            assert_eq!(quantity.nanos, i128::from(i64::MAX) * NANOS, "{text}");
+    fn only_binary_amounts_end_at_64_bits() {
+        for text in ["1e21", "99999999999999999999", "9999E"] {
+            assert_eq!(quantity(text).to_string(), text);
+        }
+        assert_eq!(quantity("9999Ei").nanos, i128::from(i64::MAX) * NANOS);
+        for text in ["1e999999999", &"9".repeat(500)] {
+            assert_eq!(quantity(text).nanos, 10_i128.pow(POWER_MAX), "{text}");
+        }
+    }
+
+    #[test]
+    fn some_spellings_are_kept() {
+        for text in ["1E3", "+1", "001", "5.", "1.500", "+3Gi", "1e99"] {
+            assert!(keeps_spelling(text), "{text}");
+        }
+        for text in ["1000", "0.500", "1.5", "+8Gi", "1.5Gi", "1e2", "00", "Gi"] {
+            assert!(!keeps_spelling(text), "{text}");
+        }
+        assert_eq!(quantity("Gi").to_string(), "0");
+    }
+
+    #[test]
+    fn rounding_is_away_from_zero() {
+        for (text, rounded) in [("0.0001", "1m"), ("-1500u", "-2m"), ("2", "2")] {
+            assert_eq!(quantity(text).rounded_to_millis().to_string(), rounded);
         }
     }
 
     #[test]
     fn what_is_no_quantity_is_told() {
-        for text in ["", "a", "1.2.3", "1 Gi", "-", "1Gix"] {
+        for text in ["", "a", "1.2.3", "1 Gi", "1Gix"] {
             assert_eq!(text.parse::<Quantity>(), Err(QuantityError::Format), "{text}");
         }
         for text in ["1GG", "1ie", "1e", "1K"] {

@@ -4,7 +4,7 @@
 use serde_json::{Map, Number, Value};
 
 use super::{Tree, bytes, go_names};
-use crate::quantity::{Quantity, QuantityError};
+use crate::quantity::{Quantity, QuantityError, keeps_spelling};
 use crate::schema::{Field, Presence, Shape, TypeDef};
 use crate::time::{MicroTime, Timestamp};
 
@@ -213,6 +213,10 @@ impl<'s> Reader<'s> {
             (Shape::Quantity, _) => return Err(QuantityError::Format.into()),
             (Shape::Int32 | Shape::IntOrString, Tree::Number(number)) => whole::<i32>(number),
             (Shape::Int64, Tree::Number(number)) => whole::<i64>(number),
+            // Go writes its zero time as `null`.
+            (Shape::Time, Tree::String(text)) if text == "0001-01-01T00:00:00Z" => {
+                Some(Value::Null)
+            }
             (Shape::Time, Tree::String(text)) => {
                 Some(Timestamp::from_object(text).map_err(Mismatch::Time)?.to_string().into())
             }
@@ -311,9 +315,11 @@ fn is_number(go_type: &str) -> bool {
     matches!(go_type, "int32" | "int64" | "float64" | "uint8")
 }
 
-/// Each amount is written in one way only.
+/// An amount as kube-apiserver gives it back.
 fn quantity(text: &str) -> Result<Value, QuantityError> {
-    Ok(text.trim().parse::<Quantity>()?.to_string().into())
+    let text = text.trim();
+    let amount: Quantity = text.parse()?;
+    Ok(if keeps_spelling(text) { text.into() } else { amount.to_string().into() })
 }
 
 fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> Map<String, Value> {
