@@ -217,7 +217,11 @@ impl<'a> Engine<'a> {
     fn run(&self, check: &Check, place: &Place<'_>) -> Outcome {
         match check {
             Check::Rule(rule) => self.apply(rule, place),
-            Check::Unique => Outcome { errors: self.check_unique(place), stop: false },
+            Check::Unique(level) => {
+                let errors =
+                    self.check_unique(place).into_iter().map(|error| error.with_level(*level));
+                Outcome { errors: errors.collect(), stop: false }
+            }
             Check::ItemUnion(union) => self.check_item_union(union, place).into(),
         }
     }

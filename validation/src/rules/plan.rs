@@ -4,6 +4,7 @@ use validation_tags::model::{Default, Definition, Field, Kind, Model, NamedType,
 use validation_tags::{ListKind, Rule};
 
 use super::structs::{self, StructCheck};
+use crate::field::Level;
 
 /// A model with its checks.
 #[derive(Debug)]
@@ -50,7 +51,7 @@ pub(super) struct Checks {
 #[derive(Debug, Clone, PartialEq)]
 pub(super) enum Check {
     Rule(Rule),
-    Unique,
+    Unique(Level),
     /// A union of a list's items: the keys of each member.
     ItemUnion(structs::ItemUnion),
 }
@@ -231,7 +232,7 @@ impl Checks {
                 }
                 Rule::ListType(_) | Rule::Unique(_) if custom_unique => {}
                 Rule::ListType(ListKind::Set | ListKind::Map) | Rule::Unique(_) => {
-                    checks.then.push(Check::Unique);
+                    checks.then.push(Check::Unique(structs::level_of(rule)));
                 }
                 _ if !is_check(rule) => {}
                 _ if rule.short_circuits() => checks.first.push(Check::Rule(rule.clone())),

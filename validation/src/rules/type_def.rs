@@ -52,6 +52,9 @@ impl Builder {
         let many = matches!(value_type, Type::List(_) | Type::Map(..));
         let value_type = match field.presence {
             Presence::Optional if !many => Type::Pointer(Box::new(value_type)),
+            Presence::Nullable if matches!(field.shape, Shape::Struct(_)) => {
+                Type::Pointer(Box::new(value_type))
+            }
             _ => value_type,
         };
         let zero = field.shape.zero();
