@@ -4,12 +4,14 @@
 //! Objects are in canonical JSON (see `api::decode`), pruned. Members that are filled in go to the
 //! end of their struct: decode again by the table of the kind to have them in the order of fields.
 
+pub(crate) mod amounts;
 pub(crate) mod app_armor;
 pub(crate) mod autoscaling;
 pub(crate) mod batch;
 mod conditions;
 pub(crate) mod core;
 pub(crate) mod custom_resources;
+mod disabled;
 mod label_keys;
 pub(crate) mod pod;
 pub(crate) mod pod_spec;
@@ -29,6 +31,7 @@ pub(crate) use workloads::TEMPLATE_GENERATION;
 /// in twice is the same as once. HorizontalPodAutoscalers must have their `apiVersion`.
 pub fn fill(group: &str, kind: &str, object: &mut Value) {
     if let Some(kind) = registry::find(group, kind) {
+        disabled::remove(object, disabled::of_kind(kind.kind));
         (kind.fill)(object);
     }
 }

@@ -6,25 +6,38 @@ pub(crate) mod autoscaling;
 pub(crate) mod batch;
 mod checks;
 mod cidr;
+mod claim_status;
+mod conditions;
 mod container;
 pub(crate) mod core;
 mod cron;
 pub(crate) mod csi;
 mod declared;
+mod device;
+mod device_capacity;
+mod device_names;
+mod device_selector;
 pub(crate) mod devices;
 mod env;
 pub(crate) mod event;
+mod job_indexes;
 mod job_policies;
 mod job_status;
 pub(crate) mod limits;
+mod load_balancer;
 mod match_conditions;
 mod metadata;
 pub(crate) mod migration;
+mod mounts;
 pub(crate) mod networking;
+pub(crate) mod node;
 mod own_tags;
 pub(crate) mod pod;
+mod pod_annotations;
+mod pod_os;
 mod pod_security;
 pub(crate) mod pod_spec;
+mod pod_status;
 pub(crate) mod policies;
 mod probe;
 mod projected;
@@ -130,8 +143,20 @@ fn of_create(group: &str, kind: &str, object: &Value) -> ErrorList {
     errors
 }
 
-fn of_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+/// The metadata of a changed object. Finalizers have the same rules as in a new one.
+fn of_metadata(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     let mut errors = metadata::of_changed(object, old);
+    let unqualified = metadata::finalizer_names(object);
+    if !unqualified.is_empty()
+        && registry::find(group, kind).is_some_and(|kind| kind.names != Names::Anything)
+    {
+        errors.extend(unqualified);
+    }
+    errors
+}
+
+fn of_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
+    let mut errors = of_metadata(group, kind, object, old);
     if let Some(kind) = registry::find(group, kind) {
         match kind.validate_update {
             Some(validate) => validate(object, old, &mut errors),
@@ -145,7 +170,7 @@ fn of_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> Err
     let Some(found) = status::validate((group, kind), object, old) else {
         return of_update(group, kind, object, old);
     };
-    let mut errors = metadata::of_changed(object, old);
+    let mut errors = of_metadata(group, kind, object, old);
     errors.extend(found);
     errors
 }

@@ -17,7 +17,7 @@ const NAMES: [(&str, &str); 7] = [
     ("reportingComponent", "reportingController"),
 ];
 
-fn to_hub(event: &mut Value) {
+pub(crate) fn to_hub(event: &mut Value) {
     rename(event, &NAMES.map(|(core, own)| (own, core)));
 }
 

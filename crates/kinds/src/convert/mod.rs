@@ -1,8 +1,9 @@
 //! Kinds that are served in more than one version: how an object is written in another. One version is the hub, in which objects are stored.
 
-mod autoscaling;
-mod events;
+pub(crate) mod autoscaling;
+pub(crate) mod events;
 mod flowcontrol;
+mod metrics;
 
 use serde_json::{Map, Value};
 

@@ -5,6 +5,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 
+use super::amounts;
+
 /// The label that every namespace has, so that selectors can name it.
 const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
@@ -49,6 +51,7 @@ pub(crate) fn fill_node(node: &mut Value) {
         one_address_range(spec);
     }
     let Some(status) = node.present_mut("status") else { return };
+    amounts::round(status, &["capacity", "allocatable"]);
     if status.is_blank("allocatable") && !status.is_blank("capacity") {
         let capacity = status.member("capacity").clone();
         status.set("allocatable", capacity);
@@ -103,6 +106,7 @@ pub(crate) fn prepare_service_account(account: &mut Value) {
 pub(crate) fn fill_limit_range(range: &mut Value) {
     let Some(spec) = range.present_mut("spec") else { return };
     for item in spec.items_mut("limits") {
+        amounts::round(item, &["max", "min", "default", "defaultRequest", "maxLimitRequestRatio"]);
         if item.text("type") != "Container" {
             continue;
         }

@@ -3,7 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::volume;
+use super::{amounts, disabled, volume};
 
 /// The tag that is meant if an image names neither tag nor digest.
 const LATEST: &str = "latest";
@@ -18,6 +18,9 @@ pub(crate) fn fill_template(template: &mut Value) {
 /// A pod spec.
 pub(crate) fn fill(spec: &mut Value) {
     one_service_account(spec);
+    disabled::remove(spec, disabled::OF_POD_SPEC);
+    amounts::round(spec, &["overhead"]);
+    amounts::round_resources(spec);
     spec.set_default("restartPolicy", "Always");
     spec.set_default("terminationGracePeriodSeconds", 30);
     spec.set_default("dnsPolicy", "ClusterFirst");
@@ -43,6 +46,8 @@ fn one_service_account(spec: &mut Value) {
 
 fn fill_container(container: &mut Value) {
     let policy = pull_policy(container.text("image"));
+    disabled::remove(container, disabled::OF_CONTAINER);
+    amounts::round_resources(container);
     container.items_mut("ports").for_each(|port| port.set_default("protocol", "TCP"));
     for variable in container.items_mut("env") {
         let Some(source) = variable.present_mut("valueFrom") else { continue };

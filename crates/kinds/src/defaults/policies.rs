@@ -10,7 +10,7 @@ pub(crate) fn fill_ingress_class(class: &mut Value) {
     if let Some(spec) = class.present_mut("spec")
         && let Some(parameters) = spec.present_mut("parameters")
     {
-        parameters.set_default("scope", "Cluster");
+        parameters.set_absent("scope", "Cluster");
     }
 }
 

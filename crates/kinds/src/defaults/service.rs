@@ -26,10 +26,17 @@ pub(crate) fn fill(service: &mut Value) {
         spec.set_default("externalTrafficPolicy", "Cluster");
     }
     if has_node_ports(spec) || spec.text("type") == "ClusterIP" {
-        spec.set_default("internalTrafficPolicy", "Cluster");
+        spec.set_absent("internalTrafficPolicy", "Cluster");
     }
     if is_balanced(spec) {
         spec.set_default("allocateLoadBalancerNodePorts", true);
+        let balancer =
+            service.present_mut("status").and_then(|status| status.present_mut("loadBalancer"));
+        for entry in balancer.into_iter().flat_map(|balancer| balancer.items_mut("ingress")) {
+            if !entry.is_blank("ip") {
+                entry.set_absent("ipMode", "VIP");
+            }
+        }
     }
 }
 
@@ -61,6 +68,9 @@ pub(crate) fn prepare_create(service: &mut Value) {
 pub(crate) fn prepare_update(service: &mut Value, old: &Value) {
     service.set("status", old.member("status").clone());
     let old = old.member("spec");
+    if is_balanced(old) && !is_balanced(service.member("spec")) {
+        service.ensure("status").set("loadBalancer", json!({}));
+    }
     let Some(spec) = service.present_mut("spec") else { return };
     if has_addresses(spec) && has_addresses(old) {
         keep_addresses(spec, old);
@@ -95,7 +105,8 @@ fn is_outside(spec: &Value) -> bool {
 
 /// Members that only some types have, by which types those are.
 type Needed = fn(&Value) -> bool;
-const OF_TYPES: [(&str, Needed); 8] = [
+const OF_TYPES: [(&str, Needed); 9] = [
+    ("internalTrafficPolicy", has_addresses),
     ("clusterIP", has_addresses),
     ("clusterIPs", has_addresses),
     ("ipFamilies", has_addresses),
@@ -186,7 +197,7 @@ pub(crate) fn fill_endpoints(endpoints: &mut Value) {
 pub(crate) fn fill_slice(slice: &mut Value) {
     for port in slice.items_mut("ports") {
         port.set_default("name", "");
-        port.set_default("protocol", "TCP");
+        port.set_absent("protocol", "TCP");
     }
 }
 

@@ -3,13 +3,15 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::volume;
+use super::{amounts, volume};
 
 /// The defaults of a claim, also where it is a template.
 pub(crate) fn fill_claim(claim: &mut Value) {
     claim.ensure("status").set_default("phase", "Pending");
+    amounts::round(claim.ensure("status"), &["capacity", "allocatedResources"]);
     if let Some(spec) = claim.present_mut("spec") {
-        spec.set_default("volumeMode", "Filesystem");
+        amounts::round_resources(spec);
+        spec.set_absent("volumeMode", "Filesystem");
     }
 }
 
@@ -18,7 +20,8 @@ pub(crate) fn fill_volume(object: &mut Value) {
     object.ensure("status").set_default("phase", "Pending");
     let Some(spec) = object.present_mut("spec") else { return };
     spec.set_default("persistentVolumeReclaimPolicy", "Retain");
-    spec.set_default("volumeMode", "Filesystem");
+    spec.set_absent("volumeMode", "Filesystem");
+    amounts::round(spec, &["capacity"]);
     volume::fill_source(spec);
 }
 
@@ -46,7 +49,7 @@ fn one_data_source(spec: &mut Value) {
         (source.text("apiGroup"), source.text("kind")),
         ("", "PersistentVolumeClaim") | ("snapshot.storage.k8s.io", "VolumeSnapshot")
     );
-    if !known {
+    if !known && !spec.has("dataSourceRef") {
         spec.take_member("dataSource");
     }
     if !spec.member("dataSourceRef").is_blank("namespace") {
@@ -75,8 +78,8 @@ pub(crate) fn prepare_create_volume(object: &mut Value) {
 
 /// The defaults of a storage class.
 pub(crate) fn fill_class(class: &mut Value) {
-    class.set_default("reclaimPolicy", "Delete");
-    class.set_default("volumeBindingMode", "Immediate");
+    class.set_absent("reclaimPolicy", "Delete");
+    class.set_absent("volumeBindingMode", "Immediate");
 }
 
 /// The defaults of a CSI driver.
@@ -91,7 +94,7 @@ pub(crate) fn fill_driver(driver: &mut Value) {
         "preventPodSchedulingIfMissing",
     ];
     off.into_iter().for_each(|member| spec.set_default(member, false));
-    spec.set_default("fsGroupPolicy", "ReadWriteOnceWithFSType");
+    spec.set_absent("fsGroupPolicy", "ReadWriteOnceWithFSType");
     if spec.is_blank("volumeLifecycleModes") {
         spec.set("volumeLifecycleModes", json!(["Persistent"]));
     }

@@ -102,7 +102,9 @@ pub(crate) fn fill_pod_template(object: &mut Value) {
 
 /// A DaemonSet that is about to be created: its template has changed once.
 pub(crate) fn prepare_create_daemon_set(object: &mut Value) {
-    object.ensure("metadata").ensure("annotations").set(TEMPLATE_GENERATION, "1");
+    let annotations = object.ensure("metadata").ensure("annotations");
+    let sent: i64 = annotations.text(TEMPLATE_GENERATION).parse().unwrap_or(0);
+    annotations.set(TEMPLATE_GENERATION, sent.max(1).to_string());
 }
 
 /// A DaemonSet that is about to be changed: counts changes of its template.

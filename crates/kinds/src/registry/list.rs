@@ -4,12 +4,12 @@ use serde_json::{Value, json};
 
 use super::Kind;
 use crate::defaults::{
-    autoscaling, batch, core, custom_resources, pod, policies, service, storage, workloads,
+    amounts, autoscaling, batch, core, custom_resources, pod, policies, service, storage, workloads,
 };
 use crate::raw::{EACH, RawMember};
 use crate::rules::{self, Names};
-use crate::table;
 use crate::warnings::by_kind as warnings;
+use crate::{convert, table};
 
 const SPEC: &[&str] = &["/spec"];
 /// Deployments hand their annotations on, so these count.
@@ -105,8 +105,8 @@ const CORE: &[Kind] = &[
     Kind::new("", "Node", "nodes")
         .table(&table::core_node::NODE)
         .selectable(&["spec.unschedulable"])
-        .rules(rules::core::create_node)
-        .update_rules(rules::core::update_node)
+        .rules(rules::node::create)
+        .update_rules(rules::node::update)
         .fill(core::fill_node),
     Kind::new("", "Pod", "pods")
         .table(&table::core_pod::POD)
@@ -170,6 +170,7 @@ const CORE: &[Kind] = &[
         .created_by_update(),
     Kind::new("", "ResourceQuota", "resourcequotas")
         .table(&table::core_config::RESOURCE_QUOTA)
+        .fill(amounts::round_quota)
         .rules(rules::quota::create)
         .update_rules(rules::quota::update)
         .status(empty),
@@ -194,13 +195,12 @@ const CORE: &[Kind] = &[
         .selectable(CORE_EVENT_FIELDS)
         .rules(rules::event::create_core)
         .names(Names::Anything)
-        .update_rules(|_, _, _| {})
         .created_by_update(),
     Kind::new("events.k8s.io", "Event", "events")
         .table(&table::core_event::EVENTS)
         .selectable(EVENT_FIELDS)
         .rules(rules::event::create)
-        .update_rules(|_, _, _| {})
+        .update_rules(rules::event::update)
         .created_by_update(),
 ];
 
@@ -281,8 +281,10 @@ const BATCH: &[Kind] = &[
         .generation(SPEC),
     Kind::new("autoscaling", "HorizontalPodAutoscaler", "horizontalpodautoscalers")
         .table(&table::autoscaling::HORIZONTAL_POD_AUTOSCALER)
-        .rules(rules::autoscaling::create)
+        .rules(|new, errors| rules::autoscaling::create(&convert::autoscaling::stored(new), errors))
         .fill(autoscaling::fill)
+        .on_create(|new| convert::autoscaling::copy_status(new, &Value::Null))
+        .on_update(convert::autoscaling::copy_status)
         .status(autoscaling::no_status)
         .generation(SPEC),
     Kind::new("policy", "PodDisruptionBudget", "poddisruptionbudgets")
@@ -525,12 +527,14 @@ const OTHERS: &[Kind] = &[
     Kind::new("resource.k8s.io", "ResourceClaim", "resourceclaims")
         .table(&table::resource::RESOURCE_CLAIM)
         .rules(rules::devices::create_claim)
+        .update_rules(rules::devices::update_claim)
         .fill(policies::fill_resource_claim)
         .status(empty)
         .raw(CLAIM_RAW),
     Kind::new("resource.k8s.io", "ResourceClaimTemplate", "resourceclaimtemplates")
         .table(&table::PLAIN)
         .rules(rules::devices::create_template)
+        .update_rules(rules::devices::update_template)
         .fill(policies::fill_resource_claim_template)
         .raw(TEMPLATE_RAW),
     Kind::new("resource.k8s.io", "DeviceClass", "deviceclasses")
@@ -548,6 +552,7 @@ const OTHERS: &[Kind] = &[
         .table(&table::resource::RESOURCE_SLICE)
         .selectable(&["spec.driver", "spec.nodeName"])
         .rules(rules::slices::create)
+        .update_rules(rules::slices::update)
         .generation(SPEC),
     Kind::new("storagemigration.k8s.io", "StorageVersionMigration", "storageversionmigrations")
         .table(&table::migration::STORAGE_VERSION_MIGRATION)

@@ -311,7 +311,19 @@ pub(crate) fn create_runtime_class(class: &Value, errors: &mut ErrorList) {
     resources::validate(errors, &limits, &Path::new("overhead"));
     let (scheduling, path) = (class.member("scheduling"), Path::new("scheduling"));
     checks::labels(errors, scheduling, &path, "nodeSelector");
-    pod_spec::validate_tolerations(errors, scheduling, &path.child("tolerations"));
+    let path = path.child("tolerations");
+    pod_spec::validate_tolerations(errors, scheduling, &path);
+    let mut seen = BTreeSet::new();
+    for (index, toleration) in scheduling.items("tolerations").iter().enumerate() {
+        if !seen
+            .insert(["key", "operator", "value", "effect"].map(|member| toleration.text(member)))
+        {
+            errors.push(Error::duplicate(
+                &path.index(index),
+                checks::shown_as("Toleration", toleration),
+            ));
+        }
+    }
     if checks::required(errors, class, &Path::default(), "handler") {
         let handler = class.text("handler");
         let wrong = format::dns_label(handler, Unit::Bytes);
@@ -321,6 +333,7 @@ pub(crate) fn create_runtime_class(class: &Value, errors: &mut ErrorList) {
 
 /// The rules of a changed RuntimeClass.
 pub(crate) fn update_runtime_class(class: &Value, old: &Value, errors: &mut ErrorList) {
+    create_runtime_class(class, errors);
     checks::immutable(errors, class, old, &Path::default(), "handler");
 }
 

@@ -1,6 +1,6 @@
 //! Where pods want to be: near which pods, on which nodes, spread how.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::Value;
@@ -48,7 +48,8 @@ fn validate_nodes(errors: &mut ErrorList, affinity: &Value, path: &Path) {
     }
 }
 
-fn validate_terms(errors: &mut ErrorList, required: &Value, path: &Path) {
+/// A `NodeSelector`.
+pub(super) fn validate_terms(errors: &mut ErrorList, required: &Value, path: &Path) {
     let path = path.child("nodeSelectorTerms");
     if required.is_blank("nodeSelectorTerms") {
         let detail = "must have at least one node selector term";
@@ -56,6 +57,13 @@ fn validate_terms(errors: &mut ErrorList, required: &Value, path: &Path) {
     }
     for (index, term) in required.items("nodeSelectorTerms").iter().enumerate() {
         validate_node_term(errors, term, &path.index(index));
+        // A term that is only preferred may have any values.
+        for (place, requirement) in term.items("matchExpressions").iter().enumerate() {
+            let path = path.index(index).child("matchExpressions").index(place).child("values");
+            for (index, value) in checks::strings(requirement, "values") {
+                checks::each_message(errors, &path.index(index), value, format::label_value(value));
+            }
+        }
     }
 }
 
@@ -168,7 +176,12 @@ fn validate_label_keys(errors: &mut ErrorList, holder: &Value, path: &Path, memb
 
 /// The `topologySpreadConstraints` of a pod.
 pub(super) fn validate_spread(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    for (index, constraint) in spec.items("topologySpreadConstraints").iter().enumerate() {
+    let constraints = spec.items("topologySpreadConstraints").iter().enumerate();
+    let last: BTreeMap<_, _> = constraints
+        .clone()
+        .map(|(index, each)| ((each.text("topologyKey"), each.text("whenUnsatisfiable")), index))
+        .collect();
+    for (index, constraint) in constraints {
         let path = path.index(index);
         let skew = constraint.int("maxSkew").unwrap_or(0);
         if skew <= 0 {
@@ -183,6 +196,17 @@ pub(super) fn validate_spread(errors: &mut ErrorList, spec: &Value, path: &Path)
             let path = path.child("whenUnsatisfiable");
             errors.push(Error::not_supported(&path, Shown::json(&way), &ways));
         }
+        let key = constraint.text("topologyKey");
+        if last.get(&(key, way)) != Some(&index) {
+            let path = path.child("{topologyKey, whenUnsatisfiable}");
+            errors.push(Error::duplicate(&path, &format!("{{{key}, {way}}}")));
+        }
+        if let Some(least) = constraint.int("minDomains").filter(|_| way != "DoNotSchedule") {
+            let detail =
+                format!("can only use minDomains if whenUnsatisfiable=DoNotSchedule, not {way}");
+            errors.push(Error::invalid(&path.child("minDomains"), least, detail));
+        }
+        validate_label_keys(errors, constraint, &path, &["matchLabelKeys"]);
         let member = "labelSelector";
         selector::validate(errors, constraint.member(member), &path.child(member));
     }

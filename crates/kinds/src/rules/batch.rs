@@ -230,14 +230,15 @@ fn validate_time_zone(errors: &mut ErrorList, spec: &Value, path: &Path) {
         return;
     }
     let zone = spec.text("timeZone");
-    let known = |byte: u8| byte.is_ascii_alphanumeric() || b"/_+-".contains(&byte);
+    // The database ignores case, which the file names that Go looks up do not.
+    let is_known = jiff::tz::TimeZone::get(zone).is_ok_and(|found| found.iana_name() == Some(zone));
     let detail = if zone.is_empty() {
         "timeZone must be nil or non-empty string".to_owned()
     } else if zone.eq_ignore_ascii_case("Local") {
         "timeZone must be an explicit time zone as defined in \
          https://www.iana.org/time-zones"
             .to_owned()
-    } else if !zone.bytes().all(known) {
+    } else if !is_known {
         format!("unknown time zone {zone}")
     } else {
         return;

@@ -19,6 +19,7 @@ pub(super) const IMMUTABLE: &str = "field is immutable";
 const PORT_RANGE: &str = "must be between 1 and 65535, inclusive";
 const PORT_NAME_CHARACTERS_MAX: usize = 15;
 const CONFIG_KEY_CHARACTERS_MAX: usize = 253;
+const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
 
 /// The protocols of ports.
 pub(super) const PROTOCOLS: [&str; 3] = ["SCTP", "TCP", "UDP"];
@@ -98,6 +99,36 @@ pub(super) fn label(errors: &mut ErrorList, path: &impl Display, text: &str) {
 /// A text that must be a DNS-1123 subdomain.
 pub(super) fn subdomain(errors: &mut ErrorList, path: &impl Display, text: &str) {
     each_message(errors, path, text, format::dns_subdomain(text, Unit::Characters));
+}
+
+/// A text that must be the key of a label.
+pub(super) fn qualified_name(errors: &mut ErrorList, path: &impl Display, text: &str) {
+    each_message(errors, path, text, format::qualified_name(text));
+}
+
+/// The strings in a list, with their indexes.
+pub(super) fn strings<'a>(holder: &'a Value, list: &str) -> impl Iterator<Item = (usize, &'a str)> {
+    holder.items(list).iter().map(|item| item.as_str().unwrap_or_default()).enumerate()
+}
+
+/// A list or map that must not have more items; whether that is so.
+pub(super) fn at_most(
+    errors: &mut ErrorList,
+    holder: &Value,
+    path: &Path,
+    member: &str,
+    max: usize,
+) -> bool {
+    let count = holder.items(member).len() + holder.entries(member).count();
+    if count > max {
+        errors.push(Error::too_many(&path.child(member), count, max));
+    }
+    count <= max
+}
+
+/// A value in a message, with the field names of its type in kube-apiserver.
+pub(super) fn shown_as(type_name: &str, value: &Value) -> Shown {
+    Shown::json(&internal::kept(type_name, value))
 }
 
 /// Whether nothing changed but how amounts of resources are written.
@@ -316,6 +347,10 @@ pub(super) fn annotations(errors: &mut ErrorList, object: &Value, path: &Path, m
     let path = path.child(member);
     for (key, _) in object.entries(member) {
         each_message(errors, &path, key, format::qualified_name(&key.to_lowercase()));
+    }
+    let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
+    if object.entries(member).map(size).sum::<usize>() > ANNOTATIONS_BYTES_MAX {
+        errors.push(Error::too_long(&path, ANNOTATIONS_BYTES_MAX));
     }
 }
 

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use serde_json::Value;
-use validation::field::{Error, ErrorList, Path, Shown};
+use validation::field::{Error, ErrorList, Path};
 
-use super::{checks, env, pod_security, probe, resources, restart, volume};
+use super::{checks, env, mounts, pod_security, probe, resources, restart};
 
 /// What an ephemeral container must not say of itself, for nothing would come of it.
 const NOT_EPHEMERAL: [&str; 9] = [
@@ -22,10 +22,10 @@ const NOT_EPHEMERAL: [&str; 9] = [
 ];
 
 /// The names in a pod that its containers may refer to, collected once for all of them.
-struct Named<'a> {
-    volumes: &'a BTreeSet<&'a str>,
+pub(super) struct Named<'a> {
+    pub(super) volumes: &'a BTreeSet<&'a str>,
     /// The volumes that can be used as devices.
-    block_volumes: BTreeSet<&'a str>,
+    pub(super) block_volumes: BTreeSet<&'a str>,
     claims: BTreeSet<&'a str>,
 }
 
@@ -69,6 +69,8 @@ pub(super) fn validate(
         validate_common(errors, container, spec, named, &path);
         restart::validate(errors, container, &path, false);
         unique_name(errors, container, &mut names, &path);
+        // Init containers run one after the other, so they may share ports.
+        host_ports(errors, std::slice::from_ref(container), &all);
         validate_init(errors, container, &path, grace_seconds(spec));
     }
     validate_ephemeral(errors, spec, named, &path.child("ephemeralContainers"));
@@ -153,11 +155,7 @@ fn validate_common(
     path: &Path,
 ) {
     checks::required_label(errors, container, path, "name");
-    let image = container.text("image");
-    if checks::required(errors, container, path, "image") && image.trim() != image {
-        let detail = "must not have leading or trailing whitespace";
-        errors.push(Error::invalid(&path.child("image"), image, detail));
-    }
+    checks::required(errors, container, path, "image");
     checks::one_of(
         errors,
         container,
@@ -168,8 +166,8 @@ fn validate_common(
     validate_ports(errors, container, &path.child("ports"));
     env::validate(errors, container, &path.child("env"));
     env::validate_all_of(errors, container, &path.child("envFrom"));
-    validate_mounts(errors, container, named.volumes, &path.child("volumeMounts"));
-    validate_devices(errors, container, named, &path.child("volumeDevices"));
+    mounts::validate_mounts(errors, container, named.volumes, &path.child("volumeMounts"));
+    mounts::validate_devices(errors, container, named, &path.child("volumeDevices"));
     checks::one_of(
         errors,
         container,
@@ -182,7 +180,7 @@ fn validate_common(
     resources::validate_claims(errors, resources, &named.claims, &resources_path.child("claims"));
     let resizing = path.child("resizePolicy");
     restart::validate_resizing(errors, container, &resizing, spec.text("restartPolicy"));
-    validate_security(errors, container.member("securityContext"), &path.child("securityContext"));
+    pod_security::validate_container(errors, container, spec, path);
 }
 
 fn validate_ports(errors: &mut ErrorList, container: &Value, path: &Path) {
@@ -231,106 +229,19 @@ fn node_ports(errors: &mut ErrorList, containers: &[Value], path: &Path) {
     for (index, container) in containers.iter().enumerate() {
         for (place, port) in container.items("ports").iter().enumerate() {
             let number = port.int("containerPort").unwrap_or(0);
-            if port.int("hostPort").is_some_and(|host| host != 0 && host != number) {
-                let path = path.index(index).child("ports").index(place).child("containerPort");
-                let detail = "must match `hostPort` when `hostNetwork` is true";
-                errors.push(Error::invalid(&path, number, detail));
+            if let Some(host) = port.int("hostPort").filter(|host| *host != 0 && *host != number) {
+                let path = path.index(index).child("ports").index(place).child("hostPort");
+                let detail = "must match `containerPort` when `hostNetwork` is true";
+                errors.push(Error::invalid(&path, host, detail));
             }
         }
     }
 }
 
-fn validate_mounts(
-    errors: &mut ErrorList,
-    container: &Value,
-    volumes: &BTreeSet<&str>,
-    path: &Path,
-) {
-    let [device_names, device_paths] =
-        ["name", "devicePath"].map(|field| checks::texts_of(container, "volumeDevices", field));
-    let mut places = BTreeSet::new();
-    for (index, mount) in container.items("volumeMounts").iter().enumerate() {
-        let path = path.index(index);
-        let name = mount.text("name");
-        checks::required(errors, mount, &path, "name");
-        if !volumes.contains(name) {
-            errors.push(checks::not_found(&path.child("name"), name));
-        }
-        let place = mount.text("mountPath");
-        checks::required(errors, mount, &path, "mountPath");
-        if !places.insert(place) {
-            errors.push(Error::invalid(&path.child("mountPath"), place, "must be unique"));
-        }
-        if device_names.contains(name) {
-            let detail = "must not already exist in volumeDevices";
-            errors.push(Error::invalid(&path.child("name"), name, detail));
-        }
-        if device_paths.contains(place) {
-            let detail = "must not already exist as a path in volumeDevices";
-            errors.push(Error::invalid(&path.child("mountPath"), place, detail));
-        }
-        volume::relative(errors, &path.child("subPath"), mount.text("subPath"));
-    }
-}
-
-/// Volumes that containers use as they are, without a file system.
-fn validate_devices(errors: &mut ErrorList, container: &Value, named: &Named<'_>, path: &Path) {
-    let [mount_names, mount_paths] =
-        ["name", "mountPath"].map(|field| checks::texts_of(container, "volumeMounts", field));
-    let (mut names, mut places) = (BTreeSet::new(), BTreeSet::new());
-    for (index, device) in container.items("volumeDevices").iter().enumerate() {
-        let path = path.index(index);
-        let (name, name_path) = (device.text("name"), path.child("name"));
-        let (place, place_path) = (device.text("devicePath"), path.child("devicePath"));
-        checks::required(errors, device, &path, "name");
-        if names.contains(name) {
-            errors.push(Error::invalid(&name_path, name, "must be unique"));
-        }
-        if !named.volumes.contains(name) {
-            errors.push(checks::not_found(&name_path, name));
-        } else if !named.block_volumes.contains(name) {
-            let detail = "can only use volume source type of PersistentVolumeClaim or Ephemeral for \
-                block mode";
-            errors.push(Error::invalid(&name_path, name, detail));
-        }
-        checks::required(errors, device, &path, "devicePath");
-        if places.contains(place) {
-            errors.push(Error::invalid(&place_path, place, "must be unique"));
-        }
-        if place.split('/').any(|part| part == "..") {
-            let detail = "can not contain backsteps ('..')";
-            errors.push(Error::invalid(&place_path, place, detail));
-        } else {
-            places.insert(place);
-        }
-        if mount_names.contains(name) {
-            let detail = "must not already exist in volumeMounts";
-            errors.push(Error::invalid(&name_path, name, detail));
-        }
-        if mount_paths.contains(place) {
-            let detail = "must not already exist as a path in volumeMounts";
-            errors.push(Error::invalid(&place_path, place, detail));
-        }
-        if !name.is_empty() {
-            names.insert(name);
-        }
-    }
-}
-
-fn validate_security(errors: &mut ErrorList, context: &Value, path: &Path) {
-    for member in ["runAsUser", "runAsGroup"] {
-        let range = 0..=i64::from(i32::MAX);
-        if let Some(id) = context.int(member).filter(|id| !range.contains(id)) {
-            let detail = "must be between 0 and 2147483647, inclusive";
-            errors.push(Error::invalid(&path.child(member), id, detail));
-        }
-    }
-    checks::one_of_if_any(errors, context, path, "procMount", &["Default", "Unmasked"]);
-    pod_security::validate_profiles(errors, context, path);
-    if context.member("allowPrivilegeEscalation") == &Value::Bool(false)
-        && context.flag("privileged")
-    {
-        let detail = "cannot set `allowPrivilegeEscalation` to false and `privileged` to true";
-        errors.push(Error::invalid(path, Shown::json(context), detail));
-    }
+/// The containers of all three lists, with their paths.
+pub(super) fn all<'a>(spec: &'a Value, path: &'a Path) -> impl Iterator<Item = (&'a Value, Path)> {
+    ["initContainers", "containers", "ephemeralContainers"].into_iter().flat_map(move |list| {
+        let containers = spec.items(list).iter().enumerate();
+        containers.map(move |(index, container)| (container, path.child(list).index(index)))
+    })
 }

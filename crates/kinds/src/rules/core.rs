@@ -1,16 +1,13 @@
-//! ConfigMaps, secrets, namespaces, nodes.
-
-use std::collections::BTreeSet;
+//! ConfigMaps, secrets, namespaces.
 
 use api::decode::{Tree, parse_json};
 use api::json::Fields;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Value, json};
+use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
-use validation::format;
 
-use super::{checks, pod_spec};
+use super::checks;
 
 /// The most bytes of data in a ConfigMap or Secret.
 const DATA_BYTES_MAX: usize = 1024 * 1024;
@@ -43,7 +40,7 @@ pub(crate) fn create_config_map(object: &Value, errors: &mut ErrorList) {
         bytes += decoded_bytes(value);
     }
     if bytes > DATA_BYTES_MAX {
-        errors.push(Error::too_long(&Path::nil(), DATA_BYTES_MAX));
+        errors.push(Error::too_long(&Path::default().key(""), DATA_BYTES_MAX));
     }
 }
 
@@ -144,66 +141,20 @@ pub(crate) fn update_secret(object: &Value, old: &Value, errors: &mut ErrorList)
 pub(crate) fn create_namespace(object: &Value, errors: &mut ErrorList) {
     let path = Path::new("spec").child("finalizers");
     for finalizer in object.member("spec").items("finalizers").iter().filter_map(Value::as_str) {
-        let wrong = format::qualified_name(finalizer);
-        let qualified = wrong.is_empty();
-        checks::each_message(errors, &path, finalizer, wrong);
-        if qualified && !finalizer.contains('/') && finalizer != "kubernetes" {
+        checks::qualified_name(errors, &path, finalizer);
+        if !finalizer.contains('/')
+            && !matches!(finalizer, "kubernetes" | "orphan" | "foregroundDeletion")
+        {
             let detail = "name is neither a standard finalizer name nor is it fully qualified";
             errors.push(Error::invalid(&path, finalizer, detail));
         }
     }
 }
 
-/// The rules of a Node.
-pub(crate) fn create_node(object: &Value, errors: &mut ErrorList) {
-    validate_taints(object, errors);
-    let (spec, path) = (object.member("spec"), Path::new("spec").child("podCIDRs"));
-    for (index, range) in spec.items("podCIDRs").iter().filter_map(Value::as_str).enumerate() {
-        checks::network(errors, &path.index(index), range);
-    }
-}
-
-fn validate_taints(object: &Value, errors: &mut ErrorList) {
-    let taints = object.member("spec").items("taints");
-    // kube-apiserver tells of them as if they were metadata.
-    let path = Path::new("metadata").child("taints");
-    let mut seen = BTreeSet::new();
-    for (index, taint) in taints.iter().enumerate() {
-        let path = path.index(index);
-        let (key, value) = (taint.text("key"), taint.text("value"));
-        checks::each_message(errors, &path.child("key"), key, format::qualified_name(key));
-        let wrong = format::label_value(value);
-        if !wrong.is_empty() {
-            errors.push(Error::invalid(&path.child("value"), value, wrong.join(";")));
-        }
-        checks::one_of(errors, taint, &path, "effect", &pod_spec::TAINT_EFFECTS);
-        if !seen.insert((key, taint.text("effect"))) {
-            let detail = "taints must be unique by key and effect pair";
-            let shown = json!({"Key": key, "Value": value, "Effect": taint.text("effect"),
-                "TimeAdded": taint.member("timeAdded")});
-            let mut error = Error::duplicate(&path, Shown::json(&shown));
-            detail.clone_into(&mut error.detail);
-            errors.push(error);
-        }
-    }
-}
-
-/// The rules of a changed Node; what was set for good stays.
-pub(crate) fn update_node(object: &Value, old: &Value, errors: &mut ErrorList) {
-    let (spec, before) = (object.member("spec"), old.member("spec"));
-    // It is looked at as a list, and told of as one network.
-    for (member, told) in [("podCIDRs", "podCIDR"), ("providerID", "providerID")] {
-        if !before.is_blank(member) && spec.member(member) != before.member(member) {
-            let detail =
-                "node updates may not change ".to_owned() + told + " except from \"\" to valid";
-            errors.push(Error::forbidden(&Path::new("spec").child(member), detail));
-        }
-    }
-    create_node(object, errors);
-}
-
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn texts(check: impl Fn(&mut ErrorList)) -> Vec<String> {
@@ -262,13 +213,5 @@ mod tests {
     fn too_much_data_is_refused() {
         let object = json!({"data": {"a": "x".repeat(DATA_BYTES_MAX + 1)}});
         assert_eq!(texts(|errors| create_config_map(&object, errors)).len(), 1);
-    }
-
-    #[test]
-    fn taints_are_told_apart_by_key_and_effect() {
-        let taint = json!({"key": "a", "effect": "NoSchedule"});
-        let object = json!({"spec": {"taints": [taint, taint]}});
-        let texts = texts(|errors| create_node(&object, errors));
-        assert!(texts[0].ends_with("taints must be unique by key and effect pair"), "{texts:?}");
     }
 }

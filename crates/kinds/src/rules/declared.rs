@@ -78,10 +78,11 @@ mod tests {
 
     #[test]
     fn the_tags_of_every_kind_compile_and_ask_only_for_known_options() {
+        let mut wrong = Vec::new();
         for version in VERSIONS.values().flatten() {
             let name = &version.type_def.openapi_name;
             if let Err(error) = Validator::new(&version.type_def, own_tags::all()) {
-                panic!("{name}: {error}");
+                wrong.push(format!("{name}: {error}"));
             }
             for rule in describe(&version.type_def) {
                 for tag in rule.tag.chain().filter(|tag| tag.name.ends_with("abled")) {
@@ -90,5 +91,6 @@ mod tests {
                 }
             }
         }
+        assert_eq!(wrong, [""; 0]);
     }
 }

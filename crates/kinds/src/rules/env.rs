@@ -1,6 +1,9 @@
 //! Variables of containers, and where their values come from.
 
+use std::collections::BTreeMap;
+
 use api::json::Fields;
+use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
@@ -28,7 +31,8 @@ const RESOURCES: [&str; 6] = [
     "requests.ephemeral-storage",
     "requests.memory",
 ];
-const KEYED: [&str; 2] = ["metadata.annotations['", "metadata.labels['"];
+const BYTE_DIVISORS: [&str; 13] =
+    ["1", "1k", "1M", "1G", "1T", "1P", "1E", "1Ki", "1Mi", "1Gi", "1Ti", "1Pi", "1Ei"];
 const HUGE_PAGES: [&str; 2] = ["limits.hugepages-", "requests.hugepages-"];
 
 /// The `env` of a container.
@@ -140,13 +144,42 @@ pub(super) fn validate_field(
         return;
     }
     let text = field.text("fieldPath");
-    let keyed = KEYED.iter().any(|start| text.starts_with(start) && text.ends_with("']"));
-    if keyed || supported.contains(&text) {
+    let (parent, path) = (path, path.child("fieldPath"));
+    let version = field.text("apiVersion");
+    if version != "v1" {
+        let detail = format!("error converting fieldPath: unsupported pod version: {version}");
+        return errors.push(Error::invalid(&path, text, detail));
+    }
+    if let Some((map, key)) = text.strip_suffix("']").and_then(|text| text.split_once("['")) {
+        return match map {
+            "metadata.annotations" => checks::each_message(
+                errors,
+                &parent,
+                key,
+                format::qualified_name(&key.to_lowercase()),
+            ),
+            "metadata.labels" => checks::qualified_name(errors, &parent, key),
+            _ => {
+                let detail = format!(
+                    "error converting fieldPath: field label does not support subscript: {text}"
+                );
+                errors.push(Error::invalid(&path, text, detail));
+            }
+        };
+    }
+    // `spec.host` is the first name of `spec.nodeName`.
+    if supported.contains(&if text == "spec.host" { "spec.nodeName" } else { text }) {
         return;
     }
-    let path = path.child("fieldPath");
-    let known =
-        FIELDS.contains(&text) || matches!(text, "metadata.annotations" | "metadata.labels");
+    let known = FIELDS.contains(&text)
+        || matches!(
+            text,
+            "metadata.annotations"
+                | "metadata.labels"
+                | "spec.restartPolicy"
+                | "spec.schedulerName"
+                | "status.phase"
+        );
     if known {
         let mut supported = supported.to_vec();
         supported.sort_unstable();
@@ -166,20 +199,47 @@ pub(super) fn validate_resource(errors: &mut ErrorList, field: &Value, path: &Pa
         let shown = Shown::json(&resource);
         errors.push(Error::not_supported(&path.child("resource"), shown, &RESOURCES));
     }
+    let divisor = Quantity::of(field.member("divisor")).to_string();
+    let (divisors, what): (&[&str], _) = match resource.split_once('.') {
+        _ if divisor == "0" => return,
+        _ if huge => (&BYTE_DIVISORS, "hugepages"),
+        Some(("limits" | "requests", "cpu")) => (&["1m", "1"], "cpu"),
+        Some(("limits" | "requests", "memory")) => (&BYTE_DIVISORS, "memory"),
+        Some(("limits" | "requests", "ephemeral-storage")) => {
+            (&BYTE_DIVISORS, "local ephemeral storage")
+        }
+        _ => return,
+    };
+    if !divisors.contains(&divisor.as_str()) {
+        let listed = divisors.join(if what == "cpu" { " and " } else { ", " });
+        let detail =
+            format!("only divisor's values {listed} are supported with the {what} resource");
+        errors.push(Error::invalid(&path.child("divisor"), resource, detail));
+    }
 }
 
-/// The volumes that keys of files are read from are there.
+/// The volumes that keys of files are read from are there, and begin empty.
 pub(super) fn file_volumes(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let known = checks::texts_of(spec, "volumes", "name");
+    let volumes: BTreeMap<_, _> =
+        spec.items("volumes").iter().map(|each| (each.text("name"), each)).collect();
     for list in ["containers", "initContainers", "ephemeralContainers"] {
-        for (index, container) in spec.items(list).iter().enumerate() {
-            let path = path.child(list).index(index).child("env");
+        for (place, container) in spec.items(list).iter().enumerate() {
             for (index, variable) in container.items("env").iter().enumerate() {
                 let reference = variable.member("valueFrom").member("fileKeyRef");
+                if reference.is_null() {
+                    continue;
+                }
+                let path = path.child(list).index(place).child("env").index(index);
+                let path = path.child("valueFrom").child("fileKeyRef").child("volumeName");
                 let name = reference.text("volumeName");
-                if !reference.is_null() && !known.contains(name) {
-                    let path = path.index(index).child("valueFrom").child("fileKeyRef");
-                    errors.push(checks::not_found(&path.child("volumeName"), name));
+                match volumes.get(name) {
+                    None => errors.push(checks::not_found(&path, name)),
+                    Some(volume) if volume.has("emptyDir") => {}
+                    Some(_) => errors.push(Error::invalid(
+                        &path,
+                        name,
+                        "referenced volume must be of type emptyDir",
+                    )),
                 }
             }
         }

@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::checks;
+use super::{checks, job_indexes};
 
 /// The rules of a changed status. What was wrong before may stay so.
 pub(super) fn update(errors: &mut ErrorList, job: &Value, old: &Value) {
@@ -16,6 +16,23 @@ pub(super) fn update(errors: &mut ErrorList, job: &Value, old: &Value) {
     let tolerated: BTreeSet<_> = before.contradictions().map(|error| error.to_string()).collect();
     errors.extend(status.contradictions().filter(|error| !tolerated.contains(&error.to_string())));
     status.follows(errors, before);
+    validate_uncounted(errors, status.value.member("uncountedTerminatedPods"));
+    job_indexes::validate(errors, job, old);
+}
+
+fn validate_uncounted(errors: &mut ErrorList, pods: &Value) {
+    let mut seen = BTreeSet::new();
+    for list in ["succeeded", "failed"] {
+        for (index, uid) in checks::strings(pods, list) {
+            let path =
+                Path::new("status").child("uncountedTerminatedPods").child(list).index(index);
+            if uid.is_empty() {
+                errors.push(Error::invalid(&path, uid, "must not be empty"));
+            } else if !seen.insert(uid) {
+                errors.push(Error::duplicate(&path, uid));
+            }
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -45,7 +62,23 @@ impl<'a> Status<'a> {
         // Times are in UTC by now, and so in the order of their texts.
         let [start, end] = ["startTime", "completionTime"].map(|name| self.value[name].as_str());
         let never_starts = self.spec.flag("suspend") && self.spec.int("completions") == Some(0);
+        let uncounted = self.value.member("uncountedTerminatedPods");
         let rules = [
+            (
+                finished && !(uncounted.is_blank("succeeded") && uncounted.is_blank("failed")),
+                "uncountedTerminatedPods",
+                "must be empty for finished job",
+            ),
+            (
+                succeeding && failed,
+                "conditions",
+                "cannot set SuccessCriteriaMet=True and Failed=true conditions",
+            ),
+            (
+                succeeding && failing,
+                "conditions",
+                "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions",
+            ),
             (
                 complete && failed,
                 "conditions",
@@ -113,6 +146,18 @@ impl<'a> Status<'a> {
                 errors.push(self.error("conditions", &detail));
             }
         }
+        if before.is("SuccessCriteriaMet") && !self.is("SuccessCriteriaMet") {
+            errors.push(
+                self.error("conditions", "cannot disable the SuccessCriteriaMet=True condition"),
+            );
+        }
+        let is_resumed = before.is("Suspended") && !self.is("Suspended");
+        let is_moved = before.value.has("startTime")
+            && before.value.member("startTime") != self.value.member("startTime");
+        if is_moved && !is_resumed && !self.spec.flag("suspend") {
+            let detail = "startTime cannot be removed for unsuspended job";
+            errors.push(Error::required(&Path::new("status").child("startTime"), detail));
+        }
         // Such a job may shrink, and forgets the indexes that it has no more.
         let is_elastic = self.spec.text("completionMode") == "Indexed"
             && self.spec.int("completions") == self.spec.int("parallelism");
@@ -142,7 +187,9 @@ impl<'a> Status<'a> {
         match (member, self.value.member(member)) {
             ("conditions", _) => Error::invalid(&path, Shown::omitted(), detail),
             (_, Value::Null) => Error::required(&path, detail),
-            (_, value) => Error::invalid(&path, Shown::json(value), detail),
+            (_, value) => {
+                Error::invalid(&path, checks::shown_as("UncountedTerminatedPods", value), detail)
+            }
         }
     }
 }

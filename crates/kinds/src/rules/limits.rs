@@ -79,6 +79,8 @@ fn validate_item(errors: &mut ErrorList, item: &Value, path: &Path) {
         for (name, _) in item.entries(list) {
             if matches!(kind, "Pod" | "Container") {
                 resources::container_resource(errors, name, &path.child(list).key(name));
+            } else {
+                resources::any_resource(errors, name, &path.child(list).key(name));
             }
             names.insert(name);
         }
@@ -91,6 +93,7 @@ fn validate_item(errors: &mut ErrorList, item: &Value, path: &Path) {
     }
     for name in names {
         validate_order(errors, item, name, path);
+        validate_overcommit(errors, item, name, path);
     }
 }
 
@@ -105,6 +108,42 @@ fn validate_order(errors: &mut ErrorList, item: &Value, name: &str, path: &Path)
         let detail = format!("{} {low} is greater than {} {high}", order.low.1, order.high.1);
         let shown = Quantity::of(item.member(order.shown).member(name)).to_string();
         errors.push(Error::invalid(&path.child(order.blamed).key(name), &shown, detail));
+    }
+}
+
+/// How far a limit may be above its request.
+fn validate_overcommit(errors: &mut ErrorList, item: &Value, name: &str, path: &Path) {
+    let amount = |list: &str| {
+        item.member(list).has(name).then(|| Quantity::of(item.member(list).member(name)))
+    };
+    let mut wrong = |list: &str, shown: Quantity, detail: String| {
+        errors.push(Error::invalid(&path.child(list).key(name), &shown.to_string(), detail));
+    };
+    if let Some(ratio) = amount("maxLimitRequestRatio") {
+        if ratio < Quantity::ONE {
+            wrong("maxLimitRequestRatio", ratio, format!("ratio {ratio} is less than 1"));
+        }
+        let span = amount("max")
+            .zip(amount("min"))
+            .map(|(max, min)| max.approximate() / min.approximate());
+        // The margin keeps a ratio of exactly max/min from failing by rounding.
+        if let Some(span) = span.filter(|span| ratio.approximate() > span + 1e-9) {
+            wrong(
+                "maxLimitRequestRatio",
+                ratio,
+                format!("ratio {ratio} is greater than max/min = {span:.6}"),
+            );
+        }
+    }
+    if let Some((limit, request)) = amount("default").zip(amount("defaultRequest"))
+        && !resources::may_overcommit(name)
+        && !limit.equals(request)
+    {
+        wrong(
+            "defaultRequest",
+            request,
+            format!("default value {limit} must equal to defaultRequest value {request} in {name}"),
+        );
     }
 }
 

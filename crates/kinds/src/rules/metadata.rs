@@ -36,11 +36,17 @@ const ANY_FINALIZERS: [&str; 4] =
 pub(super) fn of_new(object: &Value, names: Names) -> ErrorList {
     let metadata = Metadata::of(object);
     let mut errors = object_meta::validate(&metadata, names.into());
-    let (group, _) = object.text("apiVersion").split_once('/').unwrap_or_default();
-    if !ANY_FINALIZERS.contains(&group) {
-        errors.extend(object_meta::validate_finalizer_names(&metadata));
-    }
+    errors.extend(finalizer_names(object));
     errors
+}
+
+/// The errors of finalizers that have no domain, where the kind asks for one.
+pub(super) fn finalizer_names(object: &Value) -> ErrorList {
+    let (group, _) = object.text("apiVersion").split_once('/').unwrap_or_default();
+    if object.member("metadata").is_blank("finalizers") || ANY_FINALIZERS.contains(&group) {
+        return ErrorList::default();
+    }
+    object_meta::validate_finalizer_names(&Metadata::of(object))
 }
 
 /// The errors of a new object's metadata where the kind has no rules for it.

@@ -106,7 +106,7 @@ fn validate_path(errors: &mut ErrorList, item: &Value, path: &Path) {
     let (text, type_path) = (item.text("path"), path.child("pathType"));
     let absolute = text.starts_with('/');
     let relative = match item.text("pathType") {
-        "" => {
+        "" if !item.has("pathType") => {
             errors.push(Error::required(&type_path, "pathType must be specified"));
             return;
         }
@@ -119,6 +119,15 @@ fn validate_path(errors: &mut ErrorList, item: &Value, path: &Path) {
     };
     if relative {
         errors.push(Error::invalid(&path.child("path"), text, "must be an absolute path"));
+    }
+    if matches!(item.text("pathType"), "Exact" | "Prefix") {
+        let inside =
+            ["//", "/./", "/../", "%2f", "%2F"].into_iter().filter(|part| text.contains(part));
+        let ends = ["/..", "/."].into_iter().filter(|end| text.ends_with(end));
+        let details = inside
+            .map(|part| format!("must not contain '{part}'"))
+            .chain(ends.map(|end| format!("cannot end with '{end}'")));
+        checks::each_message(errors, &path.child("path"), text, details.collect());
     }
     validate_backend(errors, item.member("backend"), &path.child("backend"));
 }
@@ -214,6 +223,13 @@ pub(super) fn domain_prefixed(errors: &mut ErrorList, text: &str, path: &Path) {
         Some((domain, rest)) if !domain.is_empty() && !rest.is_empty() => {
             for message in format::dns_subdomain(domain, Unit::Characters) {
                 errors.push(Error::invalid(path, domain, message));
+            }
+            if !rest
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"/-._~%!$&'()*+,;=:".contains(&byte))
+            {
+                let detail = r"Invalid path (regex used for validation is '[A-Za-z0-9/\-._~%!$&'()*+,;=:]+')";
+                errors.push(Error::invalid(path, rest, detail));
             }
         }
         _ => {
@@ -379,7 +395,7 @@ fn validate_slice(slice: &Value, errors: &mut ErrorList) {
         if !name.is_empty() {
             checks::label(errors, &path.child("name"), name);
         }
-        checks::one_of(errors, port, &path, "protocol", &checks::PROTOCOLS);
+        checks::one_of_if_any(errors, port, &path, "protocol", &checks::PROTOCOLS);
         if port.has("appProtocol") {
             let protocol = port.text("appProtocol");
             let wrong = format::qualified_name(protocol);
@@ -439,7 +455,11 @@ fn validate_endpoint(errors: &mut ErrorList, endpoint: &Value, path: &Path) {
 
 /// The rules of a changed EndpointSlice.
 pub(crate) fn update_slice(slice: &Value, old: &Value, errors: &mut ErrorList) {
-    validate_slice(slice, errors);
+    if slice.member("endpoints") == old.member("endpoints") {
+        validate_slice(slice, errors);
+    } else {
+        create_slice(slice, errors);
+    }
     checks::immutable_as_declared(errors, slice, old, &Path::default(), "addressType");
 }
 

@@ -17,6 +17,32 @@ struct Own {
 
 const TAGS: &[Own] = &[
     Own {
+        name: "own:atLeast",
+        meaning: "At least this number; the second argument is the error's detail.",
+        check: |errors, path, value, tag| {
+            let least = tag.arguments.iter().find_map(|argument| match &argument.value {
+                Literal::Int(least) => least.parse::<i64>().ok(),
+                Literal::Text(_) | Literal::Bool(_) => None,
+            });
+            if let Some(number) = value.as_i64().filter(|number| Some(*number) < least) {
+                errors.push(Error::invalid(path, number, texts(tag).collect::<String>()));
+            }
+        },
+    },
+    Own {
+        name: "own:id",
+        meaning: "The number of a user or group.",
+        check: |errors, path, value, _| {
+            if let Some(id) = value.as_i64().filter(|id| !(0..=i64::from(i32::MAX)).contains(id)) {
+                errors.push(Error::invalid(
+                    path,
+                    id,
+                    "must be between 0 and 2147483647, inclusive",
+                ));
+            }
+        },
+    },
+    Own {
         name: "own:label",
         meaning: "A DNS-1123 label.",
         check: |errors, path, value, _| checks::label(errors, path, text(value)),
@@ -35,6 +61,11 @@ const TAGS: &[Own] = &[
         name: "own:port",
         meaning: "The number of a port, or its name where the field takes one.",
         check: |errors, path, value, _| checks::port(errors, path, value),
+    },
+    Own {
+        name: "own:qualifiedName",
+        meaning: "A name with an optional DNS prefix, like the key of a label.",
+        check: |errors, path, value, _| checks::qualified_name(errors, path, text(value)),
     },
     Own {
         name: "own:subdomain",

@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
-use super::{checks, pod_spec, scheduling_gates};
+use super::{checks, pod_annotations, pod_spec, scheduling_gates};
 use crate::internal;
 
 const MAY_CHANGE: &str = "pod updates may not change fields other than \
@@ -17,7 +17,7 @@ const MAY_CHANGE: &str = "pod updates may not change fields other than \
 /// The rules of a new pod.
 pub(crate) fn create(pod: &Value, errors: &mut ErrorList) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
-    pod_spec::validate(errors, spec, &path);
+    validate(errors, pod);
     if !spec.is_blank("schedulingGates") && !spec.is_blank("nodeName") {
         let detail = "cannot be set until all schedulingGates have been cleared";
         errors.push(Error::forbidden(&path.child("nodeName"), detail));
@@ -35,8 +35,9 @@ pub(crate) fn template_create(object: &Value, errors: &mut ErrorList) {
 
 /// The rules of a changed pod.
 pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
+    validate(errors, pod);
+    pod_annotations::update(errors, pod, old, &Path::new("metadata").child("annotations"));
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
-    pod_spec::validate(errors, spec, &path);
     let before = errors.iter().count();
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
@@ -77,15 +78,22 @@ pub(crate) fn ephemeral_containers_update(pod: &Value, old: &Value, errors: &mut
     }
 }
 
-/// The rules of a pod whose status was changed.
-pub(super) fn status_update(errors: &mut ErrorList, pod: &Value, old: &Value) {
-    let (status, old, path) = (pod.member("status"), old.member("status"), Path::new("status"));
-    checks::immutable(errors, status, old, &path, "qosClass");
-    for list in
-        ["podIPs", "hostIPs"].into_iter().filter(|list| status.member(list) != old.member(list))
-    {
-        for (index, address) in status.items(list).iter().enumerate() {
-            checks::address(errors, &path.child(list).index(index), address.text("ip"));
+/// What holds for a pod, beyond the rules of a template.
+fn validate(errors: &mut ErrorList, pod: &Value) {
+    let (spec, path) = (pod.member("spec"), Path::new("spec"));
+    pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
+    pod_spec::validate(errors, spec, &path);
+    for list in ["containers", "initContainers"] {
+        for (index, container) in spec.items(list).iter().enumerate() {
+            let image = container.text("image");
+            if image.trim() != image {
+                let detail = "must not have leading or trailing whitespace";
+                errors.push(Error::invalid(
+                    &path.child(list).index(index).child("image"),
+                    image,
+                    detail,
+                ));
+            }
         }
     }
 }

@@ -4,35 +4,90 @@ use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::{checks, volume};
+use super::{checks, container, pod_os, volume};
 
 const PROFILES: [&str; 3] = ["Localhost", "RuntimeDefault", "Unconfined"];
-const ID_RANGE: &str = "must be between 0 and 2147483647, inclusive";
+const APP_ARMOR_BYTES_MAX: usize = 4095;
 /// How many bytes the name of a kernel parameter may have.
 const SYSCTL_NAME_MAX: usize = 253;
 const SYSCTL_NAME_RULE: &str = "must have at most 253 characters and match regex \
     ([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
 
-pub(super) fn validate(errors: &mut ErrorList, context: &Value, path: &Path) {
-    for member in ["fsGroup", "runAsUser", "runAsGroup"] {
-        if let Some(id) = context.int(member) {
-            validate_id(errors, id, &path.child(member));
+/// The security context of a pod.
+pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    let (context, path) = (spec.member("securityContext"), path.child("securityContext"));
+    if spec.flag("shareProcessNamespace") && spec.flag("hostPID") {
+        let detail = "ShareProcessNamespace and HostPID cannot both be enabled";
+        errors.push(Error::invalid(&path.child("shareProcessNamespace"), true, detail));
+    }
+    if spec.is_blank("securityContext") {
+        return;
+    }
+    validate_sysctls(errors, spec, &path.child("sysctls"));
+    validate_profiles(errors, context, &path);
+}
+
+/// The security context of a container.
+pub(super) fn validate_container(
+    errors: &mut ErrorList,
+    container: &Value,
+    spec: &Value,
+    path: &Path,
+) {
+    let context = container.member("securityContext");
+    if context.is_null() {
+        return;
+    }
+    let path = path.child("securityContext");
+    checks::one_of_if_any(errors, context, &path, "procMount", &["Default", "Unmasked"]);
+    if context.text("procMount") == "Unmasked" && spec.member("hostUsers") != false {
+        let detail = "`hostUsers` must be false to use `Unmasked`";
+        errors.push(Error::invalid(&path.child("procMount"), "Unmasked", detail));
+    }
+    validate_profiles(errors, context, &path);
+    if context.member("allowPrivilegeEscalation") != false {
+        return;
+    }
+    let is_admin =
+        context.member("capabilities").items("add").iter().any(|name| name == "CAP_SYS_ADMIN");
+    for (escalates, how) in [
+        (context.flag("privileged"), "`privileged` to true"),
+        (is_admin, "`capabilities.Add` CAP_SYS_ADMIN"),
+    ] {
+        if escalates {
+            let detail = format!("cannot set `allowPrivilegeEscalation` to false and {how}");
+            errors.push(Error::invalid(
+                &path,
+                checks::shown_as("SecurityContext", context),
+                detail,
+            ));
         }
     }
-    let groups = context.items("supplementalGroups").iter().map(Value::as_i64);
-    for (index, group) in groups.enumerate() {
-        if let Some(group) = group {
-            validate_id(errors, group, &path.child("supplementalGroups").index(index));
+}
+
+/// A pod in a user namespace of its own shares nothing else with its node.
+pub(super) fn validate_user_namespace(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    const DETAIL: &str = "when `hostUsers` is false";
+    if spec.member("hostUsers") != false {
+        return;
+    }
+    for (member, shown) in
+        [("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC")]
+    {
+        if spec.flag(member) {
+            errors.push(Error::forbidden(&path.child(shown), DETAIL));
         }
     }
-    validate_sysctls(errors, context.items("sysctls"), &path.child("sysctls"));
-    validate_profiles(errors, context, path);
-    let policies = ["Always", "OnRootMismatch"];
-    checks::one_of_if_any(errors, context, path, "fsGroupChangePolicy", &policies);
+    for (container, path) in container::all(spec, path) {
+        if !container.is_blank("volumeDevices") {
+            errors.push(Error::forbidden(&path.child("volumeDevices"), DETAIL));
+        }
+    }
 }
 
 /// Which system calls may be made, and what else programs may do: of a pod or of a container.
-pub(super) fn validate_profiles(errors: &mut ErrorList, context: &Value, path: &Path) {
+fn validate_profiles(errors: &mut ErrorList, context: &Value, path: &Path) {
+    pod_os::validate_windows_options(errors, context, path);
     let (profile, seccomp) = (context.member("seccompProfile"), path.child("seccompProfile"));
     if !profile.is_null() {
         validate_seccomp(errors, profile, &seccomp);
@@ -80,6 +135,9 @@ fn validate_app_armor(errors: &mut ErrorList, profile: &Value, path: &Path) {
         "Localhost" if text.trim() != text => {
             errors.push(Error::invalid(&at, text, "must not be padded with whitespace"));
         }
+        "Localhost" if text.len() > APP_ARMOR_BYTES_MAX => {
+            errors.push(Error::too_long(&at, APP_ARMOR_BYTES_MAX));
+        }
         "Localhost" => {}
         "RuntimeDefault" | "Unconfined" if profile.has("localhostProfile") => {
             let detail = "can only be set when AppArmor type is Localhost";
@@ -89,15 +147,9 @@ fn validate_app_armor(errors: &mut ErrorList, profile: &Value, path: &Path) {
     }
 }
 
-fn validate_id(errors: &mut ErrorList, id: i64, path: &Path) {
-    if !(0..=i64::from(i32::MAX)).contains(&id) {
-        errors.push(Error::invalid(path, id, ID_RANGE));
-    }
-}
-
-fn validate_sysctls(errors: &mut ErrorList, sysctls: &[Value], path: &Path) {
+fn validate_sysctls(errors: &mut ErrorList, spec: &Value, path: &Path) {
     let mut seen = std::collections::BTreeSet::new();
-    for (index, sysctl) in sysctls.iter().enumerate() {
+    for (index, sysctl) in spec.member("securityContext").items("sysctls").iter().enumerate() {
         let (path, name) = (path.index(index).child("name"), sysctl.text("name"));
         let new = seen.insert(name);
         if name.is_empty() {
@@ -106,6 +158,10 @@ fn validate_sysctls(errors: &mut ErrorList, sysctls: &[Value], path: &Path) {
             errors.push(Error::invalid(&path, name, SYSCTL_NAME_RULE));
         } else if !new {
             errors.push(Error::duplicate(&path, name));
+        }
+        if let Some(member) = shared_by(name).filter(|member| spec.flag(member)) {
+            let detail = format!("may not be specified when '{member}' is true");
+            errors.push(Error::invalid(&path, name, detail));
         }
     }
 }
@@ -121,13 +177,36 @@ fn is_sysctl_segment(segment: &str) -> bool {
         && segment.chars().all(|c| is_plain(c) || matches!(c, '-' | '_'))
 }
 
+/// The field with which a pod would set this kernel parameter for its whole node.
+fn shared_by(name: &str) -> Option<&'static str> {
+    const OF_IPC: [&str; 10] = [
+        "sem",
+        "shmall",
+        "shmmax",
+        "shmmni",
+        "shm_rmid_forced",
+        "shm",
+        "msg",
+        "msgmax",
+        "msgmnb",
+        "msgmni",
+    ];
+    let mut parts = name.split(['.', '/']);
+    match (parts.next()?, parts.next()?, parts.next()) {
+        ("net", _, _) => Some("hostNetwork"),
+        ("fs", "mqueue", Some(_)) => Some("hostIPC"),
+        ("kernel", parameter, None) if OF_IPC.contains(&parameter) => Some("hostIPC"),
+        _ => None,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn texts(context: &Value) -> Vec<String> {
         let mut errors = ErrorList::default();
-        validate(&mut errors, context, &Path::new("c"));
+        validate(&mut errors, &json!({"securityContext": context}), &Path::default());
         errors.iter().map(ToString::to_string).collect()
     }
 
@@ -149,23 +228,11 @@ mod tests {
         assert_eq!(
             texts(&json!({"sysctls": names})),
             [
-                "c.sysctls[0].name: Required value".to_owned(),
-                format!("c.sysctls[1].name: Invalid value: \"foo-\": {SYSCTL_NAME_RULE}"),
-                "c.sysctls[3].name: Duplicate value: \"a\"".to_owned(),
-            ]
-        );
-    }
-
-    #[test]
-    fn users_and_groups_are_in_their_range() {
-        let context = json!({"fsGroup": -1, "runAsUser": 2_147_483_648_i64,
-            "runAsGroup": 0, "supplementalGroups": [1, -5]});
-        assert_eq!(
-            texts(&context),
-            [
-                format!("c.fsGroup: Invalid value: -1: {ID_RANGE}"),
-                format!("c.runAsUser: Invalid value: 2147483648: {ID_RANGE}"),
-                format!("c.supplementalGroups[1]: Invalid value: -5: {ID_RANGE}"),
+                "securityContext.sysctls[0].name: Required value".to_owned(),
+                format!(
+                    "securityContext.sysctls[1].name: Invalid value: \"foo-\": {SYSCTL_NAME_RULE}"
+                ),
+                "securityContext.sysctls[3].name: Duplicate value: \"a\"".to_owned(),
             ]
         );
     }

@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
-use super::{affinity, checks, container, env, pod_security, resources, volume};
+use super::{
+    affinity, checks, container, env, pod_annotations, pod_os, pod_security, resources, volume,
+};
 
 /// How pods may be restarted.
 const RESTART_POLICIES: [&str; 3] = ["Always", "OnFailure", "Never"];
@@ -15,6 +17,7 @@ const DNS_POLICIES: [&str; 4] = ["ClusterFirstWithHostNet", "ClusterFirst", "Def
 pub(super) const TAINT_EFFECTS: [&str; 3] = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 const NAME_SERVERS_MAX: usize = 3;
 const SEARCHES_MAX: usize = 32;
+const SEARCH_CHARACTERS_MAX: usize = 2048;
 const HOST_NAME_BYTES_MAX: usize = 64;
 const DEADLINE_RANGE: &str = "must be between 1 and 2147483647, inclusive";
 
@@ -23,6 +26,7 @@ pub(super) fn validate_template(errors: &mut ErrorList, template: &Value, path: 
     let metadata = template.member("metadata");
     checks::labels(errors, metadata, path, "labels");
     checks::annotations(errors, metadata, path, "annotations");
+    pod_annotations::validate(errors, template, &path.child("annotations"));
     let (spec, path) = (template.member("spec"), path.child("spec"));
     validate(errors, spec, &path);
     if !spec.is_blank("ephemeralContainers") {
@@ -42,8 +46,8 @@ pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     checks::one_of(errors, spec, path, "restartPolicy", &RESTART_POLICIES);
     checks::one_of(errors, spec, path, "dnsPolicy", &DNS_POLICIES);
     checks::labels(errors, spec, path, "nodeSelector");
-    let security = "securityContext";
-    pod_security::validate(errors, spec.member(security), &path.child(security));
+    pod_security::validate(errors, spec, path);
+    pod_security::validate_user_namespace(errors, spec, path);
     affinity::validate(errors, spec.member("affinity"), &path.child("affinity"));
     validate_dns(errors, spec, &path.child("dnsConfig"));
     for (index, gate) in spec.items("readinessGates").iter().enumerate() {
@@ -81,20 +85,14 @@ pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
         checks::subdomain(errors, &path.child("runtimeClassName"), spec.text("runtimeClassName"));
     }
     let preemption = ["PreemptLowerPriority", "Never"];
-    checks::one_of_if_any(errors, spec, path, "preemptionPolicy", &preemption);
+    if spec.has("preemptionPolicy") {
+        checks::one_of(errors, spec, path, "preemptionPolicy", &preemption);
+    }
     if spec.has("overhead") {
         let limits = json!({"limits": spec.member("overhead")});
         resources::validate(errors, &limits, &path.child("overhead"));
     }
-    if spec.has("os") {
-        let path = path.child("os");
-        let (name, known) = (spec.member("os").text("name"), ["linux", "windows"]);
-        if name.is_empty() {
-            errors.push(Error::required(&path.child("name"), ""));
-        } else if !known.contains(&name) {
-            errors.push(Error::not_supported(&path, Shown::json(&name), &known));
-        }
-    }
+    pod_os::validate(errors, spec, path);
     env::file_volumes(errors, spec, path);
 }
 
@@ -135,7 +133,7 @@ fn validate_resources(errors: &mut ErrorList, spec: &Value, path: &Path) {
         let detail = "claims may not be set for Resources at pod-level";
         errors.push(Error::forbidden(&path.child("claims"), detail));
     }
-    resources::validate_of_pod(errors, resources, path);
+    resources::validate_of_pod(errors, spec, path);
     let known = checks::texts_of(spec, "resourceClaims", "name");
     resources::validate_claims(errors, resources, &known, &path.child("claims"));
 }
@@ -167,6 +165,14 @@ fn validate_dns(errors: &mut ErrorList, spec: &Value, path: &Path) {
         let shown = Shown::json(&searches);
         errors.push(Error::invalid(&path.child("searches"), shown, detail));
     }
+    let characters: usize =
+        checks::strings(config, "searches").map(|(_, name)| name.len() + 1).sum();
+    if characters > SEARCH_CHARACTERS_MAX + 1 {
+        let detail = format!(
+            "must not have more than {SEARCH_CHARACTERS_MAX} characters (including spaces) in the search list"
+        );
+        errors.push(Error::invalid(&path.child("searches"), Shown::json(&searches), detail));
+    }
     for (index, search) in searches.iter().filter_map(Value::as_str).enumerate() {
         let name = search.strip_suffix('.').unwrap_or(search);
         if search != "."
@@ -193,6 +199,11 @@ fn validate_host_name(errors: &mut ErrorList, spec: &Value, path: &Path) {
         return;
     }
     let (name, path) = (spec.text("hostnameOverride"), path.child("hostnameOverride"));
+    for member in
+        ["setHostnameAsFQDN", "hostNetwork"].into_iter().filter(|member| spec.flag(member))
+    {
+        errors.push(Error::forbidden(&path, format!("may not be specified when {member} is true")));
+    }
     if name.len() > HOST_NAME_BYTES_MAX {
         errors.push(Error::too_long(&path, HOST_NAME_BYTES_MAX));
     }

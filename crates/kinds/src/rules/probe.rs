@@ -54,6 +54,8 @@ pub(super) fn validate(errors: &mut ErrorList, container: &Value, path: &Path, g
 
 fn validate_probe(errors: &mut ErrorList, probe: &Value, path: &Path) {
     validate_handler(errors, probe, path, &["exec", "httpGet", "tcpSocket", "grpc"]);
+    // Not a tag, because it comes before "must be 1".
+    checks::not_negative(errors, probe, path, &["successThreshold"]);
     if let Some(grace) = probe.int("terminationGracePeriodSeconds").filter(|grace| *grace <= 0) {
         let path = path.child("terminationGracePeriodSeconds");
         errors.push(Error::invalid(&path, grace, "must be greater than 0"));
@@ -110,7 +112,7 @@ mod tests {
     #[test]
     fn a_probe_probes_in_one_way() {
         let container = json!({
-            "livenessProbe": {"successThreshold": 2, "timeoutSeconds": -1},
+            "livenessProbe": {"successThreshold": 2},
             "readinessProbe": {"exec": {"command": ["x"]}, "tcpSocket": {"port": 0}},
         });
         let mut errors = ErrorList::default();
@@ -120,7 +122,6 @@ mod tests {
             texts,
             [
                 "c.livenessProbe: Required value: must specify a handler type",
-                "c.livenessProbe.timeoutSeconds: Invalid value: -1: must be greater than or equal to 0",
                 "c.livenessProbe.successThreshold: Invalid value: 2: must be 1",
                 "c.readinessProbe.tcpSocket: Forbidden: may not specify more than 1 handler type",
             ]

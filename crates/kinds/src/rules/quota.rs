@@ -1,5 +1,7 @@
 //! ResourceQuotas: what they count, and of which objects.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -24,7 +26,63 @@ pub(crate) fn create(object: &Value, errors: &mut ErrorList) {
         validate_name(errors, name, &path);
         resources::amount(errors, name, value, &path);
     }
-    validate_scopes(errors, spec, &path.child("scopes"));
+    let scopes = checks::strings(spec, "scopes").map(|(_, scope)| scope).collect();
+    validate_scopes(errors, spec, scopes, &shown_scopes(spec), &path.child("scopes"));
+    validate_selector(errors, spec, &path.child("scopeSelector").child("matchExpressions"));
+}
+
+/// The status of a ResourceQuota.
+pub(super) fn status(errors: &mut ErrorList, status: &Value, path: &Path) {
+    for list in ["hard", "used"] {
+        for (name, value) in status.entries(list) {
+            let path = path.child(list).key(name);
+            validate_name(errors, name, &path);
+            resources::amount(errors, name, value, &path);
+        }
+    }
+}
+
+/// kube-apiserver does not say of which requirement it speaks.
+fn validate_selector(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    let selector = spec.member("scopeSelector");
+    for requirement in selector.items("matchExpressions") {
+        let (scope, operator) = (requirement.text("scopeName"), requirement.text("operator"));
+        if counted_in(scope).is_none() {
+            errors.push(Error::invalid(&path.child("scopeName"), scope, "unsupported scope"));
+        } else if operator != "Exists"
+            && !matches!(scope, "PriorityClass" | "VolumeAttributesClass")
+        {
+            let detail = "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, \
+            ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, \
+            ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity";
+            errors.push(Error::invalid(&path.child("operator"), operator, detail));
+        }
+        match (operator, requirement.items("values")) {
+            ("In" | "NotIn", []) => {
+                let detail = "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector";
+                errors.push(Error::required(&path.child("values"), detail));
+            }
+            ("In" | "NotIn", _) | ("Exists" | "DoesNotExist", []) => {}
+            ("Exists" | "DoesNotExist", values) => {
+                let detail = "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector";
+                errors.push(Error::invalid(&path.child("values"), Shown::json(&values), detail));
+            }
+            _ => errors.push(Error::invalid(
+                &path.child("operator"),
+                operator,
+                "not a valid selector operator",
+            )),
+        }
+    }
+    let mut scopes = checks::texts_of(selector, "matchExpressions", "scopeName");
+    scopes.retain(|scope| counted_in(scope).is_some());
+    validate_scopes(
+        errors,
+        spec,
+        Vec::from_iter(scopes),
+        &checks::shown_as("ScopeSelector", selector),
+        path,
+    );
 }
 
 /// The rules of a changed ResourceQuota; of which objects it counts is fixed.
@@ -68,9 +126,16 @@ fn is_counted(name: &str) -> bool {
         || resources::COUNTED.contains(&name)
 }
 
-fn validate_scopes(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let scopes: Vec<_> = spec.items("scopes").iter().filter_map(Value::as_str).collect();
+fn validate_scopes(
+    errors: &mut ErrorList,
+    spec: &Value,
+    mut scopes: Vec<&str>,
+    shown: &Shown,
+    path: &Path,
+) {
     let wrong = |detail| Error::invalid(path, shown_scopes(spec), detail);
+    let mut seen = BTreeSet::new();
+    scopes.retain(|scope| seen.insert(*scope));
     for scope in &scopes {
         let Some(counted) = counted_in(scope) else {
             errors.push(wrong("unsupported scope"));
@@ -79,7 +144,11 @@ fn validate_scopes(errors: &mut ErrorList, spec: &Value, path: &Path) {
         for (name, _) in spec.entries("hard") {
             let is_standard = !name.contains('/') && is_counted(name);
             if is_standard && !counted.contains(&name.as_str()) {
-                errors.push(wrong("unsupported scope applied to resource"));
+                errors.push(Error::invalid(
+                    path,
+                    shown.clone(),
+                    "unsupported scope applied to resource",
+                ));
             }
         }
     }

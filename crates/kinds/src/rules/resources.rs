@@ -9,6 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::checks;
+use crate::defaults::pod::container_sums;
 use api::quantity::Quantity;
 
 /// `limits` and `requests` of a container.
@@ -16,17 +17,72 @@ pub(super) fn validate(errors: &mut ErrorList, resources: &Value, path: &Path) {
     validate_amounts(errors, resources, path, container_resource);
 }
 
-/// `limits` and `requests` of a pod as a whole, which has no resources of a kind of its own.
-pub(super) fn validate_of_pod(errors: &mut ErrorList, resources: &Value, path: &Path) {
+/// `limits` and `requests` of a pod as a whole, which cover those of its containers.
+pub(super) fn validate_of_pod(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    let resources = spec.member("resources");
     validate_amounts(errors, resources, path, |errors, name, path| {
-        let wrong = format::qualified_name(name);
-        let qualified = wrong.is_empty();
-        checks::each_message(errors, path, name, wrong);
-        if qualified && !name.contains('/') && !is_standard(name) {
-            let detail = "must be a standard resource type or fully qualified";
-            errors.push(Error::invalid(path, Shown::json(&name), detail));
+        if any_resource(errors, name, path)
+            && !matches!(name, "cpu" | "memory")
+            && !name.starts_with("hugepages-")
+        {
+            errors.push(Error::not_supported(
+                path,
+                Shown::json(&name),
+                &["cpu", "hugepages-", "memory"],
+            ));
         }
     });
+    for member in ["requests", "limits"] {
+        for (name, sum) in container_sums(spec, member) {
+            let own = resources.member(member).member(&name);
+            let is_summed = member == "requests" || name.starts_with("hugepages-");
+            if is_summed && !own.is_null() && Quantity::of(own) < sum {
+                let detail = format!(
+                    "must be greater than or equal to aggregate container {member} of {sum}"
+                );
+                errors.push(Error::invalid(
+                    &path.child(member).key(&name),
+                    Shown::json(own),
+                    detail,
+                ));
+            }
+        }
+    }
+    for (index, container) in spec.items("containers").iter().enumerate() {
+        for (name, limit) in container.member("resources").entries("limits") {
+            let own = resources.member("limits").member(name);
+            if !own.is_null() && Quantity::of(limit) > Quantity::of(own) {
+                let path = path.child("containers").index(index).key(name).child("limits");
+                let detail =
+                    format!("must be less than or equal to pod limits of {}", Quantity::of(own));
+                errors.push(Error::invalid(&path, Shown::json(limit), detail));
+            }
+        }
+    }
+}
+
+/// The name of a resource of any kind; whether it is one.
+pub(super) fn any_resource(errors: &mut ErrorList, name: &str, path: &Path) -> bool {
+    let wrong = format::qualified_name(name);
+    let (is_qualified, is_known) = (wrong.is_empty(), name.contains('/') || is_standard(name));
+    checks::each_message(errors, path, name, wrong);
+    if is_qualified && !is_known {
+        let detail = "must be a standard resource type or fully qualified";
+        errors.push(Error::invalid(path, Shown::json(&name), detail));
+    }
+    is_qualified && is_known
+}
+
+/// Huge pages come whole.
+fn whole_pages(errors: &mut ErrorList, name: &str, value: &Value, path: &Path) {
+    let Some(size) = name.strip_prefix("hugepages-") else { return };
+    let size =
+        size.parse::<Quantity>().ok().filter(|size| size.is_whole() && *size > Quantity::ZERO);
+    let amount = Quantity::of(value);
+    if !size.is_some_and(|size| amount.is_multiple_of(size)) {
+        let detail = format!("{amount} is not positive integer multiple of {name}");
+        errors.push(Error::invalid(path, &amount.to_string(), detail));
+    }
 }
 
 fn validate_amounts(
@@ -40,12 +96,14 @@ fn validate_amounts(
         let path = limits.key(name);
         check_name(errors, name, &path);
         amount(errors, name, value, &path);
+        whole_pages(errors, name, value, &path);
     }
     let requests = path.child("requests");
     for (name, value) in resources.entries("requests") {
         let path = requests.key(name);
         check_name(errors, name, &path);
         amount(errors, name, value, &path);
+        whole_pages(errors, name, value, &path);
         match resources.member("limits").member(name) {
             Value::Null if !may_overcommit(name) => errors.push(Error::required(
                 &limits,
@@ -54,6 +112,13 @@ fn validate_amounts(
             Value::Null => {}
             limit => within_limit(errors, name, value, limit, &requests),
         }
+    }
+    let names =
+        || resources.entries("limits").chain(resources.entries("requests")).map(|(name, _)| name);
+    if names().any(|name| name.starts_with("hugepages-"))
+        && !names().any(|name| name == "cpu" || name == "memory")
+    {
+        errors.push(Error::forbidden(path, "HugePages require cpu or memory"));
     }
 }
 
@@ -70,14 +135,8 @@ fn within_limit(errors: &mut ErrorList, name: &str, value: &Value, limit: &Value
 
 /// The name of something that containers can have.
 pub(super) fn container_resource(errors: &mut ErrorList, name: &str, path: &Path) {
-    let wrong = format::qualified_name(name);
-    let qualified = wrong.is_empty();
-    checks::each_message(errors, path, name, wrong);
+    any_resource(errors, name, path);
     let detail = if !name.contains('/') {
-        if qualified && !is_standard(name) {
-            let detail = "must be a standard resource type or fully qualified";
-            errors.push(Error::invalid(path, Shown::json(&name), detail));
-        }
         let standard = matches!(name, "cpu" | "memory" | "ephemeral-storage");
         let standard = standard || name.starts_with("hugepages-");
         (!standard).then_some("must be a standard resource for containers")
@@ -105,16 +164,21 @@ pub(super) fn validate_claims(
     known: &BTreeSet<&str>,
     path: &Path,
 ) {
-    let mut seen = BTreeSet::new();
+    let (mut seen, mut names) = (BTreeSet::new(), BTreeSet::new());
     for (index, claim) in resources.items("claims").iter().enumerate() {
         let (path, name) = (path.index(index), claim.text("name"));
         if name.is_empty() {
             errors.push(Error::required(&path, ""));
             continue;
         }
-        if !seen.insert((name, claim.text("request"))) {
+        // A claim as a whole overlaps with each of its requests.
+        let request = claim.text("request");
+        if seen.contains(&(name, "")) || (request.is_empty() && !names.insert(name)) {
             errors.push(Error::duplicate(&path, name));
+        } else if !seen.insert((name, request)) {
+            errors.push(Error::duplicate(&path, &format!("{name}/{request}")));
         }
+        names.insert(name);
         if !known.contains(name) {
             let listed: Vec<&str> = known.iter().copied().collect();
             let detail = if listed.is_empty() {
@@ -156,11 +220,11 @@ fn comes_in_pieces(name: &str) -> bool {
     COUNTED.contains(&name) || (!is_native(name) && format::extended_resource_name(name).is_empty())
 }
 
-fn is_native(name: &str) -> bool {
+pub(super) fn is_native(name: &str) -> bool {
     !name.contains('/') || name.contains("kubernetes.io/")
 }
 
-fn may_overcommit(name: &str) -> bool {
+pub(super) fn may_overcommit(name: &str) -> bool {
     is_native(name) && !name.starts_with("hugepages-")
 }
 

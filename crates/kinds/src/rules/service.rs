@@ -13,9 +13,20 @@ const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort
 /// The port of the kubelet.
 const KUBELET_PORT: i64 = 10_250;
 const AFFINITY_SECONDS_MAX: i64 = 86_400;
+const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
+const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 
 /// The rules of a new service.
 pub(crate) fn create(service: &Value, errors: &mut ErrorList) {
+    let annotations = service.member("metadata").member("annotations");
+    if annotations.has(TOPOLOGY_MODE)
+        && annotations.has(TOPOLOGY_HINTS)
+        && annotations.member(TOPOLOGY_MODE) != annotations.member(TOPOLOGY_HINTS)
+    {
+        let path = Path::new("metadata").child("annotations").key(TOPOLOGY_MODE);
+        let detail = format!("must match annotations[{TOPOLOGY_HINTS}] when both are specified");
+        errors.push(Error::invalid(&path, annotations.text(TOPOLOGY_MODE), detail));
+    }
     validate(errors, service.member("spec"), &Path::new("spec"));
 }
 
@@ -33,7 +44,21 @@ pub(crate) fn update(service: &Value, old: &Value, errors: &mut ErrorList) {
             }
         }
     }
-    validate(errors, spec, &path);
+    let are_balanced = [spec, before].iter().all(|spec| spec.text("type") == "LoadBalancer");
+    let class = spec.member("loadBalancerClass");
+    if are_balanced && class != before.member("loadBalancerClass") {
+        errors.push(Error::invalid(
+            &path.child("loadBalancerClass"),
+            Shown::json(class),
+            "may not change once set",
+        ));
+    }
+    let ports = [spec, before].map(|spec| spec.int("healthCheckNodePort"));
+    let are_local = [spec, before].iter().all(|spec| spec.text("externalTrafficPolicy") == "Local");
+    if are_balanced && are_local && matches!(ports, [Some(now), Some(had)] if now != had) {
+        errors.push(Error::forbidden(&path.child("healthCheckNodePort"), checks::IMMUTABLE));
+    }
+    create(service, errors);
 }
 
 /// Whether a service is to have no address of its own.
@@ -305,6 +330,8 @@ fn validate_policies(errors: &mut ErrorList, spec: &Value, path: &Path) {
     if !balanced && spec.has("loadBalancerClass") {
         let detail = "may only be used when `type` is 'LoadBalancer'";
         errors.push(Error::forbidden(&path.child("loadBalancerClass"), detail));
+    } else if let Some(class) = spec.member("loadBalancerClass").as_str() {
+        checks::qualified_name(errors, &path.child("loadBalancerClass"), class);
     }
     let member = "externalTrafficPolicy";
     let outside = balanced

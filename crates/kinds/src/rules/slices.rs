@@ -1,140 +1,131 @@
 //! ResourceSlices: the devices of a node, or of many, as their driver tells of them.
 
-use std::collections::BTreeSet;
-
 use api::json::Fields;
-use serde_json::{Value, json};
+use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
-use validation::format::{self, Unit};
 
-use super::checks;
+use super::{affinity, checks, device, device_names, volume_source};
 
-/// Where devices can be, of which a slice says one.
+/// Where devices can be, of which a slice says one. A device says one of the first three.
 const PLACES: [&str; 4] = ["nodeName", "nodeSelector", "allNodes", "perDeviceNodeSelection"];
-/// What an attribute is, of which it says one.
-const VALUES: [&str; 8] =
-    ["bool", "bools", "int", "ints", "string", "strings", "version", "versions"];
-const ONE_VALUE: &str = "exactly one value must be specified";
+const DEVICES_MAX: usize = 128;
+/// The same where some have taints or consume counters.
+const RICH_DEVICES_MAX: usize = 64;
+const COUNTER_SETS_MAX: usize = 8;
 
 /// The rules of a ResourceSlice.
 pub(crate) fn create(slice: &Value, errors: &mut ErrorList) {
+    const ONE: &str = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
     let (spec, path) = (slice.member("spec"), Path::new("spec"));
-    checks::required(errors, spec, &path, "driver");
-    checks::subdomain(errors, &path.child("driver"), spec.text("driver"));
-    validate_pool(errors, spec.member("pool"), &path.child("pool"));
-    validate_place(errors, spec, &path);
-    let mut names = BTreeSet::new();
-    for (index, device) in spec.items("devices").iter().enumerate() {
-        let (name, path) = (device.text("name"), path.child("devices").index(index));
-        checks::label(errors, &path.child("name"), name);
-        if !name.is_empty() && !names.insert(name) {
-            errors.push(Error::duplicate(&path.child("name"), name));
-        }
-        for (name, attribute) in device.entries("attributes") {
-            validate_attribute(errors, name, attribute, &path.child("attributes").key(name));
-        }
-        for (name, _) in device.entries("capacity") {
-            qualified(errors, name, &path.child("capacity").key(name));
-        }
+    volume_source::driver_name(errors, spec, &path, "driver");
+    device_names::pool(errors, spec.member("pool"), &path.child("pool"), "name");
+    let said = places(errors, spec, &path, "must be either unset or set to a non-empty string");
+    one_place(errors, &said, &path, ONE, ", but multiple fields are set");
+    if !spec.is_blank("sharedCounters") && !spec.is_blank("devices") {
+        errors.push(Error::invalid(
+            &path,
+            "",
+            "only one of `sharedCounters` or `devices` is allowed",
+        ));
+    }
+    let is_rich = |each: &Value| !each.is_blank("taints") || !each.is_blank("consumesCounters");
+    let max =
+        if spec.items("devices").iter().any(is_rich) { RICH_DEVICES_MAX } else { DEVICES_MAX };
+    device_names::set(errors, spec, &path, ("devices", Some("name"), max), |errors, each, path| {
+        device::validate(errors, each, path);
+        validate_place_of_device(errors, each, spec, path);
+    });
+    device_names::set(
+        errors,
+        spec,
+        &path,
+        ("sharedCounters", Some("name"), COUNTER_SETS_MAX),
+        |errors, set, path| {
+            device::validate_counters(errors, set, path, "name");
+        },
+    );
+}
+
+/// The rules of a changed ResourceSlice.
+pub(crate) fn update(slice: &Value, old: &Value, errors: &mut ErrorList) {
+    let (spec, before, path) = (slice.member("spec"), old.member("spec"), Path::new("spec"));
+    checks::immutable(
+        errors,
+        spec.member("pool"),
+        before.member("pool"),
+        &path.child("pool"),
+        "name",
+    );
+    for member in ["driver", "nodeName"] {
+        checks::immutable(errors, spec, before, &path, member);
+    }
+    create(slice, errors);
+}
+
+fn validate_place_of_device(errors: &mut ErrorList, device: &Value, spec: &Value, path: &Path) {
+    const WHEN: &str = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec";
+    if spec.flag("perDeviceNodeSelection") {
+        let said = places(errors, device, path, "must not be empty");
+        let detail = format!(
+            "exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {WHEN}"
+        );
+        one_place(errors, &said, path, &detail, "");
+    } else if PLACES.iter().any(|place| device.has(place)) {
+        let detail = format!("`nodeName`, `nodeSelector` and `allNodes` can only be set if {WHEN}");
+        errors.push(Error::invalid(path, Shown::null(), detail));
     }
 }
 
-fn validate_pool(errors: &mut ErrorList, pool: &Value, path: &Path) {
-    if checks::required(errors, pool, path, "name") {
-        for part in pool.text("name").split('/') {
-            checks::subdomain(errors, &path.child("name"), part);
+/// Checks the places that are named, and gives back those that count.
+fn places(errors: &mut ErrorList, holder: &Value, path: &Path, if_empty: &str) -> Vec<String> {
+    let mut said = Vec::new();
+    for place in PLACES.into_iter().filter(|place| holder.has(place)) {
+        let path = path.child(place);
+        match holder.member(place) {
+            Value::Bool(false) => {
+                errors.push(Error::invalid(&path, false, "must be either unset or set to true"));
+                continue;
+            }
+            Value::String(name) if name.is_empty() => {
+                errors.push(Error::invalid(&path, "", if_empty));
+                continue;
+            }
+            Value::String(name) => checks::subdomain(errors, &path, name),
+            selector @ Value::Object(_) => {
+                affinity::validate_terms(errors, selector, &path);
+                if selector.items("nodeSelectorTerms").len() != 1 {
+                    let shown =
+                        checks::shown_as("NodeSelectorTerm", selector.member("nodeSelectorTerms"));
+                    errors.push(Error::invalid(
+                        &path.child("nodeSelectorTerms"),
+                        shown,
+                        "must have exactly one node selector term",
+                    ));
+                }
+            }
+            _ => {}
         }
+        said.push(format!("`{place}`"));
     }
-    for (member, least, detail) in [
-        ("resourceSliceCount", 1, "must be greater than zero"),
-        ("generation", 0, "must be greater than or equal to zero"),
-    ] {
-        let number = pool.int(member).unwrap_or(0);
-        if number < least {
-            errors.push(Error::invalid(&path.child(member), number, detail));
-        }
-    }
+    said
 }
 
-fn validate_place(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let node = spec.text("nodeName");
-    if !node.is_empty() {
-        checks::subdomain(errors, &path.child("nodeName"), node);
-    }
-    let said = PLACES.into_iter().filter(|place| !spec.is_blank(place) && !is_false(spec, place));
-    let said: Vec<String> = said.map(|place| format!("`{place}`")).collect();
-    let detail = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is \
-        required";
+fn one_place(errors: &mut ErrorList, said: &[String], path: &Path, detail: &str, if_many: &str) {
     match said.len() {
         0 => errors.push(Error::required(path, detail)),
         1 => {}
-        _ => {
-            let shown = format!("{{{}}}", said.join(", "));
-            errors.push(Error::invalid(path, Shown::json(&shown), detail));
-        }
+        _ => errors.push(Error::invalid(
+            path,
+            &format!("{{{}}}", said.join(", ")),
+            [detail, if_many].concat(),
+        )),
     }
-}
-
-fn is_false(object: &Value, member: &str) -> bool {
-    object.member(member) == &Value::Bool(false)
-}
-
-fn validate_attribute(errors: &mut ErrorList, name: &str, attribute: &Value, path: &Path) {
-    qualified(errors, name, path);
-    if attribute.has("version") && !is_semantic_version(attribute.text("version")) {
-        let detail = "must be a string compatible with semver.org spec 2.0.0";
-        errors.push(Error::invalid(&path.child("version"), attribute.text("version"), detail));
-    }
-    match VALUES.into_iter().filter(|value| attribute.has(value)).count() {
-        0 => errors.push(Error::required(path, ONE_VALUE)),
-        1 => {}
-        _ => {
-            let shown = json!({
-                "IntValue": attribute.member("int"), "BoolValue": attribute.member("bool"),
-                "StringValue": attribute.member("string"), "VersionValue": attribute.member("version"),
-            });
-            errors.push(Error::invalid(path, Shown::json(&shown), ONE_VALUE));
-        }
-    }
-}
-
-/// A name that may say whose it is: `driver.example.com/name`.
-fn qualified(errors: &mut ErrorList, name: &str, path: &Path) {
-    let own = match name.split_once('/') {
-        None => name,
-        Some((domain, own)) => {
-            let wrong = format::dns_subdomain(domain, Unit::Characters);
-            checks::each_message(errors, path, domain, wrong);
-            own
-        }
-    };
-    checks::each_message(errors, path, own, format::c_identifier(own));
-}
-
-/// `1.2.3`, with what may follow behind `-` and `+`.
-fn is_semantic_version(text: &str) -> bool {
-    let (text, build) =
-        text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
-    let (core, before) = text.split_once('-').map_or((text, None), |(core, pre)| (core, Some(pre)));
-    let is_number = |part: &str| {
-        !part.is_empty()
-            && part.bytes().all(|byte| byte.is_ascii_digit())
-            && (part == "0" || !part.starts_with('0'))
-    };
-    let is_word = |part: &str| {
-        !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
-    };
-    let is_label = |part: &str| {
-        is_word(part) && (is_number(part) || !part.bytes().all(|byte| byte.is_ascii_digit()))
-    };
-    core.split('.').count() == 3
-        && core.split('.').all(is_number)
-        && before.is_none_or(|before| before.split('.').all(is_label))
-        && build.is_none_or(|build| build.split('.').all(is_word))
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn said(spec: &Value) -> Vec<String> {
@@ -155,7 +146,7 @@ mod tests {
         assert_eq!(
             said(&spec),
             ["spec: Invalid value: \"{`nodeName`, `allNodes`}\": exactly one of `nodeName`, \
-              `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required"]
+              `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required, but multiple fields are set"]
         );
     }
 
@@ -171,10 +162,10 @@ mod tests {
         assert_eq!(
             said(&spec),
             [
-                "spec.devices[0].attributes[a]: Required value: exactly one value must be specified",
+                "spec.devices[0].attributes[a]: Invalid value: \"\": exactly one value must be specified",
                 "spec.devices[0].attributes[b].version: Invalid value: \"1.02.3\": must be a string \
               compatible with semver.org spec 2.0.0",
-                "spec.devices[1].name: Duplicate value: \"d\"",
+                "spec.devices[1]: Duplicate value: \"d\"",
             ]
         );
     }

@@ -4,7 +4,10 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
-use super::{checks, job_status, pod, signing};
+use super::{
+    checks, claim_status, conditions, job_status, load_balancer, pod_status, quota, signing,
+    storage,
+};
 
 /// The numbers in a status: none is negative, and some are no larger than another.
 struct Counts {
@@ -97,6 +100,7 @@ pub(super) fn validate(
     old: &Value,
 ) -> Option<ErrorList> {
     let mut errors = ErrorList::default();
+    let (status, path) = (object.member("status"), Path::new("status"));
     match (group, kind) {
         ("", "ReplicationController") | ("apps", "ReplicaSet") => {
             count(&mut errors, object, &REPLICAS);
@@ -105,15 +109,35 @@ pub(super) fn validate(
         ("apps", "StatefulSet") => count(&mut errors, object, &STATEFUL_SET),
         ("apps", "DaemonSet") => count(&mut errors, object, &DAEMON_SET),
         ("autoscaling", "HorizontalPodAutoscaler") => count(&mut errors, object, &AUTOSCALER),
-        ("policy", "PodDisruptionBudget") => count(&mut errors, object, &BUDGET),
+        ("policy", "PodDisruptionBudget") => {
+            conditions::validate(&mut errors, status, &path);
+            count(&mut errors, object, &BUDGET);
+        }
         ("batch", "Job") => job_status::update(&mut errors, object, old),
-        ("", "Pod") => pod::status_update(&mut errors, object, old),
+        ("", "Pod") => pod_status::update(&mut errors, object, old),
+        ("", "Service") => load_balancer::of_service(&mut errors, object, old),
+        ("networking.k8s.io", "Ingress") => load_balancer::of_ingress(&mut errors, object, old),
+        ("", "PersistentVolumeClaim") => storage::claim_status(&mut errors, status, &path),
+        ("", "ResourceQuota") => quota::status(&mut errors, status, &path),
+        ("resource.k8s.io", "ResourceClaim") => claim_status::update(&mut errors, object, old),
+        ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy")
+        | ("resource.k8s.io", "DeviceTaintRule") => {
+            conditions::validate(&mut errors, status, &path);
+        }
         ("", "Namespace") => phase(&mut errors, object),
         ("certificates.k8s.io", "CertificateSigningRequest") => {
             signing::decisions(&mut errors, object, old);
             signing::no_new_decisions(&mut errors, object, old);
         }
         _ => return None,
+    }
+    let collisions = status.int("collisionCount");
+    if group == "apps" && collisions < old.member("status").int("collisionCount") {
+        errors.push(Error::invalid(
+            &path.child("collisionCount"),
+            collisions.unwrap_or(0),
+            "cannot be decremented",
+        ));
     }
     Some(errors)
 }

@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::volume_source::{self, Holder};
-use super::{affinity, checks, selector};
+use super::{affinity, checks, resources, selector};
 use crate::internal;
 use api::quantity::Quantity;
 
@@ -76,6 +76,18 @@ pub(super) fn validate_claim(errors: &mut ErrorList, spec: &Value, path: &Path) 
             errors.push(Error::invalid(&path, source.text("kind"), detail));
         }
     }
+    let [source, reference] = ["dataSource", "dataSourceRef"].map(|member| spec.member(member));
+    let differ = ["apiGroup", "kind", "name"]
+        .iter()
+        .any(|part| source.member(part) != reference.member(part));
+    if differ && !source.is_null() && !reference.is_null() {
+        // kube-apiserver shows a path here, which has no public fields.
+        errors.push(Error::invalid(
+            path,
+            Shown::plain("{}".to_owned()),
+            "must match dataSourceRef",
+        ));
+    }
 }
 
 fn validate_modes(errors: &mut ErrorList, modes: &[Value], path: &Path) {
@@ -127,7 +139,12 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
         let detail = "spec is immutable after creation except resources.requests and \
             volumeAttributesClassName for bound claims\n";
         errors.push(Error::forbidden(&path, detail.to_owned() + &difference));
-    } else if storage(claim) < storage(old) {
+    }
+    // A resize that failed may be taken back, to more than the volume has.
+    let capacity = Quantity::of(old.member("status").member("capacity").member("storage"));
+    if storage(claim) < storage(old)
+        && storage(claim).partial_cmp(&capacity) != Some(Ordering::Greater)
+    {
         let path = path.child("resources").child("requests").child("storage");
         let detail = "field can not be less than status.capacity";
         errors.push(Error::forbidden(&path, detail));
@@ -258,6 +275,43 @@ pub(crate) fn update_volume(object: &Value, old: &Value, errors: &mut ErrorList)
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));
     }
     checks::immutable(errors, spec, before, &Path::new("spec"), "volumeMode");
+    let [affinity, had] = [spec, before].map(|spec| spec.member("nodeAffinity"));
+    if !had.is_null() && affinity != had && *affinity != with_stable_labels(had, affinity) {
+        let detail = "field is immutable, except for updating from beta label to GA";
+        errors.push(Error::invalid(
+            &Path::new("nodeAffinity"),
+            checks::shown_as("VolumeNodeAffinity", affinity),
+            detail,
+        ));
+    }
+    if before.has("volumeAttributesClassName") && !spec.has("volumeAttributesClassName") {
+        let path = Path::new("spec").child("volumeAttributesClassName");
+        errors.push(Error::forbidden(&path, "update from non-nil value to nil is forbidden"));
+    }
+}
+
+/// The old affinity of a volume, with the beta labels replaced that the new one replaces.
+fn with_stable_labels(old: &Value, new: &Value) -> Value {
+    let mut old = old.clone();
+    let terms = old.ensure("required").items_mut("nodeSelectorTerms");
+    for (term, now) in terms.zip(new.member("required").items("nodeSelectorTerms")) {
+        for (requirement, now) in
+            term.items_mut("matchExpressions").zip(now.items("matchExpressions"))
+        {
+            let stable = match requirement.text("key") {
+                "failure-domain.beta.kubernetes.io/zone" => "topology.kubernetes.io/zone",
+                "failure-domain.beta.kubernetes.io/region" => "topology.kubernetes.io/region",
+                "beta.kubernetes.io/instance-type" => "node.kubernetes.io/instance-type",
+                "beta.kubernetes.io/arch" => "kubernetes.io/arch",
+                "beta.kubernetes.io/os" => "kubernetes.io/os",
+                _ => continue,
+            };
+            if now.text("key") == stable {
+                requirement.set("key", stable);
+            }
+        }
+    }
+    old
 }
 
 /// The rules of a storage class.
@@ -268,9 +322,11 @@ pub(crate) fn create_class(class: &Value, errors: &mut ErrorList) {
         let detail = "field can not be empty.";
         errors.push(Error::invalid(&root.child("parameters"), key, detail));
     }
-    checks::one_of_if_any(errors, class, &root, "reclaimPolicy", &["Delete", "Retain"]);
+    if !class.is_blank("reclaimPolicy") {
+        checks::one_of_if_any(errors, class, &root, "reclaimPolicy", &["Delete", "Retain"]);
+    }
     let modes = ["Immediate", "WaitForFirstConsumer"];
-    checks::one_of(errors, class, &root, "volumeBindingMode", &modes);
+    checks::one_of_if_any(errors, class, &root, "volumeBindingMode", &modes);
     validate_topologies(errors, class, &root.child("allowedTopologies"));
     checks::required(errors, class, &root, "provisioner");
 }
@@ -340,6 +396,41 @@ pub(crate) fn update_attributes_class(class: &Value, old: &Value, errors: &mut E
     }
 }
 
+/// The status of a claim.
+pub(super) fn claim_status(errors: &mut ErrorList, status: &Value, path: &Path) {
+    const STATES: [&str; 5] = [
+        "ControllerResizeInProgress",
+        "ControllerResizeInfeasible",
+        "NodeResizeInProgress",
+        "NodeResizeInfeasible",
+        "NodeResizePending",
+    ];
+    for list in ["capacity", "allocatedResources", "allocatedResourceStatuses"] {
+        let path = path.child(list);
+        for (name, value) in status.entries(list) {
+            if list != "capacity" {
+                checks::qualified_name(errors, &path, name);
+                if resources::is_native(name) && name != "storage" {
+                    errors.push(Error::not_supported(&path, name, &["storage"]));
+                    continue;
+                }
+            }
+            if list == "allocatedResourceStatuses" {
+                if !STATES.iter().any(|state| value == state) {
+                    errors.push(Error::not_supported(&path, name, &STATES));
+                }
+            } else if Quantity::of(value).sign() == Ordering::Less {
+                let shown = Shown::plain(Quantity::of(value).to_string());
+                errors.push(Error::invalid(
+                    &path.key(name),
+                    shown,
+                    "must be a valid resource quantity",
+                ));
+            }
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -382,8 +473,11 @@ mod tests {
             grown("Pending")[0].starts_with("spec: Forbidden: spec is immutable after creation")
         );
         assert!(grown("Bound").is_empty());
+        let mut old = claim("3Gi", "Bound");
+        old["status"]["capacity"] = json!({"storage": "1Gi"});
+        assert!(texts(|errors| update_claim(&claim("2Gi", "Bound"), &old, errors)).is_empty());
         assert_eq!(
-            texts(|errors| update_claim(&claim("1Gi", "Bound"), &claim("2Gi", "Bound"), errors)),
+            texts(|errors| update_claim(&claim("1Gi", "Bound"), &old, errors)),
             [
                 "spec.resources.requests.storage: Forbidden: field can not be less than status.capacity"
             ]

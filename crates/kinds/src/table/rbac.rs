@@ -56,7 +56,7 @@ fn subjects(binding: &Value, kind: &str) -> Value {
 fn subject_name(subject: &Value) -> String {
     let name = string(subject, "/name");
     match (string(subject, "/kind"), string(subject, "/namespace")) {
-        ("ServiceAccount", namespace) if !namespace.is_empty() => format!("{namespace}/{name}"),
+        ("ServiceAccount", namespace) => format!("{namespace}/{name}"),
         _ => name.to_owned(),
     }
 }
@@ -84,7 +84,7 @@ mod tests {
         });
         assert_eq!(
             cells(&ROLE_BINDING, &object),
-            json!(["b", "ClusterRole/view", "<unknown>", "u1, u2", "g", "ns/s, t"])
+            json!(["b", "ClusterRole/view", "<unknown>", "u1, u2", "g", "ns/s, /t"])
         );
     }
 

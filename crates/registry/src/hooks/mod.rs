@@ -1,6 +1,7 @@
 //! Code of particular resources that needs other objects or the user, so cannot be a
 //! [`Strategy`](crate::resources::Strategy). Unlike admission plugins, hooks cannot be disabled.
 
+mod admin_access;
 mod policy_parameters;
 mod rbac;
 pub mod services;
@@ -11,6 +12,7 @@ use auth::User;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
 
+use self::admin_access::AdminAccess;
 use self::policy_parameters::PolicyParameters;
 use self::rbac::EscalationCheck;
 use self::services::ServiceNetwork;
@@ -73,6 +75,7 @@ impl Hooks {
             ("", &["services"], Box::new(services)),
             ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(Requester)),
             (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),
+            ("resource.k8s.io", &admin_access::PLURALS, Box::new(AdminAccess)),
         ];
         if has_rbac {
             rows.push((rbac::GROUP, &rbac::PLURALS, Box::new(EscalationCheck)));

@@ -1,0 +1,126 @@
+//! The metrics of an autoscaler in the flat form of autoscaling/v1, which only annotations hold.
+//!
+//! `part` is `target` for a metric of the spec and `current` for one of the status.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+/// A field of v1 and the way to it in v2. `*` stands for the part, and `!` marks an amount that v1
+/// always writes; `?` one that it always writes in a status.
+type Pair = (&'static str, &'static str);
+
+const NAME: Pair = ("metricName", "metric.name");
+const SELECTOR: Pair = ("selector", "metric.selector");
+const UTILIZATION: Pair = ("*AverageUtilization", "*.averageUtilization");
+
+const SOURCES: [(&str, &[Pair]); 5] = [
+    (
+        "object",
+        &[
+            ("target", "describedObject"),
+            NAME,
+            ("*Value!", "*.value"),
+            SELECTOR,
+            ("averageValue", "*.averageValue"),
+        ],
+    ),
+    ("pods", &[NAME, ("*AverageValue!", "*.averageValue"), SELECTOR]),
+    ("resource", &[("name", "name"), UTILIZATION, ("*AverageValue?", "*.averageValue")]),
+    (
+        "containerResource",
+        &[
+            ("name", "name"),
+            UTILIZATION,
+            ("*AverageValue?", "*.averageValue"),
+            ("container", "container"),
+        ],
+    ),
+    (
+        "external",
+        &[
+            NAME,
+            ("metricSelector", "metric.selector"),
+            ("*Value?", "*.value"),
+            ("*AverageValue", "*.averageValue"),
+        ],
+    ),
+];
+
+fn flat_name(pattern: &str, part: &str) -> String {
+    pattern.trim_end_matches(['!', '?']).replace('*', part)
+}
+
+/// A metric of v2 in the form of v1.
+pub(super) fn to_v1(metric: &Value, part: &str) -> Value {
+    let mut flat = json!({"type": metric.text("type")});
+    for (source, pairs) in SOURCES.into_iter().filter(|(source, _)| metric.has(source)) {
+        let fields = flat.ensure(source);
+        for (pattern, way) in pairs {
+            let way = way.replace('*', part);
+            let value =
+                way.split('.').fold(metric.member(source), |value, name| value.member(name));
+            if !value.is_null() {
+                fields.set(&flat_name(pattern, part), value.clone());
+            } else if pattern.ends_with('!') || (pattern.ends_with('?') && part == "current") {
+                fields.set(&flat_name(pattern, part), "0");
+            }
+        }
+    }
+    flat
+}
+
+/// A metric of v1 in the form of v2.
+pub(super) fn from_v1(flat: &Value, part: &str) -> Value {
+    let mut metric = json!({"type": flat.text("type")});
+    for (source, pairs) in SOURCES.into_iter().filter(|(source, _)| flat.has(source)) {
+        let fields = metric.ensure(source);
+        if part == "target" {
+            fields.set(part, json!({"type": ""}));
+        }
+        for (pattern, way) in pairs {
+            let value = flat.member(source).member(&flat_name(pattern, part));
+            if !value.is_null() {
+                let way = way.replace('*', part);
+                *way.split('.').fold(&mut *fields, |value, name| value.ensure(name)) =
+                    value.clone();
+            }
+        }
+        if let Some(target) = fields.present_mut("target") {
+            let kind = match source {
+                "object" if !target.has("averageValue") => "Value",
+                "external" if target.has("value") => "Value",
+                _ if target.has("averageUtilization") => "Utilization",
+                _ => "AverageValue",
+            };
+            // v1 cannot leave out the value of an object's metric.
+            if kind == "AverageValue" && target.text("value") == "0" {
+                target.take_member("value");
+            }
+            target.set("type", kind);
+        }
+    }
+    metric
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn targets_go_both_ways() {
+        let flat =
+            json!({"type": "External", "external": {"metricName": "q", "targetAverageValue": "3"}});
+        let nested = json!({"type": "External", "external": {"metric": {"name": "q"}, "target": {"type": "AverageValue", "averageValue": "3"}}});
+        assert_eq!(to_v1(&nested, "target"), flat);
+        assert_eq!(from_v1(&flat, "target"), nested);
+    }
+
+    #[test]
+    fn a_status_always_has_its_average_value() {
+        let nested = json!({"type": "Resource", "resource": {"name": "cpu", "current": {"averageUtilization": 5}}});
+        assert_eq!(
+            to_v1(&nested, "current").to_string(),
+            r#"{"type":"Resource","resource":{"name":"cpu","currentAverageUtilization":5,"currentAverageValue":"0"}}"#
+        );
+    }
+}
