@@ -1,5 +1,6 @@
 //! Encodes values as messages.
 
+use api::json::find;
 use api::schema::{Field, Shape, TypeDef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -30,7 +31,7 @@ impl Struct<'_> {
     }
 
     fn field(&self, out: &mut Vec<u8>, number: u32, field: &Field) {
-        let present = self.members.and_then(|members| members.get(&field.name));
+        let present = self.members.and_then(|members| find(members, &field.name));
         match present.filter(|value| !value.is_null()) {
             Some(value) if is_wrapped_list(self.type_def, field) => {
                 put_message(out, number, |out| put_value(out, 1, &field.shape, value));
