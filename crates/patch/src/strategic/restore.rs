@@ -155,7 +155,7 @@ fn quantity(value: &Value) -> Result<(), String> {
             .map(drop)
             .map_err(|error: QuantityError| error.to_string()),
         Value::Number(_) => Ok(()),
-        _ => "-".parse::<Quantity>().map(drop).map_err(|error| error.to_string()),
+        _ => Err(QuantityError::Format.to_string()),
     }
 }
 
