@@ -26,7 +26,8 @@ const DIRECTORIES: [&str; 4] =
 const INTERNAL_TYPES: &str = "kinds/src/internal";
 
 /// Fields of `AdmissionReview` and `CreateOptions`, which have no type table.
-const WITHOUT_TABLE: [&str; 4] = ["response", "patch", "warnings", "fieldManager"];
+const WITHOUT_TABLE: [&str; 5] =
+    ["response", "patch", "warnings", "fieldManager", "fieldValidation"];
 
 /// The standard resource names that look like field names. They are keys of a `ResourceList`.
 const RESOURCE_NAMES: [&str; 3] = ["cpu", "memory", "storage"];
