@@ -1,113 +1,90 @@
 # What Kubernetes changed between 1.34 and 1.37, so that `e2e diff` does not report it as a fault.
-# `pattern` is a regular expression for the line `KIND CLASS FIELD: REFERENCE => CANDIDATE`.
+# `pattern` is a regular expression for the line `KIND CLASS FIELD: REFERENCE => CANDIDATE`, and the
+# optional `request` one for `OPERATION EDITS of SEED`.
 # `source` says where 1.37's behaviour can be seen. Without one, a difference is not listed here.
+# Feature gates that 1.34 has too are not listed: `e2e diff` turns them on.
 
+# New values and rules.
 - change: StatefulSets have the update strategy Recreate
   source: 1.37.2's OpenAPI, StatefulSetUpdateStrategy.type
   pattern: '^StatefulSet Wording spec\.updateStrategy.* => .*Recreate'
-
 - change: Tolerations have the operators Gt and Lt
   source: 1.37.2's OpenAPI, Toleration.operator
   pattern: ' Wording \S*olerations\S*operator: .* => .*"Gt"'
-
 - change: Device taints and tolerations have the effect None
   source: 1.37.2's OpenAPI, DeviceTaint.effect
   pattern: '^Resource\w+ Wording \S*effect: .* => .*"None"'
-
-# Feature gates that are off in 1.34, which drops their fields. A pattern matches only the field.
-
-- change: Pods have image volumes
-  source: 1.37.2's feature gates, ImageVolume
-  pattern: '^\w+ \w+ \S*volumes(\[\d+\]\.|/\d+/)image\b'
-
-- change: Containers have a restartPolicy and restartPolicyRules
-  source: 1.37.2's feature gates, ContainerRestartRules
-  pattern: '^\w+ \w+ \S*(\brestartPolicyRules|[./](c|ephemeralC)ontainers(\[\d+\]\.|/\d+/)restartPolicy\b)'
-
-- change: Environment variables may come from files
-  source: 1.37.2's feature gates, EnvFiles
-  pattern: '^\w+ \w+ \S*fileKeyRef'
-
-- change: Pods have a hostnameOverride
-  source: 1.37.2's feature gates, HostnameOverride
-  pattern: '^\w+ \w+ \S*hostnameOverride'
-
-- change: Projected volumes take trust bundles
-  source: 1.37.2's feature gates, ClusterTrustBundleProjection
-  pattern: '^\w+ \w+ \S*clusterTrustBundle'
-
-- change: Projected volumes take pod certificates
-  source: 1.37.2's feature gates, PodCertificateRequest
-  pattern: '^\w+ \w+ \S*podCertificate'
-
-- change: Container statuses have allocatedResourcesStatus
-  source: 1.37.2's feature gates, ResourceHealthStatus
-  pattern: '^\w+ \w+ \S*allocatedResourcesStatus'
-
-- change: StatefulSets have a maxUnavailable, by default 1
-  source: 1.37.2's feature gates, MaxUnavailableStatefulSet
-  pattern: '^StatefulSet \w+ \S*rollingUpdate[./](f:)?maxUnavailable'
-
-- change: Deployments and ReplicaSets count terminating replicas
-  source: 1.37.2's feature gates, DeploymentReplicaSetTerminatingReplicas
-  pattern: '^\w+ \w+ \S*terminatingReplicas'
-
-- change: Autoscalers have a tolerance
-  source: 1.37.2's feature gates, HPAConfigurableTolerance
-  pattern: '^\w+ \w+ \S*scale(Up|Down)[./](f:)?tolerance'
-
-- change: CSI drivers may update a node's allocatable count
-  source: 1.37.2's feature gates, MutableCSINodeAllocatableCount
-  pattern: '^\w+ \w+ \S*nodeAllocatableUpdatePeriodSeconds'
-
-- change: Device classes may back extended resources
-  source: 1.37.2's feature gates, DRAExtendedResource
-  pattern: '^\w+ \w+ \S*extendedResource(Name|ClaimStatus)'
-
-- change: Claims may request a share of a device
-  source: 1.37.2's feature gates, DRAConsumableCapacity
-  pattern: '^\w+ \w+ \S*((exactly|firstAvailable\S*)[./]capacity|allowMultipleAllocations|requestPolicy|distinctAttribute|consumedCapacity|shareID)'
-
-- change: Devices have binding conditions
-  source: 1.37.2's feature gates, DRADeviceBindingConditions
-  pattern: '^\w+ \w+ \S*(bindsToNode|binding(Failure)?Conditions|allocationTimestamp)'
-
-- change: Devices may share counters
-  source: 1.37.2's feature gates, DRAPartitionableDevices
-  pattern: '^\w+ \w+ \S*(sharedCounters|consumesCounters|perDeviceNodeSelection)'
-
-- change: Devices have taints, and requests have tolerations
-  source: 1.37.2's feature gates, DRADeviceTaints
-  pattern: '^Resource(Claim|Slice)\w* \w+ \S*(taints|tolerations)'
-
-- change: IP addresses and CIDRs are validated strictly
-  source: 1.37.2's feature gates, StrictIPCIDRValidation
-  pattern: '^\w+ (Rejects|Causes) \S+:  => .*must not (be an IPv4-mapped|have leading 0s|have bits set beyond)'
+- change: Restart rules may restart all containers, and init containers' rules are checked alike
+  source: crates/kinds/tests/data/refusals.jsonl
+  pattern: '^\w+ \w+ \S*(restartPolicyRules\S*action: .* => .*RestartAll|initContainers\S*restartPolicy(Rules|:  => Required value: must specify))'
+- change: Resources of a whole pod can be resized
+  source: 1.37.2's feature gates, InPlacePodLevelResourcesVerticalScaling
+  pattern: '^Pod (Accepts|Rejects|Causes) '
+  request: '^resize .*(\.spec\.resources|"image":"image"\}\],"resources":\{"requests")'
+- change: The pod resources of a suspended Job may change
+  source: 1.37.2's feature gates, MutablePodResourcesForSuspendedJobs
+  pattern: '^Job (Accepts|Causes) spec\.template: .*field is immutable => $'
+  request: 'ontainers\[\d+\]\.resources.* of .*"suspend":true'
+- change: Counter sets are in ResourceSlices without devices, and a device has up to 16 taints
+  source: 1.37.2's OpenAPI, ResourceSliceSpec.sharedCounters and Device.taints
+  pattern: '^ResourceSlice \w+ \S+: .*(must reference a counterSet|only one of `sharedCounters`|total number of counters|at most 16 items)'
+- change: Each immutable field of a StatefulSet is named
+  source: e2e/cases-kinds/rules-of-kinds.json
+  pattern: '^StatefulSet Causes (spec: Forbidden: updates to statefulset spec|spec\.(selector|volumeClaimTemplates|serviceName|podManagementPolicy)\S*:  => )'
+  request: '^(update|apply) '
 
 # New fields, which show without being set.
-
 - change: CSIDrivers have preventPodSchedulingIfMissing
   source: 1.37.2's OpenAPI, CSIDriverSpec
   pattern: '^CSIDriver Object \S*preventPodSchedulingIfMissing:  =>'
-
 - change: CSINodes have a status
   source: 1.37.2's OpenAPI, CSINode
   pattern: '^CSINode Object /status:  => \{\}$'
+- change: Autoscalers have a generation
+  source: 1.37.2's feature gates, HPAGeneration
+  pattern: '^HorizontalPodAutoscaler Object /metadata/generation: '
+- change: Pod specs and device requests have more fields, which errors print
+  source: 1.37.2's OpenAPI, PodSpec.schedulingGroup and ExactDeviceRequest.derivedAttributes
+  pattern: '(?s)^\w+ Wording \S+: .* => .*("SchedulingGroup":|"DerivedAttributes":|pod updates may not change)'
 
-- change: Pod specs have more fields, which errors print
-  source: 1.37.2's OpenAPI, PodSpec.schedulingGroup
-  pattern: '^\w+ Wording \S+: .* => .*"SchedulingGroup":'
+# Declarative validation took over, with its own words and paths, and without looking into a field
+# that is missing, too long, a duplicate or changed though immutable.
+- change: The tags of dynamic resource allocation are enforced
+  source: crates/openapi/data/tags/resource.txt
+  pattern: '^(ResourceClaim\w*|ResourceSlice|DeviceClass) (Causes|Wording) '
+- change: The tolerations of an allocated device are validated
+  source: crates/openapi/data/tags/resource.txt
+  pattern: '^ResourceClaim Rejects status\.allocation\S*tolerations'
+- change: The tags of priority levels are enforced
+  source: e2e/cases/fuzz.json
+  pattern: '^PriorityLevelConfiguration (Causes|Wording) spec\.(type|exempt|limited|limited\.limitResponse\.(type|queuing)): '
+- change: Immutable fields are reported by their tags
+  source: e2e/cases-kinds/rules-of-kinds.json
+  pattern: '^(StorageClass|IPAddress|RuntimeClass|EndpointSlice|VolumeAttachment|\w*RoleBinding) (Causes|Wording) (parameters|provisioner|reclaimPolicy|volumeBindingMode|handler|addressType|roleRef|spec\.(parentRef|source|attacher))\S*: |^VolumeAttachment Wording spec: '
+  request: '^(update|apply) '
+- change: Required fields are reported by their tags
+  source: crates/kinds/tests/data/refusals.jsonl
+  pattern: '^\w+ (Causes|Wording) \S*(verbs|addresses|validationActions|maxReplicas|handler|[dD]rivers?(\[\d+\]\.name)?): (.* => Required value|Invalid value: (""|0): .* => )$'
+- change: Errors of owner references have an index
+  source: validation/tests/data/flowcontrol.json
+  pattern: '^\w+ Causes \S*metadata\.ownerReferences'
 
 # Messages.
-
-- change: A changed roleRef is reported as immutable
-  source: e2e/cases-kinds/kinds.json
-  pattern: 'RoleBinding Wording roleRef: .*cannot change roleRef => .*field is immutable$'
-
-- change: A priority level's unused union member is forbidden without a detail
+- change: An access review without attributes, or with both, is reported at spec
+  source: e2e/cases/server.json
+  pattern: 'AccessReview Causes spec\S*: .*(exactly one of nonResourceAttributes|in combination with resourceAttributes)'
+- change: A RuntimeClass's tolerations are named once in a path
+  source: crates/kinds/tests/data/refusals.jsonl
+  pattern: '^RuntimeClass Causes scheduling\.tolerations'
+- change: Label keys are called so, and their lengths are bytes
   source: e2e/cases/fuzz.json
-  pattern: '^PriorityLevelConfiguration Wording spec\.(exempt|limited): Forbidden: .* => Forbidden$'
-
-- change: A failed CEL rule no longer shows the type of an object or array as the value
+  pattern: '^\w+ (Wording|Causes) .*(a qualified name must consist.* => .*a valid label key|no more than 63 characters => .*63 bytes$)'
+- change: A failed CEL rule shows the value, not its type
   source: e2e/cases-kinds/kinds.json
-  pattern: '^\w+ Wording \S*: Invalid value: "(object|array)": .* => Invalid value: [^"]'
+  pattern: '^\w+ Wording \S*: Invalid value: "(object|array|string|integer|number|boolean)": .* => Invalid value: '
+- change: Integer formats of custom resources are checked
+  source: crates/custom/tests/data/objects.jsonl
+  pattern: '^\w+ (Wording|Causes) .* => .*(Checked value must be of type|must be of type int(32|64))'
+- change: Services and CSIDrivers have more warnings
+  source: e2e/cases-kinds/spelling-and-paths.json and rules-of-kinds.json
+  pattern: '^\w+ Warnings :  => .*spec\.(externalIPs is deprecated|trafficDistribution: |serviceAccountTokenInSecrets is unset)'

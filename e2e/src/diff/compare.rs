@@ -83,6 +83,10 @@ impl Outcome {
         Self { code: 0, body: json!({"message": why.to_string()}), warnings: Vec::new() }
     }
 
+    pub(super) fn has_response(&self) -> bool {
+        self.code != 0
+    }
+
     pub(super) fn is_accepted(&self) -> bool {
         (200..300).contains(&self.code)
     }

@@ -14,10 +14,12 @@ struct Entry {
     change: String,
     source: String,
     pattern: String,
+    #[serde(default)]
+    request: String,
 }
 
 #[derive(Debug, Default)]
-pub(super) struct KnownChanges(Vec<(Entry, Regex)>);
+pub(super) struct KnownChanges(Vec<(Entry, [Regex; 2])>);
 
 impl KnownChanges {
     pub(super) fn load() -> Result<Self, Error> {
@@ -32,18 +34,26 @@ impl KnownChanges {
             let entries: Vec<Entry> =
                 serde_json::from_value(document).map_err(|why| wrong(&why))?;
             for entry in entries {
-                let pattern = Regex::new(&entry.pattern).map_err(|why| wrong(&why))?;
-                changes.push((entry, pattern));
+                let compile = |pattern| Regex::new(pattern).map_err(|why| wrong(&why));
+                let patterns = [compile(&entry.pattern)?, compile(&entry.request)?];
+                changes.push((entry, patterns));
             }
         }
         Ok(Self(changes))
     }
 
     /// The change that explains a difference, with its source.
-    pub(super) fn explain(&self, kind: &str, difference: &Difference) -> Option<String> {
+    pub(super) fn explain(
+        &self,
+        kind: &str,
+        request: &str,
+        difference: &Difference,
+    ) -> Option<String> {
         let Difference { class, field, reference, candidate } = difference;
         let line = format!("{kind} {class:?} {field}: {reference} => {candidate}");
-        let (entry, _) = self.0.iter().find(|(_, pattern)| pattern.is_match(&line))?;
+        let (entry, _) = self.0.iter().find(|(_, [pattern, of_request])| {
+            pattern.is_match(&line) && of_request.is_match(request)
+        })?;
         Some(format!("{} ({})", entry.change, entry.source))
     }
 }
@@ -63,9 +73,13 @@ mod tests {
         };
         let known = KnownChanges::parse(b"[{change: c, source: s, pattern: '^Pod Causes spec'}]");
         let known = known.unwrap();
-        assert_eq!(known.explain("Pod", &difference(Class::Causes)).unwrap(), "c (s)");
-        assert_eq!(known.explain("Pod", &difference(Class::Accepts)), None);
-        assert_eq!(known.explain("Job", &difference(Class::Causes)), None);
+        assert_eq!(known.explain("Pod", "create", &difference(Class::Causes)).unwrap(), "c (s)");
+        assert_eq!(known.explain("Pod", "create", &difference(Class::Accepts)), None);
+        assert_eq!(known.explain("Job", "create", &difference(Class::Causes)), None);
+        let known = b"[{change: c, source: s, pattern: Pod, request: ^resize}]";
+        let known = KnownChanges::parse(known).unwrap();
+        assert!(known.explain("Pod", "resize", &difference(Class::Causes)).is_some());
+        assert_eq!(known.explain("Pod", "create", &difference(Class::Causes)), None);
     }
 
     #[test]

@@ -88,6 +88,8 @@ pub struct Report {
     known: KnownChanges,
     /// How many differences each known change explained.
     explained: BTreeMap<String, usize>,
+    /// How often the reference closed the connection, as it does when a handler panics.
+    unanswered: usize,
 }
 
 impl Report {
@@ -101,14 +103,20 @@ impl Report {
             seed,
             known,
             explained: BTreeMap::new(),
+            unanswered: 0,
         }
     }
 
     pub(super) fn count(&mut self, trial: &Trial, exchange: &Exchange) {
+        if !exchange.outcomes[0].has_response() {
+            self.unanswered += 1;
+            return;
+        }
         let kind = &trial.resource.kind;
         let mut found = BTreeMap::new();
+        let request = std::cell::LazyCell::new(|| trial.describe());
         for difference in differences(&exchange.outcomes).into_iter().take(MAX_DIFFERENCES) {
-            match self.known.explain(kind, &difference) {
+            match self.known.explain(kind, &request, &difference) {
                 Some(change) => *self.explained.entry(change).or_default() += 1,
                 None => found.extend([(difference.signature(), difference)]),
             }
@@ -222,6 +230,9 @@ impl fmt::Display for Report {
         self.write_summary(f)?;
         self.rejected_seeds.iter().try_for_each(|why| line(f, "bad seed", why))?;
         self.notes.iter().try_for_each(|note| line(f, "note", note))?;
+        if self.unanswered > 0 {
+            line(f, "note", &format!("{} times the reference did not respond", self.unanswered))?;
+        }
         for (change, count) in &self.explained {
             line(f, "known", &format!("{count} times: {change}"))?;
         }

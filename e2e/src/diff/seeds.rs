@@ -68,7 +68,9 @@ pub(super) fn gather(
             false => adapted(&seed.object),
         };
         let seeds: Vec<_> = seeds.iter().filter(is_of_kind).filter_map(usable).collect();
-        if !shared.iter().any(|other| other.title() == title) {
+        let theirs = shared.iter().find(|other| other.title() == title);
+        resource.subresources.retain(|each| theirs.is_some_and(|theirs| theirs.has(*each)));
+        if theirs.is_none() {
             report.notes.push(format!("{title}: the reference does not serve it"));
         } else if seeds.is_empty() {
             report.notes.push(format!("{title}: no seed"));

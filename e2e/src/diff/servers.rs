@@ -13,6 +13,15 @@ const NO_SERVICE_ACCOUNTS: &str = "--disable-admission-plugins=ServiceAccount";
 
 const PRIVILEGED: &str = "--allow-privileged=true";
 
+/// The feature gates that change the API, and are on in 1.37 but off in 1.34.
+const GATES: &str = "ClearingNominatedNodeNameAfterBinding ClusterTrustBundle \
+    ClusterTrustBundleProjection ContainerRestartRules DRAConsumableCapacity \
+    DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource DRAPartitionableDevices \
+    DeploymentReplicaSetTerminatingReplicas EnvFiles HPAConfigurableTolerance HPAScaleToZero \
+    HostnameOverride ImageVolume MaxUnavailableStatefulSet MutableCSINodeAllocatableCount \
+    NominatedNodeNameForExpectation PodCertificateRequest PodTopologyLabelsAdmission \
+    RelaxedServiceNameValidation ResourceHealthStatus SELinuxMount StrictIPCIDRValidation";
+
 /// This project's server without controllers, since kube-apiserver runs alone too.
 #[must_use]
 pub fn launch(binary: &Path, folder: &Path) -> Launch {
@@ -33,7 +42,9 @@ impl KubeApiserver {
     ///
     /// Where a program cannot be started or does not get ready.
     pub fn start(programs: Baseline, folder: &Path) -> Result<Self, Error> {
+        let gates: Vec<_> = GATES.split(' ').map(|gate| format!("{gate}=true")).collect();
         let flags = [
+            &format!("--feature-gates={}", gates.join(",")),
             NO_SERVICE_ACCOUNTS,
             PRIVILEGED,
             "--advertise-address=127.0.0.1",

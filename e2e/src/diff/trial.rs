@@ -87,6 +87,12 @@ impl Trial {
         format!("{}/{name}", self.resource.collection())
     }
 
+    /// The operation, the edits and the seed on one line.
+    pub(super) fn describe(&self) -> String {
+        let edits: Vec<_> = self.edits.iter().map(Edit::to_string).collect();
+        format!("{} {} of {}", self.operation.name(), edits.join("; "), self.seed)
+    }
+
     /// The request that stores the seed.
     pub(super) fn store(&self) -> Call {
         let mut seed = (*self.seed).clone();
