@@ -122,6 +122,6 @@ mod tests {
         there.sort();
         known.sort();
         assert_eq!(there, known);
-        assert_eq!(there.len(), 26);
+        assert_eq!(there.len(), 27);
     }
 }

@@ -1,6 +1,5 @@
 //! Creating.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api::status::Status;
@@ -22,7 +21,7 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Create)?;
     let (mut object, raw) = call.read_object(&options).await?;
-    if let Some(warning) = drop_repeated_owners(&mut object, "") {
+    if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
     let written =
@@ -83,28 +82,4 @@ impl Call<'_> {
         });
         Ok((object, read.raw))
     }
-}
-
-/// Drops owners that are named twice, with a warning. `when` says at which step, if not at the first.
-pub(super) fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
-    let owners = object["metadata"]["ownerReferences"].as_array()?;
-    let (mut seen, mut repeated, mut kept) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
-    for owner in owners {
-        if seen.insert(owner.to_string()) {
-            kept.push(owner.clone());
-        } else {
-            repeated.insert(owner["uid"].as_str().unwrap_or_default().to_owned());
-        }
-    }
-    if repeated.is_empty() {
-        return None;
-    }
-    metadata::set(object, "ownerReferences", Value::Array(kept));
-    let uids: Vec<String> = repeated.into_iter().collect();
-    Some(format!(
-        ".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references \
-         in 1.20+, and may reject such requests as early as 1.24; please fix your requests; \
-         duplicate UID(s) observed: {}",
-        uids.join(", ")
-    ))
 }

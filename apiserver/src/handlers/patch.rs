@@ -6,7 +6,6 @@ use http::header::CONTENT_TYPE;
 use patch::{Patched, go_text};
 use serde_json::Value;
 
-use super::create::drop_repeated_owners;
 use super::options::{Write, WriteQuery};
 use super::update::update_or_create;
 use super::{Call, unknown_format};
@@ -81,7 +80,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
             let (mut object, problems) = patched(&context, live, patch_type, &tree, &options)?;
             *warnings.lock() = problems;
             let when = " after mutating admission happens";
-            if let Some(warning) = drop_repeated_owners(&mut object, when) {
+            if let Some(warning) = metadata::drop_repeated_owners(&mut object, when) {
                 call.request.record.warn(warning);
             }
             context.check_name(&object)?;

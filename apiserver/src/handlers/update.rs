@@ -4,7 +4,6 @@ use api::status::{Reason, Status};
 use serde_json::Value;
 
 use super::Call;
-use super::create::drop_repeated_owners;
 use super::options::{Write, WriteQuery};
 use crate::response::Reply;
 use codec::accept;
@@ -19,7 +18,7 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Update)?;
     let (mut object, raw) = call.read_object(&options).await?;
-    if let Some(warning) = drop_repeated_owners(&mut object, "") {
+    if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));

@@ -17,5 +17,7 @@ mod value;
 
 #[doc(hidden)]
 pub use compat::*;
-pub use definition::{Definition, DefinitionError, Version, validate_create, validate_update};
+pub use definition::{
+    Definition, DefinitionError, Version, validate_create, validate_status_update, validate_update,
+};
 pub use schema::{Schema, SchemaError};

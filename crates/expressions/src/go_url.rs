@@ -66,6 +66,15 @@ pub(crate) fn reference(text: &str) -> Result<Parts<'_>, UrlError> {
     Ok(parts)
 }
 
+/// Why Go's `url.Parse` rejects a text, if it does.
+#[must_use]
+pub fn url_problem(text: &str) -> Option<String> {
+    let error = reference(text)
+        .err()
+        .filter(|error| !matches!(error.problem, Problem::Empty | Problem::Relative))?;
+    Some(error.to_string())
+}
+
 fn split(text: &str, is_reference: bool) -> Result<Parts<'_>, Problem> {
     match text {
         _ if text.bytes().any(|byte| byte.is_ascii_control()) => return Err(Problem::Control),

@@ -16,3 +16,5 @@ pub mod format;
 mod go_url;
 mod mail;
 pub mod pattern;
+
+pub use go_url::url_problem;

@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 pub use classes::{default_class, set_ingress_class, set_storage_class};
 pub use limits::{check_limits, fill_limits, is_limited};
 pub use priority::{keep_priority, second_default, set_priority};
-pub use runtime_class::set_runtime_class;
+pub use runtime_class::{check_overhead, set_runtime_class};
 pub use service_account::{
     DEFAULT_ACCOUNT, account_name, mirror_refusal, no_such_account, set_account,
 };

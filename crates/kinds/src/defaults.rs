@@ -31,9 +31,18 @@ pub(crate) use workloads::TEMPLATE_GENERATION;
 /// in twice is the same as once. HorizontalPodAutoscalers must have their `apiVersion`.
 pub fn fill(group: &str, kind: &str, object: &mut Value) {
     if let Some(kind) = registry::find(group, kind) {
-        disabled::remove(object, disabled::of_kind(kind.kind));
         (kind.fill)(object);
     }
+}
+
+/// Why a decoded object cannot be converted to the form in which it is stored, if so.
+#[must_use]
+pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<String> {
+    if (group, kind) != ("apps", "DaemonSet") {
+        return None;
+    }
+    let count = object.member("metadata").member("annotations").get(TEMPLATE_GENERATION)?;
+    api::strconv::parse_int(count.as_str()?).err().map(|why| why.to_string())
 }
 
 /// What happens to a new object between admission and validation: its first status and generation.
@@ -46,6 +55,7 @@ pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
         let status = no_status(object);
         object.set("status", status);
     }
+    disabled::remove(object, disabled::of_kind(kind.kind));
     (kind.prepare_create)(object);
     if kind.generation.is_some() {
         object.ensure("metadata").set("generation", 1);
@@ -62,6 +72,7 @@ pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) 
             status => object.set("status", status.clone()),
         }
     }
+    disabled::remove_new(object, old, disabled::of_kind(kind.kind));
     (kind.prepare_update)(object, old);
     let Some(counted) = kind.generation else { return };
     let generation = old.member("metadata").int("generation").unwrap_or(0);
@@ -80,18 +91,28 @@ pub fn prepare_part_update(
     old: &Value,
     now: &str,
 ) -> bool {
-    match (group, kind) {
-        ("certificates.k8s.io", "CertificateSigningRequest") => {
-            if subresource == "status" {
-                conditions::keep_decisions(object, old);
+    let dropped = disabled::remove_new(object, old, disabled::of_kind(kind));
+    dropped
+        | match (group, kind) {
+            ("", "PersistentVolume") => {
+                storage::stamp_phase(object, old, now);
+                true
             }
-            conditions::stamp(object, old, now);
-            true
+            ("apps", "DaemonSet") => {
+                workloads::prepare_update_daemon_set(object, old);
+                true
+            }
+            ("certificates.k8s.io", "CertificateSigningRequest") => {
+                if subresource == "status" {
+                    conditions::keep_decisions(object, old);
+                }
+                conditions::stamp(object, old, now);
+                true
+            }
+            ("", "Pod") if subresource == "status" => pod::keep_class(object, old),
+            ("", "Pod") => pod::count_debugging(object, old),
+            _ => false,
         }
-        ("", "Pod") if subresource == "status" => pod::keep_class(object, old),
-        ("", "Pod") => pod::count_debugging(object, old),
-        _ => false,
-    }
 }
 
 /// What a resize makes of a pod.

@@ -9,6 +9,7 @@ mod cidr;
 mod claim_status;
 mod conditions;
 mod container;
+mod container_status;
 pub(crate) mod core;
 mod cron;
 pub(crate) mod csi;
@@ -158,6 +159,7 @@ fn of_metadata(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorLis
 fn of_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     let mut errors = of_metadata(group, kind, object, old);
     if let Some(kind) = registry::find(group, kind) {
+        errors.extend(metadata::of_generate_name(object, old, kind.kind, kind.names));
         match kind.validate_update {
             Some(validate) => validate(object, old, &mut errors),
             None => (kind.validate_create)(object, &mut errors),
@@ -191,6 +193,11 @@ fn of_subresource_update(
         ("", "Pod", "resize") => {
             let mut errors = metadata::of_changed(object, old);
             resize::update(object, old, &mut errors);
+            errors
+        }
+        ("", "Namespace", "finalize") => {
+            let mut errors = metadata::of_changed(object, old);
+            core::finalize_namespace(object, &mut errors);
             errors
         }
         ("certificates.k8s.io", _, "approval") => {

@@ -63,7 +63,8 @@ pub(crate) fn invalid_object(
     invalid_as(GroupResource { group, resource: text("kind") }, name, errors)
 }
 
-fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Result<(), Status> {
+/// Like [`invalid`], for a body of another kind than its resource's, such as a Scale.
+pub fn invalid_as(kind: GroupResource<'_>, name: &str, errors: &ErrorList) -> Result<(), Status> {
     match errors.aggregate() {
         None => Ok(()),
         Some(aggregate) => Err(Status::invalid(kind, name, &aggregate, errors.causes())),

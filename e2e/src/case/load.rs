@@ -91,8 +91,8 @@ mod tests {
         let cases: Vec<_> =
             files(&paths).unwrap().iter().flat_map(|file| load(file).unwrap()).collect();
         let answers = cases.iter().flat_map(|case| &case.steps);
-        assert_eq!(cases.len(), 317);
-        assert_eq!(answers.filter(|step| step.expect.is_some()).count(), 4350);
+        assert_eq!(cases.len(), 324);
+        assert_eq!(answers.filter(|step| step.expect.is_some()).count(), 4373);
     }
 
     #[test]

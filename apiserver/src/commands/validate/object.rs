@@ -1,6 +1,7 @@
 //! One object, validated as the server would validate a request that creates it.
 
 use api::decode::{Decoded, Tree};
+use api::json::Fields;
 use serde_json::{Value, json};
 use validation::flowcontrol::{Context, Gates};
 use validation::lifecycle::Silent;
@@ -40,6 +41,7 @@ fn prepare(resource: &Resource, object: &mut Value) {
         metadata::set(object, member, Value::Null);
     }
     metadata::set(object, "generation", json!(1));
+    metadata::drop_repeated_owners(object, "");
     if !resource.described.namespaced {
         metadata::set(object, "namespace", Value::Null);
     } else if metadata::text(object, "namespace").is_empty() {
@@ -57,6 +59,10 @@ fn prepare(resource: &Resource, object: &mut Value) {
         fields.shift_remove("status");
         fields
             .extend(resource.zero().get("status").map(|zero| ("status".to_owned(), zero.clone())));
+    }
+    // As the ServiceAccount plugin does, without which a projected token would be invalid.
+    if resource.is_typed() && resource.kind.kind == "Pod" {
+        object.ensure("spec").set_default("serviceAccountName", "default");
     }
     resource.strategy.prepare_create(object);
 }

@@ -190,3 +190,19 @@ fn ci_systems_get_annotations_and_test_cases() {
 "#
     );
 }
+
+#[test]
+fn what_the_server_repairs_or_fills_in_is_valid() {
+    let pod = "\
+apiVersion: v1
+kind: Pod
+metadata:
+  name: a
+  ownerReferences: [&owner {apiVersion: v1, kind: Node, name: a, uid: a, controller: true}, *owner]
+spec:
+  containers: [{name: a, image: a}]
+  volumes: [{name: a, projected: {sources: [{serviceAccountToken: {path: a}}]}}]
+";
+    let report: Value = serde_json::from_str(&validate(&["-", "-o", "json"], pod).text).unwrap();
+    assert_eq!(report["objects"][0]["errors"], serde_json::json!([]), "{report}");
+}

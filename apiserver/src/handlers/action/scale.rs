@@ -7,6 +7,7 @@ use api::status::Status;
 use registry::admission::Operation;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
+use validation::object_meta::{self, Metadata, NameRule};
 
 use super::super::Call;
 use super::super::admission::SubresourceRequest;
@@ -58,7 +59,9 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let asked = call.asked_for(&kind(), Write::Update, accepted).await?;
     let mut context = call.context(&asked.options, &call.name);
     context.check_name(&asked.object)?;
+    call.check_given_namespace(&asked.object)?;
     let live = current(&call).await?;
+    check_metadata(&call, &asked.object)?;
     let decided = admit(&call, &asked.object, &live, &asked.options).await?;
     let scale = with_replicas(asked.object, decided);
     context.options.is_admitted = true;
@@ -172,6 +175,18 @@ fn applied(resource: &Resource, scale: &Value) -> Value {
 /// The same place to write to, as the managed fields know it.
 fn scale_context<'a>(call: &'a Call<'_>, options: &WriteQuery) -> WriteContext<'a> {
     WriteContext { subresource: Subresource::SCALE, ..call.context(options, &call.name) }
+}
+
+/// The metadata is not stored, but must be valid for built-in kinds.
+fn check_metadata(call: &Call<'_>, scale: &Value) -> Result<(), Status> {
+    if !call.resource.is_typed() {
+        return Ok(());
+    }
+    let metadata = Metadata::of(scale);
+    let mut found = object_meta::validate(&metadata, NameRule::DnsSubdomain);
+    found.extend(object_meta::validate_finalizer_names(&metadata));
+    let kind = api::status::GroupResource { group: "autoscaling", resource: "Scale" };
+    errors::invalid_as(kind, &call.name, &found)
 }
 
 /// The Scale of the stored object.

@@ -148,10 +148,40 @@ pub(crate) fn storage_protection() -> Box<dyn Plugin> {
     })
 }
 
+struct RuntimeClass;
+
+impl RuntimeClass {
+    fn find(request: &Attributes<'_>, name: &str) -> Option<Value> {
+        request.registry.served().object("node.k8s.io", "runtimeclasses", "", name)
+    }
+}
+
+impl Plugin for RuntimeClass {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        matches!(phase, Phase::Mutate | Phase::Validate)
+            && request.group_kind() == POD
+            && request.subresource.is_empty()
+            && request.writes_object()
+            && request.old.is_none()
+    }
+
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        pod: &'a mut Value,
+        _: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        let admitted = admission::set_runtime_class(pod, |name| Self::find(request, name));
+        let admitted = admitted.map_err(|why| request.forbidden(pod, &why.0));
+        Box::pin(std::future::ready(admitted.map(|()| Mutated::Unchanged)))
+    }
+
+    fn validate<'a>(&'a self, request: &'a Attributes<'a>, pod: &'a Value) -> Admitting<'a> {
+        let checked = admission::check_overhead(pod, |name| Self::find(request, name));
+        Box::pin(std::future::ready(checked.map_err(|why| request.forbidden(pod, &why.0))))
+    }
+}
+
 pub(crate) fn runtime_class() -> Box<dyn Plugin> {
-    on_create(&[POD], |request, pod| {
-        let served = request.registry.served();
-        let find = |name: &str| served.object("node.k8s.io", "runtimeclasses", "", name);
-        admission::set_runtime_class(pod, find)
-    })
+    Box::new(RuntimeClass)
 }

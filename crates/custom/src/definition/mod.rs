@@ -28,7 +28,7 @@ use validation::text;
 pub(crate) use field_path::resolve as resolve_field_path;
 pub use formats::unrecognized_formats;
 pub use nested::decode_nested_schemas;
-pub use validate::{validate_create, validate_update};
+pub use validate::{validate_create, validate_status_update, validate_update};
 pub use version_order::version_order;
 
 #[doc(hidden)]

@@ -335,10 +335,16 @@ fn shown_version(version: &Value) -> Value {
     })
 }
 
+/// The rules of a changed status. Whoever migrates objects may write any `storedVersions`.
+pub fn validate_status_update(definition: &Value, errors: &mut ErrorList) {
+    let accepted = definition.member("status").member("acceptedNames");
+    names::validate(errors, accepted, &Path::new("status").child("acceptedNames"));
+}
+
 fn validate_status(errors: &mut ErrorList, definition: &Value) {
     let status = definition.member("status");
     let path = Path::new("status");
-    names::validate(errors, status.member("acceptedNames"), &path.child("acceptedNames"));
+    validate_status_update(definition, errors);
     let (stored, path) = (status.texts("storedVersions"), path.child("storedVersions"));
     if stored.is_empty() {
         let detail = "must have at least one stored version";

@@ -33,7 +33,10 @@ impl Variables {
                 Expression::compile(expression, &scope, Wanted::Anything, Dialect::Plain);
             let result = expression.program.as_ref().ok();
             let ty = result.map_or_else(Type::anything, |program| known(&program.result_type));
-            variables.types.push((name.to_owned(), ty));
+            // A variable without an expression is not declared.
+            if !variable.is_blank("expression") {
+                variables.types.push((name.to_owned(), ty));
+            }
             variables.list.push((name.to_owned(), expression));
         }
         variables

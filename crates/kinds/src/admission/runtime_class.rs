@@ -17,11 +17,6 @@ pub fn set_runtime_class(
 ) -> Result<(), Refusal> {
     let Some(spec) = pod.present_mut("spec") else { return Ok(()) };
     if !spec.has("runtimeClassName") {
-        if spec.has("overhead") {
-            let why = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined \
-                       Overhead";
-            return Err(Refusal(why.to_owned()));
-        }
         return Ok(());
     }
     let name = spec.text("runtimeClassName").to_owned();
@@ -30,6 +25,22 @@ pub fn set_runtime_class(
     };
     set_overhead(spec, &class)?;
     set_scheduling(spec, class.member("scheduling"))
+}
+
+/// Checks that only its RuntimeClass gives a valid pod an overhead.
+///
+/// # Errors
+///
+/// The pod has one, and its class has none.
+pub fn check_overhead(pod: &Value, find: impl Fn(&str) -> Option<Value>) -> Result<(), Refusal> {
+    let spec = pod.member("spec");
+    if spec.is_blank("overhead")
+        || find(spec.text("runtimeClassName")).is_some_and(|class| class.has("overhead"))
+    {
+        return Ok(());
+    }
+    let why = "pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead";
+    Err(Refusal(why.to_owned()))
 }
 
 fn set_overhead(spec: &mut Value, class: &Value) -> Result<(), Refusal> {
@@ -76,7 +87,9 @@ mod tests {
         let class = json!({"overhead": {"podFixed": {"cpu": "1"}}, "scheduling": {
             "nodeSelector": {"a": "b"}, "tolerations": [{"key": "t"}]}});
         let mut pod = json!({"spec": spec});
-        set_runtime_class(&mut pod, |name| (name == "there").then(|| class.clone()))
+        let find = |name: &str| (name == "there").then(|| class.clone());
+        set_runtime_class(&mut pod, find)
+            .and_then(|()| check_overhead(&pod, find))
             .map_err(|refusal| refusal.0)?;
         Ok(pod["spec"].take())
     }

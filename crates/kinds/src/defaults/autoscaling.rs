@@ -37,13 +37,13 @@ fn fill_behavior(behavior: &mut Value) {
     let double = json!({"type": "Percent", "value": 100, "periodSeconds": 15});
     let up = behavior.ensure("scaleUp");
     up.set_default("stabilizationWindowSeconds", 0);
-    up.set_default("selectPolicy", "Max");
+    up.set_absent("selectPolicy", "Max");
     up.set_default(
         "policies",
         json!([{"type": "Pods", "value": 4, "periodSeconds": 15}, double.clone()]),
     );
     let down = behavior.ensure("scaleDown");
-    down.set_default("selectPolicy", "Max");
+    down.set_absent("selectPolicy", "Max");
     down.set_default("policies", json!([double]));
 }
 

@@ -22,11 +22,11 @@ pub(crate) fn fill_job(job: &mut Value) {
     spec.set_default("parallelism", 1);
     let whole_job = if spec.has("backoffLimitPerIndex") { i32::MAX } else { 6 };
     spec.set_default("backoffLimit", whole_job);
-    spec.set_default("completionMode", "NonIndexed");
+    spec.set_absent("completionMode", "NonIndexed");
     spec.set_default("suspend", false);
     spec.set_default("manualSelector", false);
     let replacement = if spec.has("podFailurePolicy") { "Failed" } else { "TerminatingOrFailed" };
-    spec.set_default("podReplacementPolicy", replacement);
+    spec.set_absent("podReplacementPolicy", replacement);
     fill_failure_policy(spec);
     if let Some(template) = spec.present_mut("template") {
         pod_spec::fill_template(template);

@@ -12,6 +12,7 @@ const NAMESPACE_NAME: &str = "kubernetes.io/metadata.name";
 
 /// The defaults of a namespace.
 pub(crate) fn fill_namespace(namespace: &mut Value) {
+    namespace.ensure("status").set_default("phase", "Active");
     let name = namespace.member("metadata").text("name").to_owned();
     if name.is_empty() {
         return;

@@ -4,12 +4,13 @@ use api::json::Fields;
 use serde_json::{Map, Value, json};
 
 /// The members of a schema that say something when they are empty.
-const EMPTY_COUNTS: [&str; 10] = [
+const EMPTY_COUNTS: [&str; 11] = [
     "$ref",
     "additionalItems",
     "additionalProperties",
     "default",
     "example",
+    "externalDocs",
     "items",
     "not",
     "x-kubernetes-list-type",

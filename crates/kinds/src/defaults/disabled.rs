@@ -1,4 +1,4 @@
-//! Fields behind feature gates that are off. They are in the types, and are dropped on writes.
+//! Fields that are retired, or behind feature gates that are off. They are in the types, and are dropped on writes.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -19,7 +19,11 @@ pub(super) fn of_kind(kind: &str) -> &'static [Way] {
         "Pod" => {
             &[&["status", "volumeHealth"], &["status", "nodeAllocatableResourceClaimStatuses"]]
         }
-        "Node" => &[&["spec", "podPreemptionPolicy"]],
+        "Node" => {
+            &[&["spec", "podPreemptionPolicy"], &["spec", "configSource"], &["status", "config"]]
+        }
+        "Lease" => &[&["spec", "strategy"], &["spec", "preferredHolder"]],
+        "EndpointSlice" => &[&["endpoints", "deprecatedTopology"]],
         "PersistentVolumeClaim" => &[&["status", "healthStatus"]],
         "Job" => &[&["spec", "scheduling"]],
         "CronJob" => &[&["spec", "jobTemplate", "spec", "scheduling"]],
@@ -30,6 +34,23 @@ pub(super) fn of_kind(kind: &str) -> &'static [Way] {
             &["spec", "devices", "nodeAllocatableResources"],
         ],
         _ => &[],
+    }
+}
+
+/// Removes the fields that the stored object does not use either. Gives whether there were any.
+pub(super) fn remove_new(object: &mut Value, old: &Value, ways: &[Way]) -> bool {
+    let new: Vec<Way> =
+        ways.iter().copied().filter(|way| is_at(object, way) && !is_at(old, way)).collect();
+    remove(object, &new);
+    !new.is_empty()
+}
+
+fn is_at(value: &Value, way: &[&str]) -> bool {
+    match (value, way.split_first()) {
+        (Value::Null, _) => false,
+        (_, None) => true,
+        (Value::Array(items), _) => items.iter().any(|item| is_at(item, way)),
+        (_, Some((first, rest))) => is_at(value.member(first), rest),
     }
 }
 

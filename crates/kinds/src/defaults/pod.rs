@@ -133,7 +133,11 @@ fn host_port(port: &mut Value) {
 pub(crate) fn prepare_create(pod: &mut Value) {
     app_armor::take_from_annotations(pod);
     label_keys::complete_selectors(pod);
-    let mut status = json!({"phase": "Pending", "qosClass": qos_class(pod.member("spec"))});
+    let class = match pod.member("status").text("qosClass") {
+        "" => qos_class(pod.member("spec")),
+        sent => sent,
+    };
+    let mut status = json!({"phase": "Pending", "qosClass": class});
     if !pod.member("spec").is_blank("schedulingGates") {
         status.set(
             "conditions",
@@ -169,12 +173,13 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     let names = |spec: &Value, list: &str| -> Vec<String> {
         spec.items(list).iter().map(|container| container.text("name").to_owned()).collect()
     };
-    if lists.iter().any(|list| spec.items(list).len() != old.items(list).len()) {
-        return sent.clone();
-    }
     let mut pod = live.clone();
     let managed_fields = sent.member("metadata").member("managedFields").clone();
     pod.ensure("metadata").set("managedFields", managed_fields);
+    if lists.iter().any(|list| spec.items(list).len() != old.items(list).len()) {
+        pod.set("spec", spec.clone());
+        return pod;
+    }
     let target = pod.ensure("spec");
     for list in lists {
         if names(spec, list) != names(old, list) {

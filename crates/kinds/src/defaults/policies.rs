@@ -20,7 +20,7 @@ pub(crate) fn fill_network_policy(policy: &mut Value) {
     let Some(spec) = policy.present_mut("spec") else { return };
     for direction in ["ingress", "egress"] {
         for rule in spec.items_mut(direction) {
-            rule.items_mut("ports").for_each(|port| port.set_default("protocol", "TCP"));
+            rule.items_mut("ports").for_each(|port| port.set_absent("protocol", "TCP"));
         }
     }
     if spec.is_blank("policyTypes") {
@@ -98,7 +98,7 @@ fn fill_match_resources(matched: &mut Value) {
 
 /// The defaults of a PriorityClass.
 pub(crate) fn fill_priority_class(class: &mut Value) {
-    class.set_default("preemptionPolicy", "PreemptLowerPriority");
+    class.set_absent("preemptionPolicy", "PreemptLowerPriority");
 }
 
 /// The defaults of an APIService.
@@ -131,6 +131,15 @@ pub(crate) fn fill_resource_claim(claim: &mut Value) {
     if let Some(spec) = claim.present_mut("spec") {
         fill_claim_spec(spec);
     }
+}
+
+/// The taints of a new ResourceSlice or DeviceTaintRule date from its creation.
+pub(crate) fn stamp_taints(object: &mut Value) {
+    let now = object.member("metadata").member("creationTimestamp").clone();
+    let Some(spec) = object.present_mut("spec") else { return };
+    let stamp = |taint: &mut Value| taint.set_absent("timeAdded", now.clone());
+    spec.items_mut("devices").flat_map(|device| device.items_mut("taints")).for_each(stamp);
+    spec.present_mut("taint").into_iter().for_each(stamp);
 }
 
 /// The defaults of a ResourceClaimTemplate.

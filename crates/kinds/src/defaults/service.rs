@@ -1,6 +1,6 @@
 //! Services: types, ports and families of addresses, and the endpoints behind them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use serde_json::{Value, json};
@@ -54,9 +54,6 @@ fn fill_port(port: &mut Value) {
 pub(crate) fn prepare_create(service: &mut Value) {
     service.set("status", json!({"loadBalancer": {}}));
     let Some(spec) = service.present_mut("spec") else { return };
-    if spec.text("type") == "ExternalName" {
-        return;
-    }
     if !spec.is_blank("clusterIP") && spec.is_blank("clusterIPs") {
         let address = spec.text("clusterIP").to_owned();
         spec.set("clusterIPs", vec![address]);
@@ -77,9 +74,6 @@ pub(crate) fn prepare_update(service: &mut Value, old: &Value) {
         keep_node_ports(spec, old);
     }
     drop_members_of_type(spec, old);
-    if !has_addresses(spec) {
-        return;
-    }
     if !spec.is_blank("clusterIP") && spec.is_blank("clusterIPs") {
         let address = spec.text("clusterIP").to_owned();
         spec.set("clusterIPs", vec![address]);
@@ -146,19 +140,17 @@ fn drop_members_of_type(spec: &mut Value, old: &Value) {
 }
 
 fn keep_addresses(spec: &mut Value, old: &Value) {
-    if spec.is_blank("clusterIP") && spec.is_blank("clusterIPs") {
-        for member in ["clusterIP", "clusterIPs"] {
-            if old.has(member) {
-                spec.set(member, old.member(member).clone());
-            }
+    for member in ["clusterIP", "clusterIPs"] {
+        if spec.is_blank(member) && old.has(member) {
+            spec.set(member, old.member(member).clone());
         }
-    } else if spec.text("clusterIP") != old.text("clusterIP")
+    }
+    if spec.text("clusterIP") != old.text("clusterIP")
         && spec.member("clusterIPs") == old.member("clusterIPs")
     {
         // Old clients know the one address only.
         let address = spec.text("clusterIP").to_owned();
-        let list = if address.is_empty() { Vec::new() } else { vec![address] };
-        spec.set("clusterIPs", list);
+        spec.set("clusterIPs", vec![address]);
     }
     for member in ["ipFamilies", "ipFamilyPolicy"] {
         if spec.is_blank(member) && old.has(member) {
@@ -167,21 +159,21 @@ fn keep_addresses(spec: &mut Value, old: &Value) {
     }
 }
 
-/// Node ports that were allocated stay with the ports they belong to.
+/// Node ports that were allocated stay with the ports of the same name.
 fn keep_node_ports(spec: &mut Value, old: &Value) {
     if !has_node_ports(spec) || !has_node_ports(old) {
         return;
     }
-    let key = |port: &Value| (port.text("protocol").to_owned(), port.int("port"));
-    // Reversed, so that the first of equal ports is kept.
-    let before: BTreeMap<_, _> =
-        old.items("ports").iter().rev().map(|port| (key(port), port)).collect();
-    for port in spec.items_mut("ports") {
-        if port.int("nodePort").unwrap_or(0) != 0 {
-            continue;
-        }
-        if let Some(number) = before.get(&key(port)).and_then(|before| before.int("nodePort")) {
-            port.set("nodePort", number);
+    let number = |port: &Value| port.int("nodePort").filter(|number| *number != 0);
+    let asked: BTreeSet<_> = spec.items("ports").iter().filter_map(number).collect();
+    let before: BTreeMap<_, _> = old
+        .items("ports")
+        .iter()
+        .filter_map(|port| Some((port.text("name"), number(port)?)))
+        .collect();
+    for port in spec.items_mut("ports").filter(|port| number(port).is_none()) {
+        if let Some(had) = before.get(port.text("name")).filter(|had| !asked.contains(had)) {
+            port.set("nodePort", *had);
         }
     }
 }

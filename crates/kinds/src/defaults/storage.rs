@@ -29,7 +29,7 @@ pub(crate) fn fill_volume(object: &mut Value) {
 pub(crate) fn prepare_create_claim(claim: &mut Value) {
     claim.set("status", json!({"phase": "Pending"}));
     if let Some(spec) = claim.present_mut("spec") {
-        one_data_source(spec);
+        one_data_source(spec, &Value::Null);
     }
 }
 
@@ -37,23 +37,24 @@ pub(crate) fn prepare_create_claim(claim: &mut Value) {
 pub(crate) fn prepare_update_claim(claim: &mut Value, old: &Value) {
     claim.set("status", old.member("status").clone());
     if let Some(spec) = claim.present_mut("spec") {
-        one_data_source(spec);
+        one_data_source(spec, old.member("spec"));
     }
 }
 
 /// `dataSource` is the old form of `dataSourceRef`; both are written where both can say it.
-fn one_data_source(spec: &mut Value) {
-    // What cannot be a source is not one; nor is, for now, anything of another namespace.
+fn one_data_source(spec: &mut Value, old: &Value) {
+    // The gate CrossNamespaceVolumeDataSource is off.
+    if !spec.member("dataSourceRef").is_blank("namespace") {
+        spec.take_member("dataSourceRef");
+    }
+    // Other kinds count only together with a `dataSourceRef`, or if the claim had a source before.
     let source = spec.member("dataSource");
     let known = matches!(
         (source.text("apiGroup"), source.text("kind")),
         ("", "PersistentVolumeClaim") | ("snapshot.storage.k8s.io", "VolumeSnapshot")
     );
-    if !known && !spec.has("dataSourceRef") {
+    if !known && !spec.has("dataSourceRef") && !old.has("dataSource") && !old.has("dataSourceRef") {
         spec.take_member("dataSource");
-    }
-    if !spec.member("dataSourceRef").is_blank("namespace") {
-        spec.take_member("dataSourceRef");
     }
     if !spec.has("dataSourceRef") && spec.has("dataSource") {
         let source = spec.member("dataSource").clone();
@@ -74,6 +75,17 @@ pub(crate) fn prepare_create_volume(object: &mut Value) {
         status.set("lastPhaseTransitionTime", created.clone());
     }
     object.set("status", status);
+}
+
+/// Notes when a volume's phase changed, unless the client does.
+pub(super) fn stamp_phase(volume: &mut Value, old: &Value, now: &str) {
+    const SINCE: &str = "lastPhaseTransitionTime";
+    let (status, before) = (volume.ensure("status"), old.member("status"));
+    if status.text("phase") == before.text("phase") {
+        status.set_absent(SINCE, before.member(SINCE).clone());
+    } else if !status.has(SINCE) || status.member(SINCE) == before.member(SINCE) {
+        status.set(SINCE, now);
+    }
 }
 
 /// The defaults of a storage class.
@@ -97,6 +109,14 @@ pub(crate) fn fill_driver(driver: &mut Value) {
     spec.set_absent("fsGroupPolicy", "ReadWriteOnceWithFSType");
     if spec.is_blank("volumeLifecycleModes") {
         spec.set("volumeLifecycleModes", json!(["Persistent"]));
+    }
+}
+
+/// A CSI driver has no generation until its spec changes.
+pub(crate) fn prepare_update_driver(driver: &mut Value, old: &Value) {
+    if driver.member("spec") != old.member("spec") {
+        let generation = old.member("metadata").int("generation").unwrap_or(0);
+        driver.ensure("metadata").set("generation", generation.saturating_add(1));
     }
 }
 

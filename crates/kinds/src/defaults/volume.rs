@@ -3,7 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use super::pod_spec;
+use super::{amounts, pod_spec};
 
 /// The mode of files that are made for a volume: 0644.
 const FILE_MODE: i64 = 0o644;
@@ -35,7 +35,8 @@ pub(crate) fn fill(volume: &mut Value) {
         && let Some(template) = ephemeral.present_mut("volumeClaimTemplate")
         && let Some(spec) = template.present_mut("spec")
     {
-        spec.set_default("volumeMode", "Filesystem");
+        spec.set_absent("volumeMode", "Filesystem");
+        amounts::round_resources(spec);
     }
     fill_source(volume);
 }
@@ -44,10 +45,8 @@ fn fill_projection(source: &mut Value) {
     if let Some(downward) = source.present_mut("downwardAPI") {
         downward.items_mut("items").for_each(pod_spec::fill_field_ref);
     }
-    if let Some(token) = source.present_mut("serviceAccountToken")
-        && token.int("expirationSeconds").unwrap_or(0) == 0
-    {
-        token.set("expirationSeconds", 3600);
+    if let Some(token) = source.present_mut("serviceAccountToken") {
+        token.set_absent("expirationSeconds", 3600);
     }
 }
 
@@ -76,9 +75,11 @@ pub(crate) fn fill_source(holder: &mut Value) {
         ("scaleIO", &[("storageMode", json!("ThinProvisioned")), ("fsType", json!("xfs"))]),
     ];
     for (source, members) in defaults {
+        // In these fields an empty string is a value.
+        let set = if source == "azureDisk" { Value::set_absent } else { Value::set_default };
         let Some(source) = holder.present_mut(source) else { continue };
         for (member, default) in members {
-            source.set_default(member, default.clone());
+            set(source, member, default.clone());
         }
     }
 }

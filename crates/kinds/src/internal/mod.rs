@@ -3,7 +3,8 @@
 //!
 //! `types.txt` has a line for each type: its name, then its fields in order. `Containers:Container` holds
 //! values of another type of the list; what a field is like that is not set stands at its end: `"` is an
-//! empty text, `0` a number, `-` false, and nothing `null`. A type that is not listed is kept as it is sent.
+//! empty text, `0` a number, `-` false, and nothing `null`. `RBDPool=pool` has another name in JSON.
+//! A type that is not listed is kept as it is sent.
 
 mod difference;
 
@@ -42,7 +43,8 @@ fn field(text: &'static str) -> Field {
         Some((name, holds)) => (name, Some(holds)),
         None => (text, None),
     };
-    Field { name, member: name.to_lowercase(), holds, unset }
+    let (name, member) = name.split_once('=').unwrap_or((name, name));
+    Field { name, member: member.to_lowercase(), holds, unset }
 }
 
 /// A value of that type as the program keeps it.

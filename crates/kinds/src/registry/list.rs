@@ -40,7 +40,8 @@ const TEMPLATE_RAW: &[RawMember] =
 const CLASS_RAW: &[RawMember] = &[RawMember::at(&["spec", "config", EACH, "opaque", "parameters"])];
 const CLAIM_RAW: &[RawMember] = &[
     RawMember::at(&["spec", "devices", "config", EACH, "opaque", "parameters"]).kept_with("spec"),
-    RawMember::at(&["status", "allocation", "devices", "config", EACH, "opaque", "parameters"]),
+    RawMember::at(&["status", "allocation", "devices", "config", EACH, "opaque", "parameters"])
+        .kept_with("status.allocation"),
     RawMember::at(&["status", "devices", EACH, "data"]),
 ];
 
@@ -105,6 +106,7 @@ const CORE: &[Kind] = &[
     Kind::new("", "Node", "nodes")
         .table(&table::core_node::NODE)
         .selectable(&["spec.unschedulable"])
+        .warnings(warnings::node)
         .rules(rules::node::create)
         .update_rules(rules::node::update)
         .fill(core::fill_node),
@@ -337,7 +339,6 @@ const NETWORK: &[Kind] = &[
         .generation(SLICE),
     Kind::new("coordination.k8s.io", "Lease", "leases")
         .table(&table::coordination::LEASE)
-        .rules(rules::networking::create_lease)
         .needs_version()
         .created_by_update(),
 ];
@@ -459,10 +460,12 @@ const STORAGE: &[Kind] = &[
         .rules(rules::csi::create_driver)
         .update_rules(rules::csi::update_driver)
         .fill(storage::fill_driver)
+        .on_update(storage::prepare_update_driver)
         .needs_version(),
     Kind::new("storage.k8s.io", "CSINode", "csinodes")
         .table(&table::storage::CSI_NODE)
         .rules(rules::csi::create_node)
+        .update_rules(rules::csi::update_node)
         .needs_version(),
     Kind::new("storage.k8s.io", "CSIStorageCapacity", "csistoragecapacities")
         .warnings(warnings::storage_capacity)
@@ -546,12 +549,14 @@ const OTHERS: &[Kind] = &[
     Kind::new("resource.k8s.io", "DeviceTaintRule", "devicetaintrules")
         .table(&table::resource::DEVICE_TAINT_RULE)
         .rules(rules::devices::create_taint_rule)
+        .on_create(policies::stamp_taints)
         .generation(SPEC)
         .needs_version(),
     Kind::new("resource.k8s.io", "ResourceSlice", "resourceslices")
         .table(&table::resource::RESOURCE_SLICE)
         .selectable(&["spec.driver", "spec.nodeName"])
         .rules(rules::slices::create)
+        .on_create(policies::stamp_taints)
         .update_rules(rules::slices::update)
         .generation(SPEC),
     Kind::new("storagemigration.k8s.io", "StorageVersionMigration", "storageversionmigrations")

@@ -108,6 +108,9 @@ fn service_port(errors: &mut ErrorList, service: &Value, path: &Path) {
 
 fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
     const FORM: &str = "; desired format: https://host[/path]";
+    if let Some(why) = expressions::url_problem(url) {
+        return errors.push(Error::required(path, format!("url must be a valid URL: {why}{FORM}")));
+    }
     let (scheme, rest) = url.split_once("://").unwrap_or(("", ""));
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
     if scheme != "https" {
@@ -279,7 +282,9 @@ pub(crate) fn create_priority_class(class: &Value, errors: &mut ErrorList) {
         errors.push(Error::forbidden(&Path::new("value"), detail));
     }
     let policies = ["PreemptLowerPriority", "Never"];
-    checks::one_of_if_any(errors, class, &Path::default(), "preemptionPolicy", &policies);
+    if class.has("preemptionPolicy") {
+        checks::one_of(errors, class, &Path::default(), "preemptionPolicy", &policies);
+    }
 }
 
 /// The classes of the system are what they are.
@@ -370,7 +375,7 @@ pub(crate) fn create_api_service(service: &Value, errors: &mut ErrorList) {
             let detail = "local APIServices may not have a caBundle";
             errors.push(Error::invalid(
                 &path.child("caBundle"),
-                Shown::json(spec.member("caBundle")),
+                &format!("{} bytes", super::core::decoded_bytes(spec.member("caBundle"))),
                 detail,
             ));
         }

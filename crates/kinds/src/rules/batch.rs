@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::{checks, cron, job_policies, networking, pod_spec, selector};
+use super::{checks, cron, job_indexes, job_policies, networking, pod, pod_spec, selector};
 use crate::defaults::batch::{CONTROLLER_UID, JOB_NAME, OLD_LABELS};
 
 /// The Jobs of a CronJob have a suffix of eleven characters after its name.
@@ -15,10 +15,6 @@ const MANAGER_BYTES_MAX: usize = 63;
 /// The rules of a new Job.
 pub(crate) fn create_job(job: &Value, errors: &mut ErrorList) {
     validate_generated_selector(errors, job);
-    validate_job(job, errors);
-}
-
-fn validate_job(job: &Value, errors: &mut ErrorList) {
     let (spec, path) = (job.member("spec"), Path::new("spec"));
     validate_spec(errors, spec, &path);
     let (selected, template) = (spec.member("selector"), spec.member("template"));
@@ -33,6 +29,7 @@ fn validate_job(job: &Value, errors: &mut ErrorList) {
         let detail = "`selector` does not match template `labels`";
         errors.push(Error::invalid(&path, checks::shown_map(labels), detail));
     }
+    job_indexes::validate_host_names(errors, job);
 }
 
 /// A selector that was made here selects by the uid of the Job.
@@ -64,16 +61,7 @@ fn validate_generated_selector(errors: &mut ErrorList, job: &Value) {
 }
 
 fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let numbers = [
-        "parallelism",
-        "completions",
-        "activeDeadlineSeconds",
-        "backoffLimit",
-        "ttlSecondsAfterFinished",
-        "backoffLimitPerIndex",
-        "maxFailedIndexes",
-    ];
-    checks::not_negative(errors, spec, path, &numbers);
+    checks::not_negative(errors, spec, path, &["backoffLimitPerIndex", "maxFailedIndexes"]);
     if spec.has("maxFailedIndexes") && !spec.has("backoffLimitPerIndex") {
         let detail = "when maxFailedIndexes is specified";
         errors.push(Error::required(&path.child("backoffLimitPerIndex"), detail));
@@ -86,21 +74,11 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
         }
     }
     checks::one_of_if_any(errors, spec, path, "completionMode", &["NonIndexed", "Indexed"]);
-    if spec.text("completionMode") == "Indexed" && !spec.has("completions") {
-        let detail = "when completion mode is Indexed";
-        errors.push(Error::required(&path.child("completions"), detail));
-    }
-    if matches!(spec.text("completionMode"), "" | "NonIndexed") {
-        for member in ["backoffLimitPerIndex", "maxFailedIndexes"] {
-            if let Some(number) = spec.int(member) {
-                let detail = "requires indexed completion mode";
-                errors.push(Error::invalid(&path.child(member), number, detail));
-            }
-        }
-    }
+    job_indexes::validate_spec(errors, spec, path);
     job_policies::validate(errors, spec, path);
-    let replacement = ["Failed", "TerminatingOrFailed"];
-    checks::one_of_if_any(errors, spec, path, "podReplacementPolicy", &replacement);
+    let replacements = ["Failed", "TerminatingOrFailed"];
+    let allowed = if spec.has("podFailurePolicy") { &replacements[..1] } else { &replacements };
+    checks::one_of_if_any(errors, spec, path, "podReplacementPolicy", allowed);
     let (template, path) = (spec.member("template"), path.child("template"));
     pod_spec::validate_template(errors, template, &path);
     let path = path.child("spec").child("restartPolicy");
@@ -117,7 +95,7 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
 
 /// The rules of a changed Job.
 pub(crate) fn update_job(job: &Value, old: &Value, errors: &mut ErrorList) {
-    validate_job(job, errors);
+    create_job(job, errors);
     let (spec, before, path) = (job.member("spec"), old.member("spec"), Path::new("spec"));
     validate_completions(errors, spec, before, &path);
     checks::immutable(errors, spec, before, &path, "selector");
@@ -147,25 +125,28 @@ fn validate_completions(errors: &mut ErrorList, spec: &Value, old: &Value, path:
     }
 }
 
-/// Where pods go may change while no pod was ever started.
+/// While a Job is suspended and has no pods, their placement and resources may change.
 fn validate_template_change(errors: &mut ErrorList, job: &Value, old: &Value, path: &Path) {
-    let (mut spec, before) = (job.member("spec").clone(), old.member("spec"));
-    let waiting = before.flag("suspend") && !old.member("status").has("startTime");
-    if waiting && let Some(template) = spec.present_mut("template") {
-        let before = before.member("template");
-        for (part, member) in [
-            ("metadata", "labels"),
-            ("metadata", "annotations"),
-            ("spec", "nodeSelector"),
-            ("spec", "tolerations"),
-            ("spec", "schedulingGates"),
-            ("spec", "affinity"),
-        ] {
-            match before.member(part).member(member) {
-                Value::Null => {
-                    template.present_mut(part).and_then(|part| part.take_member(member));
-                }
-                value => template.ensure(part).set(member, value.clone()),
+    let (mut spec, before, status) =
+        (job.member("spec").clone(), old.member("spec"), old.member("status"));
+    let mut conditions = status.items("conditions").iter();
+    let has_stopped =
+        conditions.any(|each| each.text("type") == "Suspended" && each.text("status") == "True");
+    let is_idle =
+        (has_stopped || !status.has("startTime")) && status.int("active").unwrap_or(0) == 0;
+    if before.flag("suspend") && is_idle {
+        let (template, before) = (spec.ensure("template"), before.member("template"));
+        for member in ["labels", "annotations"] {
+            pod::put_back(template.ensure("metadata"), before.member("metadata"), member);
+        }
+        let (pod, before) = (template.ensure("spec"), before.member("spec"));
+        for member in ["nodeSelector", "tolerations", "schedulingGates"] {
+            pod::put_back(pod, before, member);
+        }
+        pod::put_back_node_affinity(pod, before);
+        for list in ["containers", "initContainers"] {
+            for (container, before) in pod.items_mut(list).zip(before.items(list)) {
+                pod::put_back(container, before, "resources");
             }
         }
     }
@@ -193,7 +174,7 @@ fn validate_cron_job(object: &Value, errors: &mut ErrorList) {
     if !spec.is_blank("schedule") {
         validate_schedule(errors, spec.text("schedule"), &path.child("schedule"));
     }
-    checks::not_negative(errors, spec, &path, &["startingDeadlineSeconds"]);
+
     validate_time_zone(errors, spec, &path.child("timeZone"));
     let policies = ["Allow", "Forbid", "Replace"];
     checks::one_of(errors, spec, &path, "concurrencyPolicy", &policies);
@@ -209,8 +190,6 @@ fn validate_cron_job(object: &Value, errors: &mut ErrorList) {
         let shown = Shown::json(job.member("selector"));
         errors.push(Error::invalid(&job_path.child("selector"), shown, detail));
     }
-    let limits = ["successfulJobsHistoryLimit", "failedJobsHistoryLimit"];
-    checks::not_negative(errors, spec, &path, &limits);
     // Found by a declared rule, which kube-apiserver looks at last.
     checks::required(errors, spec, &path, "schedule");
 }
@@ -262,8 +241,6 @@ pub(crate) fn create_budget(object: &Value, errors: &mut ErrorList) {
         checks::at_most_all(errors, &path.child(member), spec.member(member));
     }
     selector::validate(errors, spec.member("selector"), &path.child("selector"));
-    let policies = ["AlwaysAllow", "IfHealthyBudget"];
-    checks::one_of_if_any(errors, spec, &path, "unhealthyPodEvictionPolicy", &policies);
 }
 
 #[cfg(test)]

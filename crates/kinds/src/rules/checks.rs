@@ -323,7 +323,8 @@ pub(super) fn at_most_all(errors: &mut ErrorList, path: &Path, value: &Value) {
 
 /// Whether a number or percentage is there and not zero.
 pub(super) fn is_some_amount(value: &Value) -> bool {
-    percent(value).or_else(|| value.as_i64()).unwrap_or(0) != 0
+    let number = value.as_i64().or_else(|| value.as_str()?.parse().ok());
+    percent(value).or(number).unwrap_or(0) != 0
 }
 
 fn percent(value: &Value) -> Option<i64> {

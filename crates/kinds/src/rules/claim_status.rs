@@ -102,6 +102,9 @@ fn validate_devices(errors: &mut ErrorList, status: &Value, path: &Path) {
             errors.push(Error::duplicate(&path, shown()));
             continue;
         }
+        volume_source::driver_name(errors, device, &path, "driver");
+        device_names::pool(errors, device, &path, "pool");
+        checks::label(errors, &path.child("device"), device.text("device"));
         validate_share(errors, device, &path);
         if !allocated.contains(&identity(device)) {
             errors.push(Error::invalid(&path, shown(), "must be an allocated device in the claim"));

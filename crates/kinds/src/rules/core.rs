@@ -45,7 +45,7 @@ pub(crate) fn create_config_map(object: &Value, errors: &mut ErrorList) {
 }
 
 /// How many bytes base64 text stands for.
-fn decoded_bytes(value: &Value) -> usize {
+pub(super) fn decoded_bytes(value: &Value) -> usize {
     let text = value.as_str().unwrap_or_default();
     let padding = text.bytes().rev().take(2).filter(|byte| *byte == b'=').count();
     (text.len() / 4 * 3).saturating_sub(padding)
@@ -93,8 +93,6 @@ pub(crate) fn create_secret(object: &Value, errors: &mut ErrorList) {
             }
         }
     }
-    // kube-apiserver forgot to fill in this path.
-    let odd_path = Path::new("data[%s]");
     match secret_type {
         "kubernetes.io/service-account-token" => {
             let (key, path) = ("kubernetes.io/service-account.name", Path::new("metadata"));
@@ -104,11 +102,11 @@ pub(crate) fn create_secret(object: &Value, errors: &mut ErrorList) {
         }
         "kubernetes.io/basic-auth" if !data.has("username") && !data.has("password") => {
             for key in ["username", "password"] {
-                errors.push(Error::required(&odd_path.key(key), ""));
+                errors.push(Error::required(&path.key(key), ""));
             }
         }
         "kubernetes.io/ssh-auth" if data.is_blank("ssh-privatekey") => {
-            errors.push(Error::required(&odd_path.key("ssh-privatekey"), ""));
+            errors.push(Error::required(&path.key("ssh-privatekey"), ""));
         }
         _ => {}
     }
@@ -140,14 +138,23 @@ pub(crate) fn update_secret(object: &Value, old: &Value, errors: &mut ErrorList)
 /// The rules of a Namespace.
 pub(crate) fn create_namespace(object: &Value, errors: &mut ErrorList) {
     let path = Path::new("spec").child("finalizers");
-    for finalizer in object.member("spec").items("finalizers").iter().filter_map(Value::as_str) {
-        checks::qualified_name(errors, &path, finalizer);
-        if !finalizer.contains('/')
-            && !matches!(finalizer, "kubernetes" | "orphan" | "foregroundDeletion")
-        {
-            let detail = "name is neither a standard finalizer name nor is it fully qualified";
-            errors.push(Error::invalid(&path, finalizer, detail));
-        }
+    for (_, name) in checks::strings(object.member("spec"), "finalizers") {
+        validate_finalizer(errors, name, &path);
+    }
+}
+
+/// The same through `finalize`, where errors have an index.
+pub(super) fn finalize_namespace(object: &Value, errors: &mut ErrorList) {
+    for (index, name) in checks::strings(object.member("spec"), "finalizers") {
+        validate_finalizer(errors, name, &Path::new("spec").child("finalizers").index(index));
+    }
+}
+
+fn validate_finalizer(errors: &mut ErrorList, name: &str, path: &Path) {
+    checks::qualified_name(errors, path, name);
+    if !name.contains('/') && !matches!(name, "kubernetes" | "orphan" | "foregroundDeletion") {
+        let detail = "name is neither a standard finalizer name nor is it fully qualified";
+        errors.push(Error::invalid(path, name, detail));
     }
 }
 
@@ -199,7 +206,7 @@ mod tests {
         );
         assert_eq!(
             secret("kubernetes.io/basic-auth", json!({})),
-            ["data[%s][username]: Required value", "data[%s][password]: Required value"]
+            ["data[username]: Required value", "data[password]: Required value"]
         );
         assert_eq!(
             secret("kubernetes.io/dockercfg", json!({".dockercfg": ""})),

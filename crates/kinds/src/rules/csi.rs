@@ -1,7 +1,7 @@
 //! What drivers for storage say of themselves, and what they attach where.
 
 use std::cmp::Ordering;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use api::quantity::Quantity;
@@ -11,7 +11,10 @@ use validation::format::{self, Unit};
 
 use super::volume_source::driver_name;
 use super::{checks, selector, storage};
+use crate::internal;
 
+const METADATA_BYTES_MAX: usize = 256 * 1024;
+const MESSAGE_BYTES_MAX: usize = 1024;
 const NODE_ID_BYTES_MAX: usize = 256;
 const GROUP_POLICIES: [&str; 3] = ["File", "None", "ReadWriteOnceWithFSType"];
 const LIFECYCLES: [&str; 2] = ["Persistent", "Ephemeral"];
@@ -115,6 +118,24 @@ pub(crate) fn create_node(node: &Value, errors: &mut ErrorList) {
     }
 }
 
+/// The rules of a changed CSINode: a driver may come and go, and change only its `allocatable`.
+pub(crate) fn update_node(node: &Value, old: &Value, errors: &mut ErrorList) {
+    create_node(node, errors);
+    let fixed = |driver: &Value| {
+        let mut driver = driver.clone();
+        driver.take_member("allocatable");
+        internal::kept("CSINodeDriver", &driver)
+    };
+    let before = old.member("spec").items("drivers").iter();
+    let before: BTreeMap<_, _> = before.map(|driver| (driver.text("name"), driver)).collect();
+    for driver in node.member("spec").items("drivers") {
+        if before.get(driver.text("name")).is_some_and(|had| fixed(had) != fixed(driver)) {
+            let path = Path::new("spec").child("drivers");
+            errors.push(Error::invalid(&path, Shown::json(&fixed(driver)), checks::IMMUTABLE));
+        }
+    }
+}
+
 /// kube-apiserver tells of keys as if they were the driver.
 fn validate_topology(errors: &mut ErrorList, driver: &Value, path: &Path) {
     let mut keys = BTreeSet::new();
@@ -145,6 +166,7 @@ pub(crate) fn create_capacity(capacity: &Value, errors: &mut ErrorList) {
 
 /// The rules of a change of that: whose room it is stays.
 pub(crate) fn update_capacity(capacity: &Value, old: &Value, errors: &mut ErrorList) {
+    create_capacity(capacity, errors);
     for member in ["nodeTopology", "storageClassName"] {
         if capacity.member(member) != old.member(member) {
             let shown = Shown::json(capacity.member(member));
@@ -183,6 +205,20 @@ fn validate_source(errors: &mut ErrorList, source: &Value, path: &Path) {
         (true, false) => {
             let inline = source.member("inlineVolumeSpec");
             storage::validate_inline_volume(errors, inline, &path.child("inlineVolumeSpec"));
+        }
+    }
+}
+
+/// The status of an attachment.
+pub(super) fn attachment_status(errors: &mut ErrorList, status: &Value, path: &Path) {
+    let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
+    if status.entries("attachmentMetadata").map(size).sum::<usize>() > METADATA_BYTES_MAX {
+        errors.push(Error::too_long(&path.child("attachmentMetadata"), METADATA_BYTES_MAX));
+    }
+    for member in ["attachError", "detachError"] {
+        if status.member(member).text("message").len() > MESSAGE_BYTES_MAX {
+            // kube-apiserver names the other limit.
+            errors.push(Error::too_long(&path.child(member).child("message"), METADATA_BYTES_MAX));
         }
     }
 }

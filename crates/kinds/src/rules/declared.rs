@@ -77,6 +77,20 @@ mod tests {
     use super::*;
 
     #[test]
+    fn leases_last_for_some_time() {
+        let lease = serde_json::json!({"metadata": {"name": "a", "namespace": "b"},
+            "spec": {"leaseDurationSeconds": 0, "leaseTransitions": -1}});
+        let errors = crate::rules::validate_create("coordination.k8s.io", "Lease", &lease);
+        assert_eq!(
+            errors.iter().map(ToString::to_string).collect::<Vec<_>>(),
+            [
+                "spec.leaseDurationSeconds: Invalid value: 0: must be greater than 0",
+                "spec.leaseTransitions: Invalid value: -1: must be greater than or equal to 0",
+            ]
+        );
+    }
+
+    #[test]
     fn the_tags_of_every_kind_compile_and_ask_only_for_known_options() {
         let mut wrong = Vec::new();
         for version in VERSIONS.values().flatten() {

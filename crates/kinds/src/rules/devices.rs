@@ -49,6 +49,7 @@ pub(crate) fn create_template(template: &Value, errors: &mut ErrorList) {
 
 /// The rules of a changed template.
 pub(crate) fn update_template(template: &Value, old: &Value, errors: &mut ErrorList) {
+    create_template(template, errors);
     checks::immutable_of_type(
         errors,
         template,

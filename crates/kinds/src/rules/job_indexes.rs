@@ -1,8 +1,78 @@
-//! The lists of indexes in a Job's status, such as `1,3-5`.
+//! Indexed Jobs: their limits, and lists of indexes such as `1,3-5`.
 
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
+use validation::format::{self, Unit};
+
+/// The most pods at a time, and the most failed indexes.
+const INDEXES_MAX: i64 = 100_000;
+/// The same for a Job with more completions than that, and a backoff limit per index.
+const INDEXES_OF_LARGE_MAX: i64 = 10_000;
+
+/// The fields of a spec that depend on its completion mode.
+pub(super) fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    let at_most = |errors: &mut ErrorList, member: &str, max: i64, limit: &str| {
+        if let Some(number) = spec.int(member).filter(|number| *number > max) {
+            errors.push(Error::invalid(
+                &path.child(member),
+                number,
+                format!("must be less than or equal to {limit}"),
+            ));
+        }
+    };
+    if !spec.has("completionMode") || spec.text("completionMode") == "NonIndexed" {
+        for member in ["backoffLimitPerIndex", "maxFailedIndexes"] {
+            if let Some(number) = spec.int(member) {
+                errors.push(Error::invalid(
+                    &path.child(member),
+                    number,
+                    "requires indexed completion mode",
+                ));
+            }
+        }
+    }
+    if spec.text("completionMode") != "Indexed" {
+        return;
+    }
+    if !spec.has("completions") {
+        errors.push(Error::required(&path.child("completions"), "when completion mode is Indexed"));
+    }
+    at_most(
+        errors,
+        "parallelism",
+        INDEXES_MAX,
+        &format!("{INDEXES_MAX} when completion mode is Indexed"),
+    );
+    at_most(errors, "maxFailedIndexes", spec.int("completions").unwrap_or(i64::MAX), "completions");
+    at_most(errors, "maxFailedIndexes", INDEXES_MAX, &INDEXES_MAX.to_string());
+    if spec.int("completions") > Some(INDEXES_MAX) && spec.has("backoffLimitPerIndex") {
+        if !spec.has("maxFailedIndexes") {
+            let detail = format!("must be specified when completions is above {INDEXES_MAX}");
+            errors.push(Error::required(&path.child("maxFailedIndexes"), detail));
+        }
+        let limit = format!(
+            "{INDEXES_OF_LARGE_MAX} when completions are above {INDEXES_MAX} and used with backoff limit per index"
+        );
+        for member in ["parallelism", "maxFailedIndexes"] {
+            at_most(errors, member, INDEXES_OF_LARGE_MAX, &limit);
+        }
+    }
+}
+
+/// The pods' host names are the Job's name and an index.
+pub(super) fn validate_host_names(errors: &mut ErrorList, job: &Value) {
+    let (spec, name) = (job.member("spec"), job.member("metadata").text("name"));
+    let completions = spec.int("completions").unwrap_or(0);
+    if spec.text("completionMode") != "Indexed" || completions <= 0 {
+        return;
+    }
+    let longest = format!("{name}-{}", completions - 1);
+    if !format::dns_label(&longest, Unit::Characters).is_empty() {
+        let detail = format!("will not able to create pod with invalid DNS label: {longest}");
+        errors.push(Error::invalid(&Path::new("metadata").child("name"), name, detail));
+    }
+}
 
 /// The indexes of a changed status. A list that did not change is not read again.
 pub(super) fn validate(errors: &mut ErrorList, job: &Value, old: &Value) {
@@ -49,7 +119,7 @@ pub(super) fn validate(errors: &mut ErrorList, job: &Value, old: &Value) {
 }
 
 /// The first and last index of each interval, in rising order.
-fn intervals(text: &str, completions: i64) -> Result<Vec<(i64, i64)>, String> {
+pub(super) fn intervals(text: &str, completions: i64) -> Result<Vec<(i64, i64)>, String> {
     let index = |text: &str| match text.parse::<i64>() {
         Err(_) => Err(format!("cannot convert string to integer for index: {text:?}")),
         Ok(index) if index >= completions => Err(format!("too large index: {text:?}")),

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
-use super::checks;
+use super::{checks, job_indexes};
 
 const ACTIONS: [&str; 4] = ["Count", "FailIndex", "FailJob", "Ignore"];
 const OPERATORS: [&str; 2] = ["In", "NotIn"];
@@ -135,13 +135,23 @@ fn validate_success(errors: &mut ErrorList, spec: &Value, path: &Path) {
             let detail = "at least one of succeededCount or succeededIndexes must be specified";
             errors.push(Error::required(&path, detail));
         }
-        checks::not_negative(errors, rule, &path, &["succeededCount"]);
         let completions = spec.int("completions").unwrap_or(0);
-        if let Some(count) = rule.int("succeededCount").filter(|count| *count > completions) {
-            let detail = format!(
-                "must be less than or equal to {completions} (the number of specified completions)"
-            );
-            errors.push(Error::invalid(&path.child("succeededCount"), count, detail));
+        let mut limits = vec![(completions, "specified completions")];
+        if let Some(text) = rule.member("succeededIndexes").as_str() {
+            let intervals = job_indexes::intervals(text, completions).unwrap_or_else(|why| {
+                let detail = format!("error parsing succeededIndexes: {why}");
+                errors.push(Error::invalid(&path.child("succeededIndexes"), text, detail));
+                Vec::new()
+            });
+            let count = intervals.iter().map(|(first, last)| last - first + 1).sum();
+            limits.push((count, "indexes in the specified succeededIndexes field"));
+        }
+        checks::not_negative(errors, rule, &path, &["succeededCount"]);
+        for (max, of) in limits {
+            if let Some(count) = rule.int("succeededCount").filter(|count| *count > max) {
+                let detail = format!("must be less than or equal to {max} (the number of {of})");
+                errors.push(Error::invalid(&path.child("succeededCount"), count, detail));
+            }
         }
     }
 }

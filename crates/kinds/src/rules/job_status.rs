@@ -80,6 +80,11 @@ impl<'a> Status<'a> {
                 "cannot set SuccessCriteriaMet=True and FailureTarget=true conditions",
             ),
             (
+                complete && !succeeding && self.spec.has("successPolicy"),
+                "conditions",
+                "cannot set Complete=True for Job with SuccessPolicy unless SuccessCriteriaMet=True",
+            ),
+            (
                 complete && failed,
                 "conditions",
                 "cannot set Complete=True and Failed=true conditions",

@@ -1,4 +1,4 @@
-//! Ingresses, network policies, slices of endpoints, leases.
+//! Ingresses, network policies, slices of endpoints, addresses.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -32,9 +32,6 @@ pub(crate) fn create_ingress(ingress: &Value, errors: &mut ErrorList) {
     for (index, tls) in spec.items("tls").iter().enumerate() {
         validate_tls(errors, tls, &path.child("tls").index(index));
     }
-    if spec.has("ingressClassName") {
-        checks::subdomain(errors, &path.child("ingressClassName"), spec.text("ingressClassName"));
-    }
 }
 
 fn validate_tls(errors: &mut ErrorList, tls: &Value, path: &Path) {
@@ -45,9 +42,6 @@ fn validate_tls(errors: &mut ErrorList, tls: &Value, path: &Path) {
         } else {
             checks::subdomain(errors, &path, host);
         }
-    }
-    if !tls.is_blank("secretName") {
-        checks::subdomain(errors, &path.child("secretName"), tls.text("secretName"));
     }
 }
 
@@ -396,11 +390,6 @@ fn validate_slice(slice: &Value, errors: &mut ErrorList) {
             checks::label(errors, &path.child("name"), name);
         }
         checks::one_of_if_any(errors, port, &path, "protocol", &checks::PROTOCOLS);
-        if port.has("appProtocol") {
-            let protocol = port.text("appProtocol");
-            let wrong = format::qualified_name(protocol);
-            checks::each_message(errors, &path.child("appProtocol"), protocol, wrong);
-        }
     }
     // Found by declared rules, which kube-apiserver looks at last.
     for (index, endpoint) in endpoints.iter().enumerate() {
@@ -551,16 +540,6 @@ pub(crate) fn update_address(object: &Value, old: &Value, errors: &mut ErrorList
     checks::immutable_of_type(errors, object.member("spec"), old.member("spec"), &path, parent);
 }
 
-/// The rules of a Lease.
-pub(crate) fn create_lease(lease: &Value, errors: &mut ErrorList) {
-    let (spec, path) = (lease.member("spec"), Path::new("spec"));
-    if let Some(seconds) = spec.int("leaseDurationSeconds").filter(|seconds| *seconds <= 0) {
-        let detail = "must be greater than 0";
-        errors.push(Error::invalid(&path.child("leaseDurationSeconds"), seconds, detail));
-    }
-    checks::not_negative(errors, spec, &path, &["leaseTransitions"]);
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -607,20 +586,6 @@ mod tests {
             texts(create_address, &address("FD00::1")),
             [
                 "metadata.name: Invalid value: \"FD00::1\": must be a valid address in canonical format"
-            ]
-        );
-    }
-
-    #[test]
-    fn leases_last_for_some_time() {
-        assert_eq!(
-            texts(
-                create_lease,
-                &json!({"spec": {"leaseDurationSeconds": 0, "leaseTransitions": -1}})
-            ),
-            [
-                "spec.leaseDurationSeconds: Invalid value: 0: must be greater than 0",
-                "spec.leaseTransitions: Invalid value: -1: must be greater than or equal to 0",
             ]
         );
     }

@@ -38,7 +38,6 @@ pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
     validate(errors, pod);
     pod_annotations::update(errors, pod, old, &Path::new("metadata").child("annotations"));
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
-    let before = errors.iter().count();
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
         if spec.items(list).len() != old.items(list).len() {
@@ -46,11 +45,15 @@ pub(crate) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {
             return;
         }
     }
+    let before = errors.iter().count();
     deadline(errors, spec, old, &path);
+    if errors.iter().count() > before && spec.has("activeDeadlineSeconds") {
+        return;
+    }
     tolerations(errors, spec, old, &path);
     scheduling_gates::update(errors, spec, old, &path);
     let unchanged = as_before(spec, old);
-    if errors.iter().count() == before && !checks::is_same(&unchanged, old) {
+    if !checks::is_same(&unchanged, old) {
         let difference = internal::difference("PodSpec", old, &unchanged);
         errors.push(Error::forbidden(&path, format!("{MAY_CHANGE}\n{difference}")));
     }
@@ -83,6 +86,9 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
+    if spec.is_blank("serviceAccountName") {
+        no_tokens(errors, spec, &path.child("volumes"));
+    }
     for list in ["containers", "initContainers"] {
         for (index, container) in spec.items(list).iter().enumerate() {
             let image = container.text("image");
@@ -94,6 +100,17 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
                     detail,
                 ));
             }
+        }
+    }
+}
+
+fn no_tokens(errors: &mut ErrorList, spec: &Value, path: &Path) {
+    for (index, volume) in spec.items("volumes").iter().enumerate() {
+        let sources = volume.member("projected").items("sources").iter().enumerate();
+        for (place, _) in sources.filter(|(_, source)| source.has("serviceAccountToken")) {
+            let path = path.index(index).child("projected").child("sources").index(place);
+            let detail = "must not be specified when serviceAccountName is not set";
+            errors.push(Error::forbidden(&path.child("serviceAccountToken"), detail));
         }
     }
 }
@@ -152,15 +169,19 @@ fn as_before(spec: &Value, old: &Value) -> Value {
     }
     if !old.is_blank("schedulingGates") {
         put_back(&mut spec, old, "nodeSelector");
-        put_back(spec.ensure("affinity"), old.member("affinity"), "nodeAffinity");
-        if !old.has("affinity") && spec.entries("affinity").next().is_none() {
-            spec.take_member("affinity");
-        }
+        put_back_node_affinity(&mut spec, old);
     }
     spec
 }
 
-fn put_back(spec: &mut Value, old: &Value, member: &str) {
+pub(super) fn put_back_node_affinity(spec: &mut Value, old: &Value) {
+    put_back(spec.ensure("affinity"), old.member("affinity"), "nodeAffinity");
+    if !old.has("affinity") && spec.is_blank("affinity") {
+        spec.take_member("affinity");
+    }
+}
+
+pub(super) fn put_back(spec: &mut Value, old: &Value, member: &str) {
     if old.has(member) {
         spec.set(member, old.member(member).clone());
     } else {

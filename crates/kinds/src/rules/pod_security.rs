@@ -11,7 +11,7 @@ const APP_ARMOR_BYTES_MAX: usize = 4095;
 /// How many bytes the name of a kernel parameter may have.
 const SYSCTL_NAME_MAX: usize = 253;
 const SYSCTL_NAME_RULE: &str = "must have at most 253 characters and match regex \
-    ([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?";
+    ^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[\\./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$";
 
 /// The security context of a pod.
 pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {

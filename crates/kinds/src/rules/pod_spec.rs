@@ -50,22 +50,9 @@ pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     pod_security::validate_user_namespace(errors, spec, path);
     affinity::validate(errors, spec.member("affinity"), &path.child("affinity"));
     validate_dns(errors, spec, &path.child("dnsConfig"));
-    for (index, gate) in spec.items("readinessGates").iter().enumerate() {
-        let path = path.child("readinessGates").index(index).child("conditionType");
-        let condition = gate.text("conditionType");
-        checks::each_message(errors, &path, condition, format::qualified_name(condition));
-    }
     validate_gates(errors, spec, &path.child("schedulingGates"));
     affinity::validate_spread(errors, spec, &path.child("topologySpreadConstraints"));
     validate_host_name(errors, spec, path);
-    for (member, check) in [
-        ("serviceAccountName", checks::subdomain as fn(&mut ErrorList, &Path, &str)),
-        ("nodeName", checks::subdomain),
-    ] {
-        if !spec.is_blank(member) {
-            check(errors, &path.child(member), spec.text(member));
-        }
-    }
     if let Some(seconds) = spec.int("activeDeadlineSeconds")
         && !(1..=i64::from(i32::MAX)).contains(&seconds)
     {
@@ -78,12 +65,6 @@ pub(super) fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     }
     validate_tolerations(errors, spec, &path.child("tolerations"));
     validate_host_aliases(errors, spec, &path.child("hostAliases"));
-    if !spec.is_blank("priorityClassName") {
-        checks::subdomain(errors, &path.child("priorityClassName"), spec.text("priorityClassName"));
-    }
-    if spec.has("runtimeClassName") {
-        checks::subdomain(errors, &path.child("runtimeClassName"), spec.text("runtimeClassName"));
-    }
     let preemption = ["PreemptLowerPriority", "Never"];
     if spec.has("preemptionPolicy") {
         checks::one_of(errors, spec, path, "preemptionPolicy", &preemption);
@@ -175,13 +156,11 @@ fn validate_dns(errors: &mut ErrorList, spec: &Value, path: &Path) {
     }
     for (index, search) in searches.iter().filter_map(Value::as_str).enumerate() {
         let name = search.strip_suffix('.').unwrap_or(search);
-        if search != "."
-            && !format::dns_subdomain(&name.replace('_', "a"), Unit::Characters).is_empty()
-        {
+        if search != "." && !is_search_domain(name) {
             let detail = "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric \
-                characters, '-', '_' or '.', and must start and end with an alphanumeric character \
+                characters, '_', '-' or '.', and must start and end with an alphanumeric character \
                 (e.g. 'example.com', regex used for validation is \
-                '[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*')";
+                '_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*')";
             errors.push(Error::invalid(&path.child("searches").index(index), name, detail));
         }
     }
@@ -191,6 +170,13 @@ fn validate_dns(errors: &mut ErrorList, spec: &Value, path: &Path) {
             errors.push(Error::required(&path, "must not be empty"));
         }
     }
+}
+
+/// A subdomain whose labels may have underscores inside, and one in front.
+fn is_search_domain(name: &str) -> bool {
+    let labels = name.split('.').map(|label| label.strip_prefix('_').unwrap_or(label));
+    let plain: Vec<_> = labels.map(|label| label.replace('_', "-")).collect();
+    format::dns_subdomain(&plain.join("."), Unit::Characters).is_empty()
 }
 
 /// A name that takes the place of the pod's own.
@@ -255,9 +241,7 @@ fn validate_toleration(errors: &mut ErrorList, toleration: &Value, path: &Path) 
         }
         "Exists" if !value.is_empty() => {
             let detail = "value must be empty when `operator` is 'Exists'";
-            let shown = json!({"Key": key, "Operator": operator, "Value": value, "Effect": effect,
-                "TolerationSeconds": toleration.int("tolerationSeconds")});
-            errors.push(Error::invalid(&operator_path, Shown::json(&shown), detail));
+            errors.push(Error::invalid(&operator_path, value, detail));
         }
         "Exists" => {}
         _ => {
@@ -274,9 +258,6 @@ fn validate_host_aliases(errors: &mut ErrorList, spec: &Value, path: &Path) {
     for (index, alias) in spec.items("hostAliases").iter().enumerate() {
         let path = path.index(index);
         checks::address(errors, &path.child("ip"), alias.text("ip"));
-        for (index, name) in alias.items("hostnames").iter().filter_map(Value::as_str).enumerate() {
-            checks::subdomain(errors, &path.child("hostnames").index(index), name);
-        }
     }
 }
 

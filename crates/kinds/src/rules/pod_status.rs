@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::{checks, pod_annotations};
+use super::{checks, container_status, pod_annotations};
 use crate::services::family_of;
 
 /// The rules of a pod whose status was changed.
@@ -41,6 +41,7 @@ pub(super) fn update(errors: &mut ErrorList, pod: &Value, old: &Value) {
     checks::immutable(errors, status, before, &path, "qosClass");
     stay_terminated(errors, spec, status, before, &path);
     validate_claims(errors, spec, status, &path);
+    container_status::validate(errors, spec, status, &path);
     for list in ["podIPs", "hostIPs"] {
         if status.member(list) != before.member(list) {
             validate_addresses(errors, status, list, &path.child(list));

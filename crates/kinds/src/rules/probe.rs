@@ -20,7 +20,8 @@ pub(super) fn validate(errors: &mut ErrorList, container: &Value, path: &Path, g
                     &["exec", "httpGet", "tcpSocket", "sleep"],
                 );
                 let sleep = handler.member("sleep").int("seconds").unwrap_or(0);
-                if handler.has("sleep") && !(0..=grace_seconds).contains(&sleep) {
+                let is_first = !["exec", "httpGet", "tcpSocket"].iter().any(|way| handler.has(way));
+                if is_first && !(0..=grace_seconds).contains(&sleep) {
                     let detail = format!(
                         "must be non-negative and less than terminationGracePeriodSeconds \
                          ({grace_seconds})"

@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
-use super::{checks, env, selector, volume};
+use super::{checks, env, selector, signing, trust_bundle, volume};
 
 /// The kinds of keys that certificates of pods may have.
 const KEY_TYPES: [&str; 6] =
@@ -24,6 +24,7 @@ const FIELDS: [&str; 5] = [
     "metadata.annotations",
     "metadata.uid",
 ];
+const CERTIFICATE_FILES: [&str; 3] = ["credentialBundlePath", "keyPath", "certificateChainPath"];
 const TOKEN_SECONDS_MIN: i64 = 600;
 const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
@@ -76,12 +77,17 @@ fn validate_source<'a>(
     }
     let bundle = source.member("clusterTrustBundle");
     if !bundle.is_null() {
-        trust_bundle(errors, bundle, &path.child("clusterTrustBundle"));
+        validate_bundle(errors, bundle, &path.child("clusterTrustBundle"));
         take(errors, bundle.text("path"), bundle.text("path"), volume_path, taken);
     }
     let certificate = source.member("podCertificate");
     if certificate.is_object() {
         pod_certificate(errors, certificate, &path.child("podCertificate"));
+        for file in CERTIFICATE_FILES.map(|member| certificate.text(member)) {
+            if !file.is_empty() {
+                take(errors, file, file, volume_path, taken);
+            }
+        }
     }
 }
 
@@ -149,23 +155,40 @@ fn service_account_token(errors: &mut ErrorList, token: &Value, path: &Path, vol
     volume::validate_user(errors, token, path, "user");
 }
 
-fn trust_bundle(errors: &mut ErrorList, bundle: &Value, path: &Path) {
+fn validate_bundle(errors: &mut ErrorList, bundle: &Value, path: &Path) {
     match (bundle.has("name"), bundle.has("signerName")) {
         (true, true) => {
             let detail = "only one of name and signerName may be used";
-            errors.push(Error::invalid(path, Shown::json(bundle), detail));
+            errors.push(Error::invalid(
+                path,
+                checks::shown_as("ClusterTrustBundleProjection", bundle),
+                detail,
+            ));
         }
         (true, false) => {
             let (name, name_path) = (bundle.text("name"), path.child("name"));
             if name.is_empty() {
                 errors.push(Error::required(&name_path, "must be a valid object name"));
             }
-            checks::subdomain(errors, &name_path, name);
+            // The name of a signer's bundle begins with the signer's, with `:` for `/`.
+            let signer =
+                name.rsplit_once(':').map_or(String::new(), |(signer, _)| signer.replace(':', "/"));
+            for fault in trust_bundle::name_faults(name, &signer) {
+                let detail = format!("not a valid clustertrustbundlename: {fault}");
+                errors.push(Error::invalid(&name_path, name, detail));
+            }
+            if bundle.has("labelSelector") {
+                let shown = Shown::json(bundle.member("labelSelector"));
+                let detail = "labelSelector must be unset if name is specified";
+                errors.push(Error::invalid(&path.child("labelSelector"), shown, detail));
+            }
         }
         (false, true) => {
             if bundle.is_blank("signerName") {
                 let detail = "must be a valid signer name";
                 errors.push(Error::required(&path.child("signerName"), detail));
+            } else {
+                signing::signer_name(errors, bundle.text("signerName"), &path.child("signerName"));
             }
             let at = path.child("labelSelector");
             selector::validate(errors, bundle.member("labelSelector"), &at);
@@ -180,7 +203,9 @@ fn trust_bundle(errors: &mut ErrorList, bundle: &Value, path: &Path) {
 }
 
 fn pod_certificate(errors: &mut ErrorList, certificate: &Value, path: &Path) {
-    checks::required(errors, certificate, path, "signerName");
+    if checks::required(errors, certificate, path, "signerName") {
+        signing::signer_name(errors, certificate.text("signerName"), &path.child("signerName"));
+    }
     volume::validate_user(errors, certificate, path, "user");
     let key_type = certificate.text("keyType");
     if !KEY_TYPES.contains(&key_type) {
@@ -190,11 +215,10 @@ fn pod_certificate(errors: &mut ErrorList, certificate: &Value, path: &Path) {
     if let Some(seconds) = certificate.int("maxExpirationSeconds") {
         expiration(errors, seconds, certificate.text("signerName"), path);
     }
-    let paths = ["credentialBundlePath", "keyPath", "certificateChainPath"];
-    for member in paths.into_iter().filter(|member| !certificate.is_blank(member)) {
+    for member in CERTIFICATE_FILES.into_iter().filter(|member| !certificate.is_blank(member)) {
         volume::not_reserved(errors, &path.child(member), certificate.text(member));
     }
-    if paths.iter().all(|member| certificate.is_blank(member)) {
+    if CERTIFICATE_FILES.iter().all(|member| certificate.is_blank(member)) {
         let detail =
             "specify at least one of credentialBundlePath, keyPath, and certificateChainPath";
         errors.push(Error::required(path, detail));

@@ -179,6 +179,10 @@ pub(super) fn validate_claims(
             errors.push(Error::duplicate(&path, &format!("{name}/{request}")));
         }
         names.insert(name);
+        // Not a tag, which would also apply in a pod's status.
+        if !request.is_empty() {
+            checks::label(errors, &path.child("request"), request);
+        }
         if !known.contains(name) {
             let listed: Vec<&str> = known.iter().copied().collect();
             let detail = if listed.is_empty() {

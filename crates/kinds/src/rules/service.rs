@@ -89,10 +89,6 @@ fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     validate_node_ports(errors, spec, path);
     validate_source_ranges(errors, spec, path);
     validate_policies(errors, spec, path);
-    if spec.has("trafficDistribution") {
-        let known = ["PreferClose", "PreferSameZone", "PreferSameNode"];
-        checks::one_of_if_any(errors, spec, path, "trafficDistribution", &known);
-    }
 }
 
 fn validate_type(errors: &mut ErrorList, spec: &Value, path: &Path) {
@@ -181,11 +177,6 @@ fn validate_ports(errors: &mut ErrorList, spec: &Value, path: &Path) {
         checks::port_number(errors, &path.child("port"), port.int("port").unwrap_or(0));
         checks::one_of(errors, port, &path, "protocol", &checks::PROTOCOLS);
         checks::port(errors, &path.child("targetPort"), port.member("targetPort"));
-        if port.has("appProtocol") {
-            let text = port.text("appProtocol");
-            let wrong = validation::format::qualified_name(text);
-            checks::each_message(errors, &path.child("appProtocol"), text, wrong);
-        }
     }
 }
 
@@ -345,7 +336,6 @@ fn validate_policies(errors: &mut ErrorList, spec: &Value, path: &Path) {
         errors.push(Error::invalid(&path.child(member), shown, detail));
     }
     validate_balancing(errors, spec, path);
-    checks::one_of_if_any(errors, spec, path, "internalTrafficPolicy", &["Cluster", "Local"]);
 }
 
 /// The rules of endpoints.
@@ -373,11 +363,6 @@ pub(crate) fn create_endpoints(endpoints: &Value, errors: &mut ErrorList) {
             }
             checks::port_number(errors, &path.child("port"), port.int("port").unwrap_or(0));
             checks::one_of(errors, port, &path, "protocol", &checks::PROTOCOLS);
-            if port.has("appProtocol") {
-                let text = port.text("appProtocol");
-                let wrong = validation::format::qualified_name(text);
-                checks::each_message(errors, &path.child("appProtocol"), text, wrong);
-            }
         }
     }
 }

@@ -73,13 +73,17 @@ pub(crate) fn create_signing_request(request: &Value, errors: &mut ErrorList) {
     }
 }
 
-/// Signers are named `example.com/signer-name`.
 fn validate_signer(errors: &mut ErrorList, signer: &str, path: &Path) {
     if signer == "kubernetes.io/legacy-unknown" {
         let detail = "the legacy signerName is not allowed via this API version";
         errors.push(Error::invalid(path, signer, detail));
-        return;
+    } else {
+        signer_name(errors, signer, path);
     }
+}
+
+/// Signers are named `example.com/signer-name`.
+pub(super) fn signer_name(errors: &mut ErrorList, signer: &str, path: &Path) {
     let Some((domain, name)) = signer.split_once('/').filter(|(_, name)| !name.contains('/'))
     else {
         let detail = "must be a fully qualified domain and path of the form \
@@ -110,6 +114,7 @@ pub(super) fn decisions(errors: &mut ErrorList, request: &Value, old: &Value) {
         conditions.map(|condition| condition.text("type").to_owned()).collect()
     };
     let (now, before) = (conditions(request), conditions(old));
+    let mut seen = BTreeSet::new();
     for (index, condition) in request.member("status").items("conditions").iter().enumerate() {
         let (path, kind) = (path.index(index), condition.text("type"));
         if kind.is_empty() {
@@ -124,6 +129,9 @@ pub(super) fn decisions(errors: &mut ErrorList, request: &Value, old: &Value) {
             }
             _ => {}
         }
+        if !seen.insert(kind) {
+            errors.push(Error::duplicate(&path.child("type"), kind));
+        }
     }
     for (one, other) in [("Approved", "Denied"), ("Denied", "Approved")] {
         let position = |kind: &str| now.iter().position(|each| each == kind);
@@ -136,6 +144,27 @@ pub(super) fn decisions(errors: &mut ErrorList, request: &Value, old: &Value) {
         let detail = format!("updates may not remove a condition of type {kind:?}");
         errors.push(Error::forbidden(&path, detail));
     }
+}
+
+/// The issued certificate is set once, to PEM certificates.
+pub(super) fn certificate(errors: &mut ErrorList, request: &Value, old: &Value) {
+    let [now, before] = [request, old].map(|each| each.member("status").text("certificate"));
+    let path = Path::new("status").child("certificate");
+    if now == before {
+        return;
+    }
+    if !before.is_empty() {
+        errors.push(Error::forbidden(&path, "updates may not modify existing certificate content"));
+    }
+    let blocks = pem::parse_many(STANDARD.decode(now).unwrap_or_default()).unwrap_or_default();
+    let detail = match blocks.iter().find(|block| block.tag() != "CERTIFICATE") {
+        Some(other) => format!("only CERTIFICATE PEM blocks are allowed, found {:?}", other.tag()),
+        None if blocks.is_empty() && !now.is_empty() => {
+            "must contain at least one CERTIFICATE PEM block".to_owned()
+        }
+        None => return,
+    };
+    errors.push(Error::invalid(&path, "<certificate data>", detail));
 }
 
 /// Requests are approved and denied through `approval` alone, which takes a right of its own.

@@ -5,7 +5,7 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 use super::{
-    checks, claim_status, conditions, job_status, load_balancer, pod_status, quota, signing,
+    checks, claim_status, conditions, csi, job_status, load_balancer, pod_status, quota, signing,
     storage,
 };
 
@@ -71,28 +71,6 @@ const STATEFUL_SET: Counts = Counts {
     ],
 };
 
-const DAEMON_SET: Counts = Counts {
-    numbers: &[
-        "currentNumberScheduled",
-        "numberMisscheduled",
-        "desiredNumberScheduled",
-        "numberReady",
-        "observedGeneration",
-        "updatedNumberScheduled",
-        "numberAvailable",
-        "numberUnavailable",
-        "collisionCount",
-    ],
-    parts: &[],
-};
-
-const AUTOSCALER: Counts = Counts { numbers: &["currentReplicas", "desiredReplicas"], parts: &[] };
-
-const BUDGET: Counts = Counts {
-    numbers: &["disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"],
-    parts: &[],
-};
-
 /// The errors of a status; `None` for kinds of which nothing is known here.
 pub(super) fn validate(
     (group, kind): (&str, &str),
@@ -107,12 +85,7 @@ pub(super) fn validate(
         }
         ("apps", "Deployment") => count(&mut errors, object, &DEPLOYMENT),
         ("apps", "StatefulSet") => count(&mut errors, object, &STATEFUL_SET),
-        ("apps", "DaemonSet") => count(&mut errors, object, &DAEMON_SET),
-        ("autoscaling", "HorizontalPodAutoscaler") => count(&mut errors, object, &AUTOSCALER),
-        ("policy", "PodDisruptionBudget") => {
-            conditions::validate(&mut errors, status, &path);
-            count(&mut errors, object, &BUDGET);
-        }
+        ("apps", "DaemonSet") | ("autoscaling", "HorizontalPodAutoscaler") => {}
         ("batch", "Job") => job_status::update(&mut errors, object, old),
         ("", "Pod") => pod_status::update(&mut errors, object, old),
         ("", "Service") => load_balancer::of_service(&mut errors, object, old),
@@ -120,14 +93,24 @@ pub(super) fn validate(
         ("", "PersistentVolumeClaim") => storage::claim_status(&mut errors, status, &path),
         ("", "ResourceQuota") => quota::status(&mut errors, status, &path),
         ("resource.k8s.io", "ResourceClaim") => claim_status::update(&mut errors, object, old),
-        ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy")
+        ("policy", "PodDisruptionBudget")
+        | ("admissionregistration.k8s.io", "ValidatingAdmissionPolicy")
         | ("resource.k8s.io", "DeviceTaintRule") => {
             conditions::validate(&mut errors, status, &path);
+        }
+        ("apiextensions.k8s.io", "CustomResourceDefinition") => {
+            custom::validate_status_update(object, &mut errors);
+        }
+        // The tags say all.
+        ("apiregistration.k8s.io", "APIService") => {}
+        ("storage.k8s.io", "VolumeAttachment") => {
+            csi::attachment_status(&mut errors, status, &path);
         }
         ("", "Namespace") => phase(&mut errors, object),
         ("certificates.k8s.io", "CertificateSigningRequest") => {
             signing::decisions(&mut errors, object, old);
             signing::no_new_decisions(&mut errors, object, old);
+            signing::certificate(&mut errors, object, old);
         }
         _ => return None,
     }

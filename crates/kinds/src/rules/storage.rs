@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format;
 
 use super::volume_source::{self, Holder};
-use super::{affinity, checks, resources, selector};
+use super::{affinity, checks, pod, resources, selector};
 use crate::internal;
 use api::quantity::Quantity;
 
@@ -77,6 +77,13 @@ pub(super) fn validate_claim(errors: &mut ErrorList, spec: &Value, path: &Path) 
         }
     }
     let [source, reference] = ["dataSource", "dataSourceRef"].map(|member| spec.member(member));
+    if !reference.is_blank("namespace") {
+        checks::label(
+            errors,
+            &path.child("dataSourceRef").child("namespace"),
+            reference.text("namespace"),
+        );
+    }
     let differ = ["apiGroup", "kind", "name"]
         .iter()
         .any(|part| source.member(part) != reference.member(part));
@@ -127,11 +134,9 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
         }
     }
     if bound {
-        for member in ["resources", "volumeAttributesClassName"] {
-            match before.member(member) {
-                Value::Null => drop(spec.take_member(member)),
-                value => spec.set(member, value.clone()),
-            }
+        pod::put_back(&mut spec, before, "volumeAttributesClassName");
+        if let Some(requests) = spec.ensure("resources").present_mut("requests") {
+            pod::put_back(requests, before.member("resources").member("requests"), "storage");
         }
     }
     if !checks::is_same(&spec, before) {
@@ -149,6 +154,7 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
         let detail = "field can not be less than status.capacity";
         errors.push(Error::forbidden(&path, detail));
     }
+    checks::immutable(errors, claim.member("spec"), before, &Path::default(), "volumeMode");
 }
 
 /// The rules of a new volume.
@@ -274,7 +280,7 @@ pub(crate) fn update_volume(object: &Value, old: &Value, errors: &mut ErrorList)
             format!("spec.persistentvolumesource is immutable after creation\n{difference}");
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));
     }
-    checks::immutable(errors, spec, before, &Path::new("spec"), "volumeMode");
+    checks::immutable(errors, spec, before, &Path::default(), "volumeMode");
     let [affinity, had] = [spec, before].map(|spec| spec.member("nodeAffinity"));
     if !had.is_null() && affinity != had && *affinity != with_stable_labels(had, affinity) {
         let detail = "field is immutable, except for updating from beta label to GA";
@@ -388,6 +394,7 @@ pub(crate) fn create_attributes_class(class: &Value, errors: &mut ErrorList) {
 
 /// The rules of a changed VolumeAttributesClass: none of it changes.
 pub(crate) fn update_attributes_class(class: &Value, old: &Value, errors: &mut ErrorList) {
+    create_attributes_class(class, errors);
     for member in ["driverName", "parameters"] {
         if class.member(member) != old.member(member) {
             let detail = format!("updates to {member} are forbidden.");

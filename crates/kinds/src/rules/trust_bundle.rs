@@ -22,7 +22,7 @@ pub(crate) fn update(bundle: &Value, old: &Value, errors: &mut ErrorList) {
     checks::immutable(errors, spec, old, &Path::new("spec"), "signerName");
 }
 
-fn name_faults(name: &str, signer: &str) -> Vec<String> {
+pub(super) fn name_faults(name: &str, signer: &str) -> Vec<String> {
     if name.is_empty() {
         // That there must be one is said of every kind.
         return Vec::new();

@@ -185,7 +185,7 @@ fn validate_one(errors: &mut ErrorList, name: &str, source: &Value, path: &Path,
             let detail = "must be an absolute path";
             errors.push(Error::invalid(&path.child("path"), source.text("path"), detail));
         }
-        "iscsi" => validate_iscsi(errors, source, path),
+        "iscsi" => validate_iscsi(errors, source, path, holder),
         "glusterfs" => validate_endpoints_namespace(errors, source, path),
         "flocker" => validate_flocker(errors, source, path),
         "cinder" => secret(errors),
@@ -251,23 +251,26 @@ fn validate_unit_number(errors: &mut ErrorList, source: &Value, path: &Path) {
     }
 }
 
-fn validate_iscsi(errors: &mut ErrorList, source: &Value, path: &Path) {
+fn validate_iscsi(errors: &mut ErrorList, source: &Value, path: &Path, holder: Holder) {
     if !source.is_blank("iqn") {
-        validate_initiator(errors, source.text("iqn"), &path.child("iqn"));
+        validate_initiator(errors, source.text("iqn"), &path.child("iqn"), holder);
     }
     validate_unit_number(errors, source, path);
     let authenticates = source.flag("chapAuthDiscovery") || source.flag("chapAuthSession");
     if authenticates && !source.has("secretRef") {
         errors.push(Error::required(&path.child("secretRef"), ""));
     }
+    if holder == Holder::PersistentVolume && source.has("secretRef") {
+        checks::required(errors, source.member("secretRef"), &path.child("secretRef"), "name");
+    }
     if source.has("initiatorName") {
         let path = path.child("initiatorname");
-        validate_initiator(errors, source.text("initiatorName"), &path);
+        validate_initiator(errors, source.text("initiatorName"), &path, holder);
     }
 }
 
 /// A name of one of three kinds, each of which has a form of its own.
-fn validate_initiator(errors: &mut ErrorList, name: &str, path: &Path) {
+fn validate_initiator(errors: &mut ErrorList, name: &str, path: &Path, holder: Holder) {
     let digits = |text: &str, count: usize| {
         text.chars().count() == count && text.chars().all(|c| c.is_ascii_alphanumeric())
     };
@@ -275,6 +278,7 @@ fn validate_initiator(errors: &mut ErrorList, name: &str, path: &Path) {
         Some("iqn") => is_qualified(name),
         Some("eui") => name.get(4..).is_some_and(|rest| digits(rest, 16)),
         Some("naa") => name.get(4..).is_some_and(|rest| digits(rest, 32)),
+        _ if holder == Holder::PersistentVolume => false,
         _ => {
             let detail = "must be valid format starting with iqn, eui, or naa";
             return errors.push(Error::invalid(path, name, detail));

@@ -13,11 +13,11 @@ const NO_MATCH: &str = "`selector` does not match template `labels`";
 /// The rules of a Deployment.
 pub(crate) fn create_deployment(object: &Value, errors: &mut ErrorList) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
-    checks::not_negative(errors, spec, &path, &["replicas"]);
+
     required_selector(errors, spec, &path, "deployment");
     replicated_template(errors, spec, &path, "invalid label selector", "ReplicaSet");
     deployment_strategy(errors, spec.member("strategy"), &path.child("strategy"));
-    checks::not_negative(errors, spec, &path, &["minReadySeconds", "revisionHistoryLimit"]);
+
     checks::not_negative(errors, spec, &path, &["progressDeadlineSeconds"]);
     let ready = spec.int("minReadySeconds").unwrap_or(0);
     if let Some(seconds) = spec.int("progressDeadlineSeconds").filter(|seconds| *seconds <= ready) {
@@ -46,18 +46,17 @@ fn deployment_strategy(errors: &mut ErrorList, strategy: &Value, path: &Path) {
             }
             checks::at_most_all(errors, &path, unavailable);
         }
-        other => errors.push(Error::not_supported(
-            &path.child("type"),
-            Shown::json(&other),
-            &["Recreate", "RollingUpdate"],
-        )),
+        _ => {
+            let shown = checks::shown_as("DeploymentStrategy", strategy);
+            errors.push(Error::not_supported(path, shown, &["Recreate", "RollingUpdate"]));
+        }
     }
 }
 
 /// The rules of a ReplicaSet.
 pub(crate) fn create_replica_set(object: &Value, errors: &mut ErrorList) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
-    checks::not_negative(errors, spec, &path, &["replicas", "minReadySeconds"]);
+
     // kube-apiserver speaks of deployments here, too.
     required_selector(errors, spec, &path, "deployment");
     replicated_template(errors, spec, &path, "invalid label selector", "ReplicaSet");
@@ -77,22 +76,13 @@ pub(crate) fn create_stateful_set(object: &Value, errors: &mut ErrorList) {
         )),
     }
     stateful_strategy(errors, spec.member("updateStrategy"), &path.child("updateStrategy"));
-    let member = "persistentVolumeClaimRetentionPolicy";
-    for when in ["whenDeleted", "whenScaled"] {
-        checks::one_of_if_any(
-            errors,
-            spec.member(member),
-            &path.child(member),
-            when,
-            &["Retain", "Delete"],
-        );
-    }
     for (index, template) in spec.items("volumeClaimTemplates").iter().enumerate() {
         let path = path.child("volumeClaimTemplates").index(index).child("spec");
         storage::validate_claim(errors, template.member("spec"), &path);
     }
-    checks::not_negative(errors, spec, &path, &["replicas", "minReadySeconds"]);
-    checks::not_negative(errors, spec.member("ordinals"), &path.child("ordinals"), &["start"]);
+
+    // Not a tag, because it comes before the errors of immutable fields.
+    checks::not_negative(errors, spec, &path, &["replicas"]);
     if !spec.is_blank("serviceName") {
         checks::label(errors, &path.child("serviceName"), spec.text("serviceName"));
     }
@@ -148,7 +138,6 @@ pub(crate) fn create_daemon_set(object: &Value, errors: &mut ErrorList) {
     pod_spec::validate_template(errors, spec.member("template"), &template_path);
     always_running(errors, spec.member("template"), &template_path, "DaemonSet");
     daemon_strategy(errors, spec.member("updateStrategy"), &path.child("updateStrategy"));
-    checks::not_negative(errors, spec, &path, &["minReadySeconds", "revisionHistoryLimit"]);
 }
 
 fn daemon_strategy(errors: &mut ErrorList, strategy: &Value, path: &Path) {
@@ -158,11 +147,10 @@ fn daemon_strategy(errors: &mut ErrorList, strategy: &Value, path: &Path) {
         "OnDelete" => {}
         "RollingUpdate" if rolling.is_null() => errors.push(Error::required(&path_of_rolling, "")),
         "RollingUpdate" => rolling_daemon(errors, rolling, &path_of_rolling),
-        other => errors.push(Error::not_supported(
-            &path.child("type"),
-            Shown::json(&other),
-            &["RollingUpdate", "OnDelete"],
-        )),
+        _ => {
+            let shown = checks::shown_as("DaemonSetUpdateStrategy", strategy);
+            errors.push(Error::not_supported(path, shown, &["RollingUpdate", "OnDelete"]));
+        }
     }
 }
 
@@ -290,13 +278,15 @@ fn with_claims(spec: &Value) -> Value {
     if names.is_empty() {
         return template;
     }
+    let mut replaced = BTreeSet::new();
     let claims = names
         .iter()
+        .filter(|name| replaced.insert(**name))
         .map(|name| json!({"name": name, "persistentVolumeClaim": {"claimName": name}}));
-    let replaced: BTreeSet<&str> = names.iter().copied().collect();
+    let claims: Vec<Value> = claims.collect();
     let others =
         pod.items("volumes").iter().filter(|volume| !replaced.contains(volume.text("name")));
-    let volumes: Vec<Value> = claims.chain(others.cloned()).collect();
+    let volumes: Vec<Value> = claims.into_iter().chain(others.cloned()).collect();
     pod.set("volumes", volumes);
     template
 }

@@ -33,6 +33,13 @@ pub(crate) fn replicated(object: &Value, old: Option<&Value>, warnings: &mut War
     of_spec_template(object, old, warnings);
 }
 
+pub(crate) fn node(object: &Value, _: Option<&Value>, warnings: &mut Warnings) {
+    if !object.member("spec").is_blank("externalID") {
+        let path = Path::new("spec").child("externalID");
+        warnings.at(&path, "this field is deprecated, and is unused by Kubernetes");
+    }
+}
+
 pub(crate) fn daemon_set(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
     of_spec_template(object, old, warnings);
 }

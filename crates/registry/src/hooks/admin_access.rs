@@ -14,27 +14,45 @@ const LABEL: &str = "resource.kubernetes.io/admin-access";
 
 pub(super) struct AdminAccess;
 
+/// The first field with which a write asks for admin access.
+fn first_asked(object: &Value, old: Option<&Value>) -> Option<Path> {
+    let Some(old) = old else {
+        let spec = object.member("spec");
+        let spec = if spec.has("spec") { spec.member("spec") } else { spec };
+        let mut requests = spec.member("devices").items("requests").iter();
+        let index = requests.position(|each| each.member("exactly").flag("adminAccess"))?;
+        return Some(
+            Path::new("spec").child("devices").child("requests").index(index).child("adminAccess"),
+        );
+    };
+    // The spec is immutable, so an update can ask only in the allocation.
+    let allocated = |claim: &Value| {
+        let devices = claim.member("status").member("allocation").member("devices");
+        devices.items("results").iter().position(|each| each.flag("adminAccess"))
+    };
+    let index = allocated(object).filter(|_| allocated(old).is_none())?;
+    let results = Path::new("status").child("allocation").child("devices").child("results");
+    Some(results.index(index).child("adminAccess"))
+}
+
 impl Hook for AdminAccess {
+    fn covers_status(&self) -> bool {
+        true
+    }
+
     fn validate(
         &self,
         write: &WriteContext<'_>,
         object: &Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        let spec = object.member("spec");
-        let spec = if spec.has("spec") { spec.member("spec") } else { spec };
-        let mut requests = spec.member("devices").items("requests").iter();
-        // The spec is immutable, so only a create can ask.
-        let asking = requests.position(|each| each.member("exactly").flag("adminAccess"));
-        let Some(index) = asking.filter(|_| old.is_none()) else { return Ok(()) };
+        let Some(path) = first_asked(object, old) else { return Ok(()) };
         let namespace = write.registry.served().stores.peek("", "namespaces", "", write.namespace);
         if namespace.is_some_and(|found| {
             serde_json::json!(found.object.metadata.labels).text(LABEL) == "true"
         }) {
             return Ok(());
         }
-        let path =
-            Path::new("spec").child("devices").child("requests").index(index).child("adminAccess");
         let detail = format!(
             "admin access to devices requires the `{LABEL}: true` label on the containing namespace"
         );
@@ -44,5 +62,31 @@ impl Hook for AdminAccess {
             object.member("metadata").text("name"),
             &[error].into_iter().collect(),
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::testing::TestCluster;
+
+    #[tokio::test]
+    async fn admin_access_needs_a_labelled_namespace() {
+        let mut cluster = TestCluster::start().await;
+        cluster.registry.hooks.0.push(("resource.k8s.io", &PLURALS, Box::new(AdminAccess)));
+        for (name, is_allowed) in [("true", true), ("false", false)] {
+            let namespace = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": {LABEL: name}}});
+            cluster.create(&namespace).await.unwrap();
+            let request =
+                json!({"name": "a", "exactly": {"deviceClassName": "a", "adminAccess": true}});
+            let claim = json!({"apiVersion": "resource.k8s.io/v1", "kind": "ResourceClaim",
+                "metadata": {"name": "a", "namespace": name}, "spec": {"devices": {"requests": [request]}}});
+            match cluster.create(&claim).await {
+                Ok(_) => assert!(is_allowed),
+                Err(status) => assert!(!is_allowed && status.message.contains(LABEL), "{status:?}"),
+            }
+        }
     }
 }

@@ -24,6 +24,11 @@ use crate::write::WriteContext;
 
 /// The steps that a resource adds to writes of its main resource. `old` is the stored object.
 pub(crate) trait Hook: Send + Sync {
+    /// Whether the steps also run for writes of `status`.
+    fn covers_status(&self) -> bool {
+        false
+    }
+
     /// Runs before validation.
     fn prepare(
         &self,
@@ -91,7 +96,10 @@ impl Hooks {
     }
 
     fn of_write(&self, write: &WriteContext<'_>) -> Option<&dyn Hook> {
-        self.of(write.resource).filter(|_| write.subresource.is_none())
+        let subresource = write.subresource;
+        self.of(write.resource).filter(|hook| {
+            subresource.is_none() || (subresource.is_status() && hook.covers_status())
+        })
     }
 
     pub(crate) fn has_hook(&self, write: &WriteContext<'_>) -> bool {

@@ -1,5 +1,7 @@
 //! Reads and writes the `metadata` of JSON objects.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 /// The metadata fields that precede `resourceVersion`.
@@ -95,6 +97,30 @@ pub fn finalizers(object: &Value) -> Vec<String> {
 #[must_use]
 pub fn is_being_deleted(object: &Value) -> bool {
     object["metadata"]["deletionTimestamp"].is_string()
+}
+
+/// Drops owners that are named twice, with a warning. `when` says at which step, if not at the first.
+pub fn drop_repeated_owners(object: &mut Value, when: &str) -> Option<String> {
+    let owners = object["metadata"]["ownerReferences"].as_array()?;
+    let (mut seen, mut repeated, mut kept) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+    for owner in owners {
+        if seen.insert(owner.to_string()) {
+            kept.push(owner.clone());
+        } else {
+            repeated.insert(owner["uid"].as_str().unwrap_or_default().to_owned());
+        }
+    }
+    if repeated.is_empty() {
+        return None;
+    }
+    set(object, "ownerReferences", Value::Array(kept));
+    let uids: Vec<String> = repeated.into_iter().collect();
+    Some(format!(
+        ".metadata.ownerReferences contains duplicate entries{when}; API server dedups owner references \
+         in 1.20+, and may reject such requests as early as 1.24; please fix your requests; \
+         duplicate UID(s) observed: {}",
+        uids.join(", ")
+    ))
 }
 
 #[cfg(test)]

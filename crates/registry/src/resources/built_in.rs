@@ -62,7 +62,7 @@ impl Strategy for BuiltIn {
         {
             custom::definition::decode_nested_schemas(&mut decoded.value, props)?;
         }
-        Ok(decoded)
+        defaults::conversion_error(&self.group, &self.kind, &decoded.value).map_or(Ok(decoded), Err)
     }
 
     fn has_generation(&self) -> bool {
@@ -83,8 +83,8 @@ impl Strategy for BuiltIn {
     }
 
     fn keeps_status_on_create(&self) -> bool {
-        // A kubelet registers its Node with a status.
-        (self.group.as_str(), self.kind.as_str()) == ("", "Node")
+        // A kubelet registers its Node with a status. Of a pod's, only `qosClass` is kept.
+        self.group.is_empty() && matches!(self.kind.as_str(), "Node" | "Pod")
     }
 
     fn names_the_nameless(&self) -> bool {

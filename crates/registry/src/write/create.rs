@@ -104,7 +104,8 @@ impl WriteContext<'_> {
                     // sent.
                     let version = Some(version).filter(|version| !version.is_empty());
                     metadata::set(&mut object, "resourceVersion", version.into());
-                    Ok(Ok(self.unstored(object, raw)))
+                    // As after a real write, the reset status gets the defaults of its schema.
+                    Ok(Ok(self.unstored(self.resource.read_stored(object), raw)))
                 }
             };
         }
@@ -182,7 +183,6 @@ impl WriteContext<'_> {
             "deletionTimestamp",
             "deletionGracePeriodSeconds",
             "selfLink",
-            "generation",
         ] {
             metadata::set(object, field, Value::Null);
         }

@@ -4,14 +4,17 @@ use std::sync::Arc;
 
 use kinds::defaults;
 use kinds::raw::RawMember;
+use patch::managed::copy_without_managed_fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::WriteContext;
+use crate::Subresource;
 use crate::objects::{Object, metadata};
 use codec::raw::RawTexts;
 
 const IMMUTABLE: &str = "field is immutable";
+const SET_ONCE: &str = "field cannot be modified once set";
 
 /// How a write encodes raw JSON fields.
 #[derive(Debug, Clone, Default)]
@@ -54,7 +57,16 @@ impl WriteContext<'_> {
             RawJson::Compact => stored.compacted(),
             RawJson::Maps => RawTexts::canonical(fields, object),
         };
+        if self.subresource.is_none() && self.resource.has_status {
+            return stored.below(Subresource::STATUS.names(), &texts);
+        }
         texts.below(self.subresource.names(), &stored)
+    }
+
+    /// Whether an apply changed nothing, and so leaves raw JSON as it is stored.
+    pub(super) fn keeps_raw_texts(&self, object: &Value, live: &Value) -> bool {
+        let content = |object| copy_without_managed_fields(&self.resource.without_empty(object));
+        !self.resource.raw.is_empty() && content(object) == content(live)
     }
 
     /// Increments the generation if only the text of raw JSON in `spec` changed, which comparing
@@ -91,13 +103,20 @@ impl WriteContext<'_> {
 /// Rejects changes to immutable raw JSON fields.
 pub(super) fn check(
     changed: &[&'static RawMember],
-    object: &Value,
-    raw: &RawTexts,
+    (object, raw): (&Value, &RawTexts),
+    live: &Value,
     errors: &mut ErrorList,
 ) {
     for field in changed {
         let Some(name) = field.immutable else { continue };
         if errors.iter().any(|error| error.field == name) {
+            continue;
+        }
+        // A part of the status may come and go.
+        if let Some(part) = name.strip_prefix("status.") {
+            if [object, live].iter().all(|each| !each["status"][part].is_null()) {
+                errors.push(Error::invalid(&Path::new(name), Shown::null(), SET_ONCE));
+            }
             continue;
         }
         let bad_value = match (field.path, &*raw.compacted().of_member(field, object)) {

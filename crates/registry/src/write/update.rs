@@ -52,7 +52,11 @@ impl WriteContext<'_> {
         let UpdatedObject { mut object, applied, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
         self.check_version(&object, existing.modified)?;
-        let mut raw = self.raw_texts(&mut object, Some(&existing.object));
+        let mut raw = if applied && self.keeps_raw_texts(&object, live) {
+            existing.object.raw()
+        } else {
+            self.raw_texts(&mut object, Some(&existing.object))
+        };
         let tracks_as_sent = self.subresource.tracks_fields_as_sent();
         if !applied && tracks_as_sent {
             self.update_managed_fields(&mut object, live).await;
@@ -98,7 +102,7 @@ impl WriteContext<'_> {
             "status" => strategy.validate_status_update(&object, live, context),
             subresource => strategy.validate_part_update(subresource, &object, live, context),
         };
-        raw::check(&changed_raw, &object, &raw, &mut errors);
+        raw::check(&changed_raw, (&object, &raw), live, &mut errors);
         if let Some(recorder) = self.options.recorder.as_ref().filter(|_| !errors.is_empty()) {
             let warnings = strategy.rejection_warnings(&object, live, &errors);
             warnings.into_iter().for_each(|warning| recorder.warn(warning));
