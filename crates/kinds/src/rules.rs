@@ -95,6 +95,10 @@ pub fn validate(write: Write<'_>, context: Context<'_>) -> ErrorList {
         (Some(old), "status") => of_status_update(group, kind, object, old),
         (Some(old), _) => of_subresource_update((group, kind, subresource), object, old),
     };
+    if (kind, subresource) == ("Pod", "binding") {
+        // kube-apiserver stores the node's name without validating the pod.
+        return handwritten;
+    }
     declared::combine(write, handwritten, context)
 }
 

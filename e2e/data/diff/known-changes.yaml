@@ -25,9 +25,9 @@
   source: 1.37.2's feature gates, MutablePodResourcesForSuspendedJobs
   pattern: '^Job (Accepts|Causes) spec\.template: .*field is immutable => $'
   request: 'ontainers\[\d+\]\.resources.* of .*"suspend":true'
-- change: Counter sets are in ResourceSlices without devices, and a device has up to 16 taints
+- change: Up to 8 counter sets are in ResourceSlices without devices, and a device has up to 16 taints
   source: 1.37.2's OpenAPI, ResourceSliceSpec.sharedCounters and Device.taints
-  pattern: '^ResourceSlice \w+ \S+: .*(must reference a counterSet|only one of `sharedCounters`|total number of counters|at most 16 items)'
+  pattern: '^ResourceSlice \w+ \S+: .*(must reference a counterSet|only one of `sharedCounters`|total number of counters|at most (8|16) items)'
 - change: Each immutable field of a StatefulSet is named
   source: e2e/cases-kinds/rules-of-kinds.json
   pattern: '^StatefulSet Causes (spec: Forbidden: updates to statefulset spec|spec\.(selector|volumeClaimTemplates|serviceName|podManagementPolicy)\S*:  => )'

@@ -63,6 +63,7 @@ fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
     let (before_query, query) = before_fragment.split_once('?').unwrap_or((before_fragment, ""));
     let authority = before_query.split('/').next().unwrap_or_default();
     let (user, host) = authority.rsplit_once('@').unwrap_or(("", authority));
+    let scheme = &*scheme.to_ascii_lowercase();
     if scheme != "https" {
         fail(scheme, format!("'https' is the only allowed URL scheme{form}"));
     }

@@ -113,6 +113,7 @@ fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
     }
     let (scheme, rest) = url.split_once("://").unwrap_or(("", ""));
     let host = rest.split(['/', '?', '#']).next().unwrap_or_default();
+    let scheme = &*scheme.to_ascii_lowercase();
     if scheme != "https" {
         let detail = format!("'https' is the only allowed URL scheme{FORM}");
         errors.push(Error::invalid(path, scheme, detail));
@@ -346,10 +347,13 @@ pub(crate) fn update_runtime_class(class: &Value, old: &Value, errors: &mut Erro
 pub(crate) fn create_api_service(service: &Value, errors: &mut ErrorList) {
     let (spec, path) = (service.member("spec"), Path::new("spec"));
     let (group, version) = (spec.text("group"), spec.text("version"));
-    let (name, expected) = (service.member("metadata").text("name"), format!("{version}.{group}"));
-    if !name.is_empty() && name != expected {
-        let detail = "must be `spec.version+\".\"+spec.group`: \"".to_owned() + &expected + "\"";
-        errors.push(Error::invalid(&Path::new("metadata").child("name"), name, detail));
+    let expected = format!("{version}.{group}");
+    for member in ["generateName", "name"] {
+        let name = service.member("metadata").text(member);
+        if !name.is_empty() && name != expected {
+            let detail = format!("must be `spec.version+\".\"+spec.group`: \"{expected}\"");
+            errors.push(Error::invalid(&Path::new("metadata").child(member), name, detail));
+        }
     }
     if !group.is_empty() {
         checks::subdomain(errors, &path.child("group"), group);

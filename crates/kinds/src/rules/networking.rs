@@ -505,17 +505,8 @@ pub(crate) fn update_service_cidr(object: &Value, old: &Value, errors: &mut Erro
 
 /// The rules of an IPAddress, which is named after itself.
 pub(crate) fn create_address(object: &Value, errors: &mut ErrorList) {
-    let name = object.member("metadata").text("name");
-    let detail = match name.parse::<IpAddr>() {
-        Err(_) if name.is_empty() => None,
-        Err(_) => Some("must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)".to_owned()),
-        Ok(address) if address.to_string() != name => {
-            Some("must be a valid address in canonical format".to_owned())
-        }
-        Ok(_) => None,
-    };
-    let path = Path::new("metadata").child("name");
-    errors.extend(detail.map(|detail| Error::invalid(&path, name, detail)));
+    address_name(errors, object, "generateName");
+    address_name(errors, object, "name");
     let (spec, path) = (object.member("spec"), Path::new("spec").child("parentRef"));
     if !spec.has("parentRef") {
         errors.push(Error::required(&path, ""));
@@ -533,8 +524,20 @@ pub(crate) fn create_address(object: &Value, errors: &mut ErrorList) {
     }
 }
 
+fn address_name(errors: &mut ErrorList, object: &Value, member: &str) {
+    let name = object.member("metadata").text(member);
+    let detail = match name.parse::<IpAddr>() {
+        Err(_) if name.is_empty() => return,
+        Err(_) => "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)",
+        Ok(address) if address.to_string() != name => "must be a valid address in canonical format",
+        Ok(_) => return,
+    };
+    errors.push(Error::invalid(&Path::new("metadata").child(member), name, detail));
+}
+
 /// The rules of a changed IPAddress: it belongs to whom it belongs.
 pub(crate) fn update_address(object: &Value, old: &Value, errors: &mut ErrorList) {
+    address_name(errors, object, "generateName");
     let path = Path::new("spec");
     let parent = ("parentRef", "ParentReference");
     checks::immutable_of_type(errors, object.member("spec"), old.member("spec"), &path, parent);

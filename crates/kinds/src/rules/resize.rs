@@ -176,7 +176,10 @@ fn with_former(now: &Value, before: &Value) -> Value {
 
 fn with_former_resources(container: &Value, before: &Value) -> Value {
     let mut container = container.clone();
-    let resources = with_former(container.member("resources"), before.member("resources"));
+    let mut resources = with_former(container.member("resources"), before.member("resources"));
+    if resources.is_blank("claims") {
+        resources.take_member("claims");
+    }
     container.set("resources", resources);
     container
 }

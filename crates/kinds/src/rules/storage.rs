@@ -259,7 +259,6 @@ pub(super) fn validate_inline_volume(errors: &mut ErrorList, spec: &Value, path:
             volumes";
         errors.push(Error::forbidden(&path.child("volumeMode"), detail));
     }
-    validate_attributes_class(errors, spec, path);
 }
 
 fn source(spec: &Value) -> Value {
@@ -324,10 +323,7 @@ fn with_stable_labels(old: &Value, new: &Value) -> Value {
 pub(crate) fn create_class(class: &Value, errors: &mut ErrorList) {
     let root = Path::default();
     driver_name(errors, "provisioner", class.text("provisioner"));
-    for (key, _) in class.entries("parameters").filter(|(key, _)| key.is_empty()) {
-        let detail = "field can not be empty.";
-        errors.push(Error::invalid(&root.child("parameters"), key, detail));
-    }
+    parameter_names(errors, class);
     if !class.is_blank("reclaimPolicy") {
         checks::one_of_if_any(errors, class, &root, "reclaimPolicy", &["Delete", "Retain"]);
     }
@@ -335,6 +331,12 @@ pub(crate) fn create_class(class: &Value, errors: &mut ErrorList) {
     checks::one_of_if_any(errors, class, &root, "volumeBindingMode", &modes);
     validate_topologies(errors, class, &root.child("allowedTopologies"));
     checks::required(errors, class, &root, "provisioner");
+}
+
+fn parameter_names(errors: &mut ErrorList, class: &Value) {
+    if class.member("parameters").has("") {
+        errors.push(Error::invalid(&Path::new("parameters"), "", "field can not be empty."));
+    }
 }
 
 /// That there is one is another rule.
@@ -390,6 +392,7 @@ pub(crate) fn create_attributes_class(class: &Value, errors: &mut ErrorList) {
         let detail = "must contain at least one key/value pair";
         errors.push(Error::required(&Path::new("parameters"), detail));
     }
+    parameter_names(errors, class);
 }
 
 /// The rules of a changed VolumeAttributesClass: none of it changes.

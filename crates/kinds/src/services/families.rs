@@ -67,7 +67,7 @@ fn settle_policy(spec: &mut Value, old: Option<&Value>) {
         None if is_headless(spec) && spec.is_blank("selector") => REQUIRE,
         None => SINGLE,
     };
-    spec.set_default("ipFamilyPolicy", policy);
+    spec.set_absent("ipFamilyPolicy", policy);
 }
 
 /// A service that wants one family from now on gives the other back; nobody loses one unasked.
