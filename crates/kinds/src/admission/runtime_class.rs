@@ -34,7 +34,7 @@ pub fn set_runtime_class(
 /// The pod has one, and its class has none.
 pub fn check_overhead(pod: &Value, find: impl Fn(&str) -> Option<Value>) -> Result<(), Refusal> {
     let spec = pod.member("spec");
-    if spec.is_blank("overhead")
+    if !spec.has("overhead")
         || find(spec.text("runtimeClassName")).is_some_and(|class| class.has("overhead"))
     {
         return Ok(());

@@ -19,7 +19,8 @@ const EMPTY_COUNTS: [&str; 11] = [
 ];
 
 /// A schema with a status subresource may not have these at its root, not even empty.
-const PRESENT_AT_ROOT: [&str; 4] = ["allOf", "anyOf", "oneOf", "patternProperties"];
+const PRESENT_AT_ROOT: [&str; 6] =
+    ["allOf", "anyOf", "definitions", "dependencies", "oneOf", "patternProperties"];
 
 /// The defaults of a definition: the names that follow from the kind, and no conversion.
 pub(crate) fn fill(definition: &mut Value) {
@@ -27,7 +28,8 @@ pub(crate) fn fill(definition: &mut Value) {
     for version in spec.items_mut("versions") {
         let schema = version.present_mut("schema");
         if let Some(schema) = schema.and_then(|schema| schema.present_mut("openAPIV3Schema")) {
-            let present = PRESENT_AT_ROOT.map(|name| schema.get(name).filter(|it| is_empty(it)).cloned());
+            let present =
+                PRESENT_AT_ROOT.map(|name| schema.get(name).filter(|it| is_empty(it)).cloned());
             drop_empty(schema);
             for (name, empty) in PRESENT_AT_ROOT.into_iter().zip(present) {
                 empty.into_iter().for_each(|empty| schema.set(name, empty));

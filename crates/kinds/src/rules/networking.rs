@@ -10,6 +10,7 @@ use validation::format::{self, Unit};
 
 use super::{checks, cidr, selector};
 
+const HINTS_MAX: usize = 8;
 const PATH_TYPES: [&str; 3] = ["Exact", "ImplementationSpecific", "Prefix"];
 const CONTROLLER_CHARACTERS_MAX: usize = 250;
 const ENDPOINTS_MAX: usize = 1000;
@@ -428,7 +429,11 @@ fn validate_endpoint(errors: &mut ErrorList, endpoint: &Value, path: &Path) {
     for list in ["forZones", "forNodes"] {
         let mut seen = BTreeSet::new();
         let path = path.child("hints").child(list);
-        for (index, hint) in endpoint.member("hints").items(list).iter().enumerate() {
+        let hints = endpoint.member("hints").items(list);
+        if hints.len() > HINTS_MAX {
+            return errors.push(Error::too_many(&path, hints.len(), HINTS_MAX));
+        }
+        for (index, hint) in hints.iter().enumerate() {
             let (name, path) = (hint.text("name"), path.index(index).child("name"));
             if !seen.insert(name) {
                 errors.push(Error::duplicate(&path, name));

@@ -81,7 +81,8 @@ fn validate_windows(errors: &mut ErrorList, spec: &Value, path: &Path) {
 
 fn forbid(errors: &mut ErrorList, holder: &Value, path: &Path, members: &[&str], detail: &str) {
     let context = holder.member("securityContext");
-    let is_set = |member: &str| context.has(member) && (member != "sysctls" || !context.is_blank(member));
+    let is_set =
+        |member: &str| context.has(member) && (member != "sysctls" || !context.is_blank(member));
     for member in members.iter().filter(|member| is_set(member)) {
         errors.push(Error::forbidden(&path.child("securityContext").child(member), detail));
     }

@@ -124,7 +124,9 @@ fn of_removed(spec: &Value, old: &Value, list: &str, path: &Path, errors: &mut E
 fn of_others(spec: &Value, old: &Value, list: &str, path: &Path, errors: &mut ErrorList) {
     for (index, (now, had)) in spec.items(list).iter().zip(old.items(list)).enumerate() {
         let is_init = list == "initContainers";
-        let changes_others = with_former_resources(now, had) != with_former_resources(had, had);
+        // kube-apiserver compares the new container, without its claims, to the stored one.
+        let changes_others = with_former_resources(now, had) != with_former_resources(had, had)
+            || !had.member("resources").is_blank("claims");
         if changes_others && !is_init {
             errors.push(Error::forbidden(path, "only cpu and memory resources are mutable"));
         }
@@ -177,9 +179,7 @@ fn with_former(now: &Value, before: &Value) -> Value {
 fn with_former_resources(container: &Value, before: &Value) -> Value {
     let mut container = container.clone();
     let mut resources = with_former(container.member("resources"), before.member("resources"));
-    if resources.is_blank("claims") {
-        resources.take_member("claims");
-    }
+    resources.take_member("claims");
     container.set("resources", resources);
     container
 }
@@ -217,6 +217,17 @@ mod tests {
         let mut errors = ErrorList::default();
         update(new, old, &mut errors);
         errors.iter().map(ToString::to_string).collect()
+    }
+
+    #[test]
+    fn a_container_with_claims_is_never_resized() {
+        let mut claiming =
+            pod(&json!({ "requests": { "cpu": "1" }, "claims": [{ "name": "gpu" }] }));
+        claiming["spec"]["resourceClaims"] = json!([{ "name": "gpu", "resourceClaimName": "c" }]);
+        assert_eq!(
+            errors(&claiming, &claiming),
+            ["spec: Forbidden: only cpu and memory resources are mutable"]
+        );
     }
 
     #[test]

@@ -334,7 +334,7 @@ pub(crate) fn create_class(class: &Value, errors: &mut ErrorList) {
 }
 
 fn parameter_names(errors: &mut ErrorList, class: &Value) {
-    if class.member("parameters").has("") {
+    if class.entries("parameters").any(|(name, _)| name.is_empty()) {
         errors.push(Error::invalid(&Path::new("parameters"), "", "field can not be empty."));
     }
 }

@@ -496,7 +496,7 @@ pub(super) fn validate_template_metadata(errors: &mut ErrorList, metadata: &Valu
         !matches!(name.as_str(), "annotations" | "labels")
             && !value.is_null()
             && *value != ""
-            && *value != 0
+            && (*value != 0 || name.as_str() != "generation")
     }) {
         // kube-apiserver makes up this one's name.
         let name = if name == "uid" { "uID" } else { name };

@@ -177,7 +177,16 @@ impl WriteContext<'_> {
         self.ensure_namespace(object)?;
         if !self.subresource.is_none() {
             let also = self.subresource.metadata(self.resource);
+            let deletion = ["deletionTimestamp", "deletionGracePeriodSeconds"]
+                .map(|field| (field, object["metadata"][field].clone()));
             *object = self.subresource.put(object, live, also);
+            // A status that may change owners keeps these too, for validation to reject them.
+            for (field, sent) in deletion.into_iter().filter(|_| also.contains(&"ownerReferences"))
+            {
+                if live["metadata"][field].is_null() {
+                    metadata::set(object, field, sent);
+                }
+            }
             let now = self.registry.clock.timestamp().to_string();
             self.resource.strategy.prepare_part_update(self.subresource.name, object, live, &now);
             return Ok(());
