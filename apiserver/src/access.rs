@@ -78,11 +78,15 @@ impl Access {
             anonymous,
             ..authenticator(config, keys, catalog)?
         };
+        let mut authorizer = Union::of_modes(&modes, &rbac, &node);
+        if config.rehearsal {
+            authorizer = Union::new(vec![Arc::new(rehearsal::MastersOnly), Arc::new(authorizer)]);
+        }
         Ok(Self {
             authenticator,
             issuers: Arc::new(issuers),
             reload,
-            authorizer: Union::of_modes(&modes, &rbac, &node),
+            authorizer,
             rbac: modes.contains(&AuthorizationMode::Rbac).then_some(rbac),
             restricts_nodes: config.restricts_nodes,
             node: modes.contains(&AuthorizationMode::Node).then_some(node),

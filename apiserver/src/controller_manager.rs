@@ -81,6 +81,9 @@ impl<'a> ControllerManager<'a> {
                 }
             }
         }
+        if let Some(rehearsal) = &server.rehearsal {
+            client.spawn(Arc::clone(rehearsal).run());
+        }
         if !config.compaction_interval.is_zero() {
             client.spawn(server.keep_compacting(config.compaction_interval));
         }

@@ -7,7 +7,7 @@ use apf::config::ConditionUpdate;
 use apf::controller::{ADJUSTMENT_PERIOD, Admitted, FlowController, Options, Rejected, Request};
 use apf::digest::{RequestDigest, RequestKind, Target};
 use apf::dump::Detail;
-use apf::estimate::{EstimatorConfig, ObjectStatisticsSource};
+use apf::estimate::{EstimatorConfig, ObjectStatisticsSource, WorkEstimate};
 use apf::gate::{RequestDescription, RequestDetails};
 use apf::max_in_flight::{MaxInFlight, RETRY_AFTER_SECONDS};
 use apf::moment::Moment;
@@ -21,7 +21,7 @@ use auth::request_info::RequestInfo;
 use insight::target;
 
 use crate::config::Config;
-use crate::flow_state::Turn;
+use crate::flow_state::{ClassifiedHeaders, Turn};
 pub use crate::flow_state::{LastRequest, Seats};
 use crate::metrics::{Counting, Metrics};
 use crate::request::Record;
@@ -236,6 +236,21 @@ impl FlowControl {
                 Err(Failure::TooManyRequests { retry_after_seconds })
             }
         }
+    }
+
+    /// Notes where a request would have gone, for the headers of a 429 that no level gave.
+    pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &Record) {
+        let digest =
+            RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };
+        let Some(classification) = self.controller().and_then(|levels| levels.classify(&digest))
+        else {
+            return;
+        };
+        let headers = Arc::new(ClassifiedHeaders::of(&classification));
+        let work =
+            WorkEstimate { initial_seats: 1, final_seats: 0, additional_latency: Duration::ZERO };
+        let _first =
+            record.turn.set(Turn { classification, headers, work, waited: Duration::ZERO });
     }
 
     /// Counts a watch for the work estimates of requests that change what it looks at.

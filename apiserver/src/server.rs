@@ -134,12 +134,14 @@ pub(crate) async fn start_with(
     let keys = TokenKeys::new(config, &pki)?;
     let about_server = AboutServer::new(&keys, &url, pki::reachable(address));
     let catalog = Catalog::open(&backend, resources, about_server).await;
-    let catalog = Arc::new(catalog.map_err(|error| error.to_string())?);
+    let catalog = catalog.map_err(|error| error.to_string())?;
+    let (catalog, faults) = with_faults(catalog, config, &clock).await?;
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
     let counting = Counting::new();
     let flow_control =
         FlowControl::new(config, Arc::clone(&object_counts) as _, &counting, &*clock);
     let (in_flight, controller) = (flow_control.in_flight(), flow_control.controller());
+    let rehearsal = faults.map(|faults| Arc::new(faults.with(controller.cloned())));
     let metrics =
         counting.into_metrics(about(config, now), Arc::clone(in_flight), controller.cloned());
     let metrics = Arc::new(metrics);
@@ -183,6 +185,7 @@ pub(crate) async fn start_with(
         rules_observer: metrics.validation_observer(),
         metrics,
         stop: shutdown.refusing.clone(),
+        rehearsal,
         backend,
     });
     Box::pin(populate(&server, config, &pki, address.port(), plan)).await?;
@@ -194,6 +197,20 @@ pub(crate) async fn start_with(
     let reloading = secure_serving::keep_reloading(config.clone(), pki, listener.reloader());
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
     Ok(Ready { server, listener, workers, shutdown, url, kubeconfig })
+}
+
+/// Adds the kind Fault, if it is enabled.
+async fn with_faults(
+    catalog: Catalog,
+    config: &Config,
+    clock: &Arc<dyn Clock>,
+) -> Result<(Arc<Catalog>, Option<rehearsal::Opened>), String> {
+    if !config.rehearsal {
+        return Ok((Arc::new(catalog), None));
+    }
+    let faults =
+        rehearsal::Rehearsal::open(Arc::clone(clock)).await.map_err(|error| error.to_string())?;
+    Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
 /// Creates the built-in objects, applies the manifests and starts the controllers.

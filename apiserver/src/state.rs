@@ -67,6 +67,8 @@ pub struct Server {
     pub goaway_chance: f64,
     /// Cancelled when the server stops.
     pub stop: CancellationToken,
+    /// The Faults, with `--enable-rehearsal`.
+    pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     pub(crate) backend: Arc<dyn Backend>,
 }
 

@@ -25,6 +25,7 @@ const MODULES: &[&str] = &[
     "load",
     "server",
     "test_server",
+    "view",
     "cli",
     "compat",
 ];
@@ -41,7 +42,7 @@ const CRATES: &[&str] = &[
     "codec insight",
     "https",
     "registry",
-    "admission",
+    "admission rehearsal",
     "controllers",
     "apiserver",
     "e2e",
@@ -49,7 +50,7 @@ const CRATES: &[&str] = &[
 ];
 
 /// Crates that must work without an HTTP server, and what they may therefore not depend on.
-const WITHOUT_HTTP: [&str; 3] = ["registry", "admission", "controllers"];
+const WITHOUT_HTTP: [&str; 4] = ["registry", "admission", "rehearsal", "controllers"];
 const HTTP: [&str; 3] = ["axum", "http", "hyper"];
 
 /// Pairs of a module or crate and one that it uses.

@@ -5,6 +5,7 @@
 //! its own. A level that goes out of use turns latecomers away to be classified anew.
 
 mod admission;
+mod occupation;
 mod reconfigure;
 mod snapshot;
 #[cfg(test)]
@@ -31,6 +32,7 @@ use crate::seating::Seating;
 use crate::watch_tracker::{WatchRegistration, WatchTracker};
 
 pub use self::admission::{Admitted, Rejected, Request};
+pub use self::occupation::NotOccupied;
 pub use self::reconfigure::LevelLimits;
 pub use self::snapshot::{Classification, Precedent};
 

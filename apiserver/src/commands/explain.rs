@@ -7,8 +7,7 @@ use validation::rules::{DescribedRule, describe};
 
 use super::Findings;
 use crate::exit::Exit;
-use registry::RuntimeConfig;
-use registry::resources::{Resource, Resources};
+use registry::resources::Resource;
 
 pub(super) const NAME: &str = "explain-validation";
 
@@ -33,7 +32,7 @@ impl Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
-    let resources = Resources::built_in(&RuntimeConfig::default());
+    let resources = super::known_resources();
     let wanted = arguments.kind.to_lowercase();
     let found: Vec<String> = resources
         .iter()

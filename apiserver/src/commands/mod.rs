@@ -13,8 +13,11 @@ mod tests;
 mod validate;
 
 use std::io::Read;
+use std::sync::Arc;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use registry::RuntimeConfig;
+use registry::resources::Resources;
 use validation::text::go_quote;
 
 use crate::exit::Exit;
@@ -53,6 +56,11 @@ pub(crate) fn parsers() -> [Command; 5] {
         storage::parser(),
     ];
     parsers.map(with_help)
+}
+
+/// The built-in resources and Faults.
+fn known_resources() -> Resources {
+    Resources::built_in(&RuntimeConfig::default()).with([Arc::new(rehearsal::resource())].iter())
 }
 
 /// `-h`, in the words of the program's other flags.

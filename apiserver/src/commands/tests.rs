@@ -153,7 +153,9 @@ fn the_gate_decides_which_rules_are_enforced() {
 #[test]
 fn the_examples_of_this_repository_are_right() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../manifests");
-    let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+    let entries =
+        [directory.join("rehearsal"), directory].map(|each| std::fs::read_dir(each).unwrap());
+    let paths = entries.into_iter().flatten().map(|entry| entry.unwrap().path());
     let files: Vec<String> = paths
         .filter(|path| path.extension().is_some_and(|extension| extension == "yaml"))
         .map(|path| path.to_str().unwrap().to_owned())

@@ -82,6 +82,8 @@ pub struct Config {
     pub runtime_config: RuntimeConfig,
     /// The chance that a request ends its HTTP/2 connection.
     pub goaway_chance: f64,
+    /// Whether the kind Fault is served.
+    pub rehearsal: bool,
     /// Whether paths below `/debug` are served.
     pub profiling: bool,
     /// Whether anonymous requests are allowed.

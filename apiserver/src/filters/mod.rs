@@ -2,6 +2,7 @@
 //! Priority and Fairness, authorization, and then its handler. Start reading at `process`.
 
 mod completion;
+mod faults;
 
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -131,10 +132,19 @@ async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Resul
         let authenticated = authenticate(server, request, &mut phases).await?;
         let authenticated = apply_impersonation(server, authenticated, &mut phases)?;
         span.record("user", authenticated.user.name.as_str());
+        if let Some(faults) = &server.rehearsal {
+            let met = faults::before_admission(faults, &server.flow_control, &authenticated);
+            Box::pin(met).await.inspect_err(|_| set_endpoint(&record, &endpoint))?;
+        }
         let seats = admit(server, &authenticated, &endpoint, &mut phases).await?;
         let admitted = Admitted::new(authenticated, seats);
         let authorized = authorize(server, admitted, &mut phases)?;
-        dispatch(server, authorized, route, &endpoint).await
+        let Some(faults) = &server.rehearsal else {
+            return dispatch(server, authorized, route, &endpoint).await;
+        };
+        set_endpoint(&record, &endpoint);
+        let serve = |request| dispatch(server, request, route, &endpoint);
+        Box::pin(faults::around_handler(faults, authorized, serve)).await
     });
     let late = || {
         set_endpoint(&record, &endpoint);

@@ -231,6 +231,13 @@ static FLAGS: &[Flag] = &[
         "0",
         "The chance that a request makes its HTTP/2 connection end, up to 0.02",
     ),
+    flag(
+        GENERIC,
+        "enable-rehearsal",
+        Kind::Bool,
+        "false",
+        "Serve the kind Fault, which makes requests fail on demand",
+    ),
     flag(GENERIC, "profiling", Kind::Bool, "true", "Serve the paths below /debug"),
     flag(
         AUTHENTICATION,

@@ -76,6 +76,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
         feature_gates: feature_gates(reader),
         runtime_config: runtime_config(reader),
         goaway_chance: goaway_chance(reader),
+        rehearsal: reader.boolean("enable-rehearsal"),
         profiling: reader.boolean("profiling"),
         // kube-apiserver turns it off where everybody may do everything.
         anonymous_auth: reader.boolean("anonymous-auth")

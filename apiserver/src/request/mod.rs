@@ -154,6 +154,23 @@ impl Authorized {
     }
 }
 
+/// The audit annotation that names the Fault which fired for a request.
+pub(crate) const FAULT_ANNOTATION: &str = "rehearsal.apiserver.test/fault";
+
+/// A request as Faults see it.
+pub(crate) fn caller(
+    parts: &Parts,
+    info: &Arc<RequestInfo>,
+    user: &Arc<User>,
+) -> rehearsal::Caller {
+    rehearsal::Caller {
+        user: Arc::clone(user),
+        info: Arc::clone(info),
+        user_agent: header_text(&parts.headers, &header::USER_AGENT).to_owned(),
+        uri: parts.uri.path_and_query().map(ToString::to_string).unwrap_or_default(),
+    }
+}
+
 /// All `Accept` headers in one.
 fn accept_header(headers: &HeaderMap) -> String {
     let values = headers.get_all(header::ACCEPT).iter().filter_map(|value| value.to_str().ok());

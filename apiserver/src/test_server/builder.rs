@@ -57,6 +57,12 @@ impl TestServerBuilder {
         self.flag(format!("--controllers={list}"))
     }
 
+    /// Serves the kind Fault, with which a test makes requests fail, wait or lose their response.
+    #[must_use]
+    pub fn enable_rehearsal(self) -> Self {
+        self.flag("--enable-rehearsal")
+    }
+
     /// Adds a flag of the `apiserver` program, such as `--max-requests-inflight=10`.
     #[must_use]
     pub fn flag(self, flag: impl Into<OsString>) -> Self {

@@ -33,6 +33,7 @@ use stall_timeout::StallTimeout;
 pub(crate) use chunks::in_chunks;
 pub use listener::{Listener, Reloader};
 pub use request_body::Arriving;
+pub(crate) use serve::Abort;
 pub use serve::Connection;
 pub use tls::{Authorities, Tls, TlsError};
 pub use workers::Workers;

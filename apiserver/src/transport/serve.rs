@@ -1,6 +1,5 @@
 //! One connection, from its handshake to its end.
 
-use std::convert::Infallible;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -166,10 +165,16 @@ async fn requests<IO>(
     }
 }
 
+/// As an extension of a response or the error of a body: resets the HTTP/2 stream, or closes the
+/// HTTP/1 connection.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+#[error("the response is aborted")]
+pub(crate) struct Abort;
+
 async fn respond(
     state: Arc<ConnectionState<impl Connection>>,
     request: Request<Incoming>,
-) -> Result<Response<Body>, Infallible> {
+) -> Result<Response<Body>, Abort> {
     let ConnectionState { service, connection, .. } = &*state;
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !has_one_host(&request) {
@@ -177,6 +182,9 @@ async fn respond(
     }
     let (request, rest) = arriving(request);
     let mut response = service.serve(request, Arc::clone(connection)).await;
+    if let Some(abort) = response.extensions_mut().remove::<Abort>() {
+        return Err(abort);
+    }
     // HTTP/2 streams end individually, so they need no draining but a stall timeout each.
     let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {

@@ -59,6 +59,15 @@ impl Client {
         path: &str,
         body: &Value,
     ) -> Response<Incoming> {
+        self.try_send(method, path, body).await.unwrap()
+    }
+
+    pub(crate) async fn try_send(
+        &mut self,
+        method: &str,
+        path: &str,
+        body: &Value,
+    ) -> hyper::Result<Response<Incoming>> {
         let mut request = Request::builder()
             .method(method)
             .uri(path)
@@ -69,7 +78,7 @@ impl Client {
         }
         let body = if body.is_null() { String::new() } else { body.to_string() };
         self.sender.ready().await.unwrap();
-        self.sender.send_request(request.body(body.into()).unwrap()).await.unwrap()
+        self.sender.send_request(request.body(body.into()).unwrap()).await
     }
 
     /// The status code, and the body if it is JSON.

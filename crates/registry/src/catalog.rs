@@ -85,6 +85,17 @@ impl Catalog {
         Ok(Self { current, built_in, kept: stores, opener, about })
     }
 
+    /// Also serves a built-in kind that has its own backend.
+    #[must_use]
+    pub fn with(mut self, store: Arc<ObjectStore>) -> Self {
+        self.built_in = self.built_in.with([&store.resource].into_iter());
+        self.kept.add(store);
+        let documents = Documents::new(&self.built_in, &self.about, None);
+        let (resources, stores) = (self.built_in.clone(), self.kept.clone());
+        self.current.store(Arc::new(Served { resources, stores, documents }));
+        self
+    }
+
     /// The current snapshot, for a short borrow.
     pub fn peek(&self) -> Guard<Arc<Served>> {
         self.current.load()

@@ -92,6 +92,17 @@ fn validate_distinguisher(errors: &mut ErrorList, method_type: &str, path: &Trai
     }
 }
 
+/// The errors of `spec.rules` in any kind that matches requests as a FlowSchema does.
+#[must_use]
+pub fn validate_rules(rules: &[Value]) -> ErrorList {
+    let (mut errors, spec) = (ErrorList::default(), Trail::new("spec"));
+    let path = spec.child("rules");
+    for (index, rule) in rules.iter().enumerate() {
+        validate_rule(&mut errors, &rule.into(), &path.index(index));
+    }
+    errors
+}
+
 fn validate_rule(errors: &mut ErrorList, rule: &Rule<'_>, path: &Trail<'_>) {
     let subjects = path.child("subjects");
     if rule.subjects.is_empty() {

@@ -6,6 +6,8 @@ mod internal;
 mod priority_level;
 mod view;
 
+pub use flow_schema::validate_rules;
+
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 

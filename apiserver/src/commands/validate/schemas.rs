@@ -8,7 +8,6 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use crate::manifests::objects::Object;
-use registry::RuntimeConfig;
 use registry::resources::custom::Compiled;
 use registry::resources::{Resource, Resources};
 
@@ -41,7 +40,7 @@ pub(super) fn defined_kind(crd: &Object) -> Option<(String, String)> {
 
 impl Schemas {
     pub(super) fn built_in() -> Self {
-        Self { built_in: Resources::built_in(&RuntimeConfig::default()), custom: BTreeMap::new() }
+        Self { built_in: crate::commands::known_resources(), custom: BTreeMap::new() }
     }
 
     /// Adds a CRD as it would be stored, or `None` for an invalid one. It replaces an earlier one.

@@ -3,7 +3,6 @@
 mod stream;
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,6 +13,7 @@ use bytes::Bytes;
 use futures_util::StreamExt as _;
 use http::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
+use rehearsal::OpenWatch;
 use storage::cache::{Event, Filter, Freshness, ReadError, Subscription};
 use storage::{EventKind, Revision};
 use tokio::time::Instant;
@@ -28,8 +28,10 @@ use super::{Call, frame, web_socket};
 use crate::draining::Running;
 use crate::flow_state::Seats;
 use crate::metrics::WatchMetrics;
+use crate::request::{FAULT_ANNOTATION, caller};
 use crate::response::Reply;
 use crate::state::Server;
+use crate::transport::Abort;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted, Transform};
 use codec::{MediaType, json};
@@ -84,23 +86,33 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let form = Form { accepted, include_object, framing };
     let filter = call.watch_filter(&options);
     let watcher = Watcher::new(&call, options, form);
-    let events = watcher.start(filter, start, seats).await?;
+    let faults = meet_faults(&call).await;
+    let events = watcher.start(filter, start, seats, faults).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
         Framing::Stream => Reply::Raw(Box::new(streamed(events, media_type))),
         Framing::Messages => {
             let form = web_socket::Form::of(media_type);
+            let events = events.filter_map(|piece| std::future::ready(piece.ok()));
             Reply::Handshake(Box::new(web_socket::answer(&mut call.request, events, form)))
         }
     })
 }
 
+async fn meet_faults(call: &Call<'_>) -> Option<Box<OpenWatch>> {
+    let (faults, request) = (call.server.rehearsal.as_ref()?, &call.request);
+    let opened = Box::pin(faults.open_watch(caller(&request.parts, &request.info, &request.user)));
+    let (watch, fired) = opened.await?;
+    fired.into_iter().for_each(|fault| request.record.annotate(FAULT_ANNOTATION, fault));
+    Some(Box::new(watch))
+}
+
 /// An answer whose body goes on as long as the watch.
 fn streamed(
-    events: impl futures_util::Stream<Item = Bytes> + Send + 'static,
+    events: impl futures_util::Stream<Item = Result<Bytes, Abort>> + Send + 'static,
     media_type: MediaType,
 ) -> Response<Body> {
-    let mut response = Response::new(Body::from_stream(events.map(Ok::<_, Infallible>)));
+    let mut response = Response::new(Body::from_stream(events));
     let content_type = HeaderValue::from_static(frame::content_type(media_type));
     response.headers_mut().insert(CONTENT_TYPE, content_type);
     response
@@ -198,7 +210,8 @@ impl Watcher {
         filter: Filter,
         start: Start,
         seats: Seats,
-    ) -> Result<impl futures_util::Stream<Item = Bytes>, Status> {
+        faults: Option<Box<OpenWatch>>,
+    ) -> Result<impl futures_util::Stream<Item = Result<Bytes, Abort>> + use<>, Status> {
         let cache = Arc::clone(&self.store.cache);
         let wants_state = self.options.send_initial_events == Some(true);
         let freshness = match start {
@@ -245,7 +258,7 @@ impl Watcher {
             filter,
             last_taken: None,
         });
-        let stream = Stream::new(self, pending, seats, live);
+        let stream = Stream::new(self, pending, seats, live, faults);
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {
             stream.next().await.map(|bytes| (bytes, stream))
         }))

@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use api::status::Status;
 use bytes::Bytes;
+use rehearsal::{OpenWatch, Order, WatchEnd};
 use storage::Revision;
-use storage::cache::{Event, Filter};
+use storage::cache::{Event, Filter, ReadError};
 use tokio::time::Instant;
 
-use super::{Framing, Pending, Watcher};
+use super::{Framing, Pending, Watcher, refusal};
 use crate::flow_state::{Seats, Sending};
+use crate::transport::Abort;
 use registry::objects::Object;
 
 /// A bookmark that came at a bad moment is tried again after this.
@@ -24,6 +26,9 @@ const PENDING_ROOM: usize = 4;
 const BATCH_BYTES: usize = 64 * 1024;
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: usize = 32;
+
+/// A reset discards what is not sent yet, so the events before it get this long.
+const FLUSH_WAIT: Duration = Duration::from_millis(20);
 
 /// Where further events come from.
 pub(super) struct Live {
@@ -66,6 +71,8 @@ pub(super) struct Stream {
     initial: Option<Initial>,
     /// `None` for a watch that only says why there is none.
     live: Option<Live>,
+    /// With `--enable-rehearsal`.
+    faults: Option<Box<OpenWatch>>,
 }
 
 impl Stream {
@@ -74,12 +81,13 @@ impl Stream {
         pending: VecDeque<Pending>,
         seats: Seats,
         live: Option<Live>,
+        faults: Option<Box<OpenWatch>>,
     ) -> Self {
         watcher.metrics.begins_with(pending.len());
         let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
         let left = pending.len();
         let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
-        Self { watcher, pending, initial, live }
+        Self { watcher, pending, initial, live, faults }
     }
 
     /// Says why there is nothing more to come.
@@ -89,8 +97,9 @@ impl Stream {
     }
 
     /// The next events that are pending; empty if none of them can be shown.
-    fn batch(&mut self) -> Vec<u8> {
-        let room = if self.watcher.form.framing == Framing::Stream { BATCH_BYTES } else { 0 };
+    fn batch(&mut self, order: Order) -> Vec<u8> {
+        let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
+        let room = if is_single { 0 } else { BATCH_BYTES };
         let (mut count, mut bytes) = (0, 0);
         for pending in &self.pending {
             if count > 0 && bytes + pending.size() > room {
@@ -100,6 +109,11 @@ impl Stream {
         }
         let mut out = Vec::with_capacity(bytes);
         for pending in self.pending.drain(..count) {
+            if let (Some(faults), Order::Count, Pending::Object(..) | Pending::Unselected(..)) =
+                (&self.faults, order, &pending)
+            {
+                faults.delivered();
+            }
             let before = out.len();
             self.watcher.push(pending, &mut out);
             self.initial = self.initial.take().and_then(Initial::after_one);
@@ -135,20 +149,61 @@ impl Stream {
         }
     }
 
+    /// Ends the watch as a Fault has ordered.
+    async fn break_off(&mut self, end: WatchEnd) -> Result<(), Abort> {
+        if let Some(mut faults) = self.faults.take() {
+            faults.end().await;
+        }
+        let asked = self.live.take().map_or(Revision(0), |live| live.skip_up_to);
+        self.pending.clear();
+        match end {
+            WatchEnd::Expired => {
+                let oldest = self.watcher.store.cache.progress();
+                self.end_with(refusal(&ReadError::TooOld { requested: asked, oldest }));
+            }
+            WatchEnd::Reset => {
+                tokio::time::sleep(FLUSH_WAIT).await;
+                return Err(Abort);
+            }
+            WatchEnd::Close | WatchEnd::Stall => {}
+        }
+        Ok(())
+    }
+
     /// The next piece; `None` at the end.
-    pub(super) async fn next(&mut self) -> Option<Bytes> {
+    pub(super) async fn next(&mut self) -> Option<Result<Bytes, Abort>> {
         loop {
-            while !self.pending.is_empty() {
-                let batch = self.batch();
-                if !batch.is_empty() {
-                    return Some(batch.into());
+            let order = self.faults.as_mut().map_or(Order::None, |faults| faults.order());
+            match order {
+                Order::End(WatchEnd::Stall) => {
+                    // A stalled watch must not keep the seats of its first events.
+                    self.initial = None;
+                    tokio::select! {
+                        () = order_changed(&mut self.faults) => continue,
+                        () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
+                        () = self.watcher.server.draining.refuses() => return None,
+                    }
                 }
+                Order::End(end) => {
+                    if let Err(abort) = Box::pin(self.break_off(end)).await {
+                        return Some(Err(abort));
+                    }
+                }
+                Order::None | Order::Count => {}
+            }
+            if !self.pending.is_empty() {
+                let batch = self.batch(order);
+                if batch.is_empty() {
+                    continue;
+                }
+                return Some(Ok(batch.into()));
             }
             // The room for all objects is needed once, and watches last long.
             self.pending.shrink_to(PENDING_ROOM);
             let live = self.live.as_mut()?;
             let bookmark = live.next_bookmark.unwrap_or(self.watcher.ends_at);
             tokio::select! {
+                () = order_changed(&mut self.faults) => {}
                 event = live.events.recv() => self.take(event?).await,
                 () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
                 () = tokio::time::sleep_until(bookmark), if live.next_bookmark.is_some() => {
@@ -173,5 +228,12 @@ impl Stream {
                 }
             }
         }
+    }
+}
+
+async fn order_changed(faults: &mut Option<Box<OpenWatch>>) {
+    match faults {
+        Some(faults) => faults.changed().await,
+        None => std::future::pending().await,
     }
 }

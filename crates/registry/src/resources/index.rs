@@ -28,7 +28,7 @@ fn is_needed(group_version: &GroupVersion) -> bool {
 type Version = BTreeMap<String, Arc<Resource>>;
 
 /// The kinds that are served, in the order in which discovery lists their groups.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Default)]
 pub struct Resources {
     list: Arc<[Arc<Resource>]>,
     /// By group and version.

@@ -1,0 +1,74 @@
+//! The two places where Faults reach a request, with `--enable-rehearsal`. Watches meet them in
+//! their handler.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use http::{Response, StatusCode};
+use rehearsal::{Effect, Rehearsal, Stage};
+
+use crate::flow_control::FlowControl;
+use crate::request::{Authenticated, Authorized, FAULT_ANNOTATION, caller};
+use crate::response::{Failure, Reply};
+use crate::transport::Abort;
+
+/// A 429 in the place of flow control, which neither counts it nor gives it a seat.
+pub(super) async fn before_admission(
+    faults: &Rehearsal,
+    flow_control: &FlowControl,
+    Authenticated { request, user }: &Authenticated,
+) -> Result<(), Failure> {
+    let (received, info) = (&request.received, &request.info);
+    let Some(verdict) = faults.meet(Stage::Admission, &caller(&received.parts, info, user)).await
+    else {
+        return Ok(());
+    };
+    received.record.annotate(FAULT_ANNOTATION, verdict.fault);
+    flow_control.classify(info, user, &received.record);
+    outcome(verdict.effect).map(drop)
+}
+
+/// All other Faults: in the place of the handler, before it, or after it.
+pub(super) async fn around_handler<Served: Future<Output = Result<Reply, Failure>>>(
+    faults: &Rehearsal,
+    request: Authorized,
+    serve: impl FnOnce(Authorized) -> Served,
+) -> Result<Reply, Failure> {
+    let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
+    let Some(verdict) =
+        faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
+    else {
+        let served = serve(request).await;
+        if info.api_group == rehearsal::GROUP {
+            faults.settle().await;
+        }
+        return served;
+    };
+    record.annotate(FAULT_ANNOTATION, verdict.fault);
+    let Some(invented) = outcome(verdict.effect).transpose() else { return serve(request).await };
+    if verdict.after_commit {
+        drop(serve(request).await);
+    }
+    invented
+}
+
+/// What the client gets; `None` if the request goes on.
+fn outcome(effect: Effect) -> Result<Option<Reply>, Failure> {
+    match effect {
+        Effect::Proceed => Ok(None),
+        Effect::TooManyRequests(retry_after_seconds) => {
+            Err(Failure::TooManyRequests { retry_after_seconds })
+        }
+        Effect::Fail(status, None) => Err(Failure::Status(status)),
+        Effect::Fail(status, Some(retry_after_seconds)) => {
+            Err(Failure::Again { status, retry_after_seconds })
+        }
+        Effect::Disconnect => {
+            // Only the metrics and the audit log see this code.
+            let mut response = Response::new(Body::empty());
+            *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
+            response.extensions_mut().insert(Abort);
+            Ok(Some(Reply::Raw(Box::new(response))))
+        }
+    }
+}

@@ -1,0 +1,240 @@
+//! The kind Fault, action by action.
+
+use apiserver::TestServer;
+use http_body_util::BodyExt as _;
+use hyper::body::Incoming;
+use serde_json::{Value, json};
+
+use crate::CONFIG_MAPS;
+use crate::client::Client;
+
+const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
+
+struct Stage {
+    server: TestServer,
+    admin: Client,
+}
+
+impl Stage {
+    async fn new() -> Self {
+        let server =
+            TestServer::builder().enable_rehearsal().controllers([""; 0]).start().await.unwrap();
+        Self { admin: Client::connect(server.kubeconfig()).await, server }
+    }
+
+    /// A connection of the user whom the Faults are about, who is cluster-admin.
+    async fn user(&self) -> Client {
+        Client::connect(&self.server.kubeconfig_as("a", &["apiserver:administrators"])).await
+    }
+
+    /// Creates the Fault `f`.
+    async fn fault(&mut self, mut spec: Value) {
+        if spec["occupy"].is_null() {
+            spec["rules"] = json!([{"subjects": [{"kind": "User", "user": {"name": "a"}}],
+                "resourceRules": [{"verbs": ["*"], "apiGroups": ["*"], "resources": ["*"], "namespaces": ["*"], "clusterScope": true}],
+                "nonResourceRules": [{"verbs": ["*"], "nonResourceURLs": ["*"]}]}]);
+        }
+        let (code, body) = self
+            .admin
+            .call("POST", FAULTS, &json!({"metadata": {"name": "f"}, "spec": spec}))
+            .await;
+        assert_eq!(code, 201, "{body}");
+    }
+
+    async fn read(&mut self) -> Value {
+        self.admin.get(&format!("{FAULTS}/f")).await.1
+    }
+
+    async fn delete(&mut self) {
+        assert_eq!(self.admin.call("DELETE", &format!("{FAULTS}/f"), &Value::Null).await.0, 200);
+    }
+
+    async fn until_holding(&mut self, count: i64) {
+        let holds = async { while self.read().await["status"]["holding"] != count {} };
+        tokio::time::timeout(std::time::Duration::from_secs(60), holds).await.unwrap();
+    }
+
+    async fn create(&mut self, name: &str) {
+        assert_eq!(self.admin.call("POST", CONFIG_MAPS, &named(name)).await.0, 201);
+    }
+
+    /// The connection must outlive the body.
+    async fn watch(&self) -> (Client, Incoming) {
+        let mut user = self.user().await;
+        let body =
+            user.send("GET", &format!("{CONFIG_MAPS}?watch=1"), &Value::Null).await.into_body();
+        (user, body)
+    }
+
+    async fn list_aside(&self) -> tokio::task::JoinHandle<u16> {
+        let mut user = self.user().await;
+        tokio::spawn(async move { user.get(CONFIG_MAPS).await.0 })
+    }
+}
+
+fn named(name: &str) -> Value {
+    json!({"metadata": {"name": name}})
+}
+
+async fn events(body: Incoming) -> Vec<Value> {
+    let bytes = body.collect().await.unwrap().to_bytes();
+    serde_json::Deserializer::from_slice(&bytes).into_iter().map(Result::unwrap).collect()
+}
+
+#[tokio::test]
+async fn faults_need_the_flag_and_system_masters() {
+    let plain = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(plain.kubeconfig()).await;
+    assert_eq!(admin.get(FAULTS).await.0, 404);
+    for path in ["/apis", "/openapi/v3"] {
+        assert!(!admin.get(path).await.1.to_string().contains("rehearsal"), "{path}");
+    }
+    let mut stage = Stage::new().await;
+    assert!(stage.admin.get("/apis").await.1.to_string().contains("rehearsal"));
+    assert_eq!(stage.user().await.get(FAULTS).await.0, 403);
+}
+
+#[tokio::test]
+async fn an_invented_429_equals_a_recorded_one() {
+    let cases: Vec<Value> =
+        serde_json::from_str(include_str!("../../../e2e/cases/enforcement.json")).unwrap();
+    let steps = cases.iter().flat_map(|case| case["steps"].as_array().unwrap());
+    let mut recorded =
+        steps.map(|step| step["expect"].clone()).find(|expect| expect["status"] == 429).unwrap();
+
+    let mut stage = Stage::new().await;
+    for (header, resource) in
+        [("flowschema", "flowschemas"), ("prioritylevel", "prioritylevelconfigurations")]
+    {
+        let (_, object) =
+            stage.admin.get(&format!("{FLOW_CONTROL}/{resource}/global-default")).await;
+        recorded["headers"][format!("x-kubernetes-pf-{header}-uid")] =
+            object["metadata"]["uid"].clone();
+    }
+    stage.fault(json!({"skip": 1, "times": 1, "respond": {"code": 429}})).await;
+    let mut user = stage.user().await;
+    assert_eq!(user.get("/version").await.0, 200);
+    assert_eq!(user.get("/readyz").await.0, 200);
+    let (head, body) = user.send("GET", "/version", &Value::Null).await.into_parts();
+    let headers = head
+        .headers
+        .iter()
+        .filter(|(name, _)| !["audit-id", "content-length", "date"].contains(&name.as_str()));
+    let headers: Value =
+        headers.map(|(name, value)| (name.as_str(), value.to_str().unwrap())).collect();
+    let text = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
+    assert_eq!(json!({"status": head.status.as_u16(), "headers": headers, "text": text}), recorded);
+    assert_eq!(user.get("/version").await.0, 200);
+    let status = &stage.read().await["status"];
+    let fired: Vec<_> =
+        status["requests"].as_array().unwrap().iter().map(|request| &request["fired"]).collect();
+    assert_eq!(fired, [false, true, false]);
+}
+
+#[tokio::test]
+async fn a_write_is_stored_only_with_after_commit() {
+    let mut stage = Stage::new().await;
+    for (name, spec, stored) in [
+        ("a", json!({"respond": {"code": 503}}), 404),
+        ("b", json!({"respond": {"code": 503}, "afterCommit": true}), 200),
+        ("c", json!({"disconnect": {}}), 404),
+        ("d", json!({"disconnect": {}, "afterCommit": true}), 200),
+    ] {
+        let expected = spec["respond"]["code"].as_u64();
+        stage.fault(spec).await;
+        let response = stage.user().await.try_send("POST", CONFIG_MAPS, &named(name)).await;
+        assert_eq!(
+            response.ok().map(|response| response.status().as_u16().into()),
+            expected,
+            "{name}"
+        );
+        assert_eq!(stage.admin.get(&format!("{CONFIG_MAPS}/{name}")).await.0, stored, "{name}");
+        stage.delete().await;
+    }
+}
+
+#[tokio::test]
+async fn held_requests_go_on_in_order_or_with_the_deletion() {
+    let mut stage = Stage::new().await;
+    stage.fault(json!({"hold": {}})).await;
+    let mut held = Vec::new();
+    for count in 1..=3 {
+        held.push(stage.list_aside().await);
+        stage.until_holding(count).await;
+    }
+    let mut fault = stage.read().await;
+    fault["spec"]["hold"]["release"] = 1.into();
+    assert_eq!(stage.admin.call("PUT", &format!("{FAULTS}/f"), &fault).await.0, 200);
+    assert_eq!(held.remove(0).await.unwrap(), 200);
+    assert_eq!(stage.read().await["status"]["holding"], 2);
+    held.remove(0).abort();
+    stage.until_holding(1).await;
+    stage.delete().await;
+    assert_eq!(held.remove(0).await.unwrap(), 200);
+}
+
+#[tokio::test]
+async fn a_delay_ends_by_itself() {
+    let mut stage = Stage::new().await;
+    stage.fault(json!({"delay": "100ms"})).await;
+    let (mut user, start) = (stage.user().await, tokio::time::Instant::now());
+    assert_eq!(user.get(CONFIG_MAPS).await.0, 200);
+    assert!(start.elapsed().as_millis() >= 100);
+}
+
+#[tokio::test]
+async fn an_occupied_level_queues_and_rejects_for_real() {
+    let mut stage = Stage::new().await;
+    stage.fault(json!({"occupy": {"priorityLevel": "global-default"}})).await;
+    assert_eq!(stage.read().await["status"]["holding"], 1);
+    let queued = stage.list_aside().await;
+    assert_eq!(stage.user().await.get(&format!("{CONFIG_MAPS}?timeout=2s")).await.0, 429);
+    assert!(!queued.is_finished());
+    stage.delete().await;
+    assert_eq!(queued.await.unwrap(), 200);
+
+    stage.fault(json!({"occupy": {"priorityLevel": "exempt"}})).await;
+    let status = &stage.read().await["status"];
+    assert_eq!(status["message"], "the priority level is exempt, and has no seats to take");
+}
+
+#[tokio::test]
+async fn an_open_watch_expires_as_a_real_one_does() {
+    let mut stage = Stage::new().await;
+    let (_user, body) = stage.watch().await;
+    stage.fault(json!({"watch": {"end": "Expired", "afterEvents": 1}})).await;
+    stage.create("a").await;
+    stage.create("b").await;
+    let mut events = events(body).await;
+    assert_eq!((events.len(), &events[0]["object"]["metadata"]["name"]), (2, &json!("a")));
+    let message = events[1]["object"]["message"].take();
+    let form = regex::Regex::new(r"^too old resource version: \d+ \(\d+\)$").unwrap();
+    assert!(form.is_match(message.as_str().unwrap()), "{message}");
+    let status = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
+        "message": null, "reason": "Expired", "code": 410});
+    assert_eq!(events[1], json!({"type": "ERROR", "object": status}));
+}
+
+#[tokio::test]
+async fn a_watch_is_closed_reset_or_stalled() {
+    let mut stage = Stage::new().await;
+    stage.create("a").await;
+    stage.fault(json!({"watch": {"end": "Close"}})).await;
+    let (_user, body) = stage.watch().await;
+    assert_eq!(events(body).await, [Value::Null; 0]);
+    stage.delete().await;
+
+    stage.fault(json!({"watch": {"end": "Reset"}})).await;
+    let (_user, body) = stage.watch().await;
+    assert!(body.collect().await.is_err());
+    stage.delete().await;
+
+    stage.fault(json!({"watch": {"end": "Stall"}})).await;
+    let (_user, mut body) = stage.watch().await;
+    stage.until_holding(1).await;
+    assert!(futures_util::FutureExt::now_or_never(body.frame()).is_none());
+    stage.delete().await;
+    let first = body.frame().await.unwrap().unwrap().into_data().unwrap();
+    assert!(first.starts_with(b"{\"type\":\"ADDED\""));
+}

@@ -1,0 +1,33 @@
+//! Who may read and write Faults.
+
+use std::borrow::Cow;
+
+use auth::User;
+use auth::authorize::{Attributes, Authorization, Authorizer, Decision, Target, UserRules};
+
+use crate::GROUP;
+
+/// Denies Faults to all but `system:masters`. It stands before the other authorizers, because a
+/// Fault can stop any request, which no wildcard in a role was meant to allow.
+#[derive(Debug, Clone, Copy)]
+pub struct MastersOnly;
+
+impl Authorizer for MastersOnly {
+    fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
+        match attributes.target {
+            Target::Resource(target)
+                if target.group == GROUP && !attributes.user.is_in("system:masters") =>
+            {
+                Authorization {
+                    decision: Decision::Deny,
+                    reason: Cow::Borrowed("only the group system:masters may use Faults"),
+                }
+            }
+            _ => Authorization::NO_OPINION,
+        }
+    }
+
+    fn rules_for(&self, _: &User, _: &str) -> UserRules {
+        UserRules::default()
+    }
+}

@@ -1,0 +1,144 @@
+//! One Fault that is in force: what it does to a request, and what it holds.
+
+use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use apf::controller::FlowController;
+use api::status::Status;
+use futures_util::FutureExt as _;
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::fault::{FaultSpec, FaultStatus};
+use crate::ledger::Ledger;
+use crate::{Effect, occupancy, resource, response};
+
+/// How many requests one Fault may hold or delay at a time.
+const HELD_MAX: i64 = 1000;
+
+/// What changes without the lock: requests and watches let go in `Drop`.
+struct Gauges {
+    holding: AtomicI64,
+    message: Mutex<String>,
+    changed: Arc<Notify>,
+}
+
+/// Counts in a Fault's `status.holding` until it is dropped.
+pub(crate) struct Held(Arc<Gauges>);
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        self.0.holding.fetch_sub(1, Ordering::Relaxed);
+        self.0.changed.notify_one();
+    }
+}
+
+pub(crate) struct InForce {
+    pub(crate) uid: String,
+    pub(crate) ledger: Ledger,
+    gauges: Arc<Gauges>,
+    /// `hold.release`. Dropping it releases all.
+    released: watch::Sender<i64>,
+    _occupancy: Option<AbortOnDropHandle<()>>,
+    /// What the store has of the status: matched, holding and the message.
+    pub(crate) published: (i64, i64, String),
+}
+
+/// What is left to do for a request once the lock is released.
+pub(crate) enum Step {
+    Now(Effect),
+    Delay(Duration, Held),
+    /// The request's number among those that were held.
+    Hold(i64, watch::Receiver<i64>, Held),
+}
+
+impl InForce {
+    pub(crate) fn begin(
+        name: &str,
+        uid: String,
+        spec: &FaultSpec,
+        controller: Option<Arc<FlowController>>,
+        changed: Arc<Notify>,
+    ) -> Self {
+        let gauges =
+            Arc::new(Gauges { holding: AtomicI64::new(0), message: Mutex::default(), changed });
+        let occupancy = spec.occupy.as_ref().and_then(|occupy| {
+            let (level, gauges) = (occupy.priority_level.clone(), Arc::downgrade(&gauges));
+            let report = move |outcome| note_occupancy(&gauges, outcome);
+            let mut keeping = Box::pin(occupancy::keep(controller, name.to_owned(), level, report));
+            // Polled here first, so that an idle level is taken before the creation is answered.
+            let has_ended = (&mut keeping).now_or_never().is_some();
+            (!has_ended).then(|| AbortOnDropHandle::new(tokio::spawn(keeping)))
+        });
+        Self {
+            uid,
+            ledger: Ledger::default(),
+            gauges,
+            released: watch::Sender::new(0),
+            _occupancy: occupancy,
+            published: Default::default(),
+        }
+    }
+
+    pub(crate) fn set_spec(&mut self, spec: FaultSpec) {
+        self.released.send_replace(spec.hold.as_ref().and_then(|hold| hold.release).unwrap_or(0));
+        self.ledger.spec = spec;
+    }
+
+    pub(crate) fn hold(&self) -> Held {
+        self.gauges.holding.fetch_add(1, Ordering::Relaxed);
+        Held(Arc::clone(&self.gauges))
+    }
+
+    pub(crate) fn owns(&self, held: &Held) -> bool {
+        Arc::ptr_eq(&self.gauges, &held.0)
+    }
+
+    /// What happens to the request for which the Fault has just fired.
+    pub(crate) fn step(&self, name: &str) -> Step {
+        let spec = &self.ledger.spec;
+        if let Some(respond) = &spec.respond {
+            let retry_after =
+                respond.retry_after_seconds.map(|seconds| seconds.unsigned_abs().into());
+            return Step::Now(match respond.code {
+                429 => Effect::TooManyRequests(retry_after.unwrap_or(1)),
+                _ => Effect::Fail(Box::new(response::status(respond, name)), retry_after),
+            });
+        }
+        if spec.disconnect.is_some() {
+            return Step::Now(Effect::Disconnect);
+        }
+        if self.gauges.holding.load(Ordering::Relaxed) >= HELD_MAX {
+            let message = format!("the Fault {name} holds {HELD_MAX} requests already");
+            return Step::Now(Effect::Fail(
+                Box::new(Status::relayed(503, "ServiceUnavailable", message)),
+                None,
+            ));
+        }
+        let held = self.hold();
+        match spec.delay.as_deref().and_then(resource::delay) {
+            Some(delay) => Step::Delay(delay, held),
+            None => Step::Hold(self.ledger.status.fired, self.released.subscribe(), held),
+        }
+    }
+
+    pub(crate) fn unpublished(&self) -> Option<FaultStatus> {
+        let (holding, message) =
+            (self.gauges.holding.load(Ordering::Relaxed), self.gauges.message.lock().clone());
+        let now = (self.ledger.status.matched, holding, message);
+        (now != self.published).then(|| FaultStatus {
+            holding,
+            message: now.2,
+            ..self.ledger.status.clone()
+        })
+    }
+}
+
+fn note_occupancy(gauges: &Weak<Gauges>, outcome: Result<(), String>) {
+    let Some(gauges) = gauges.upgrade() else { return };
+    gauges.holding.store(outcome.is_ok().into(), Ordering::Relaxed);
+    *gauges.message.lock() = outcome.err().unwrap_or_default();
+    gauges.changed.notify_one();
+}

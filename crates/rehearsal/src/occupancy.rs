@@ -1,0 +1,44 @@
+//! The phantom request of `occupy`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::controller::{FlowController, NotOccupied};
+use apf::gate::{RequestDescription, RequestDetails};
+
+/// A level that was just created, or is busy, is tried again after this.
+const RETRY: Duration = Duration::from_millis(10);
+
+/// Its FlowSchema and user in dumps and metrics.
+struct Phantom(String);
+
+impl RequestDetails for Phantom {
+    fn describe(&self) -> RequestDescription {
+        RequestDescription { user_name: self.0.clone(), ..RequestDescription::default() }
+    }
+}
+
+/// Takes a level and keeps it until the future is dropped. `report` hears `Ok` once it has the
+/// level, and before that why not.
+pub(crate) async fn keep(
+    controller: Option<Arc<FlowController>>,
+    fault: String,
+    level: String,
+    report: impl Fn(Result<(), String>),
+) {
+    let Some(controller) = controller else {
+        return report(Err("API Priority and Fairness is off".to_owned()));
+    };
+    let name = format!("fault:{fault}");
+    report(Err(NotOccupied::Busy.to_string()));
+    loop {
+        match controller.occupy(&level, &name, Arc::new(Phantom(name.clone()))).await {
+            Ok(_seats) => {
+                report(Ok(()));
+                return std::future::pending().await;
+            }
+            Err(why) => report(Err(why.to_string())),
+        }
+        tokio::time::sleep(RETRY).await;
+    }
+}

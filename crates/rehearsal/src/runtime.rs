@@ -1,0 +1,305 @@
+//! The Faults in force: follows their store, decides about requests, and writes their status.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::controller::FlowController;
+use api::status::Status;
+use api::time::{Clock, MicroTime};
+use codec::raw::RawTexts;
+use parking_lot::Mutex;
+use registry::objects::{ObjectStore, Stores};
+use registry::resources::Resources;
+use serde::Deserialize as _;
+use storage::memory::Memory;
+use storage::{Backend, Revision};
+use tokio::sync::{Notify, watch};
+
+use crate::fault::{FaultSpec, FaultStatus};
+use crate::in_force::{InForce, Step};
+use crate::ledger::{Caller, Stage};
+use crate::watches::{Claim, OpenWatch, Slot};
+use crate::{GROUP, resource};
+
+/// Each match writes a status, whose history nobody needs for long.
+const COMPACTION_INTERVAL: Duration = Duration::from_secs(10);
+
+/// A Fault's effect on a request.
+#[derive(Debug)]
+pub struct Verdict {
+    /// The Fault's name.
+    pub fault: String,
+    /// What happens.
+    pub effect: Effect,
+    /// Whether the request is served before.
+    pub after_commit: bool,
+}
+
+/// What happens to a request for which a Fault fired.
+#[derive(Debug)]
+pub enum Effect {
+    /// Flow control's 429, with this `Retry-After`.
+    TooManyRequests(u64),
+    /// A Status, and the `Retry-After` if there is one.
+    Fail(Box<Status>, Option<u64>),
+    /// No response.
+    Disconnect,
+    /// It was held or delayed, and now goes on.
+    Proceed,
+}
+
+#[derive(Default)]
+struct State {
+    /// By name, which is the order in which they are tried.
+    faults: BTreeMap<String, InForce>,
+    /// By the order in which they were opened.
+    watches: BTreeMap<u64, (Caller, Slot)>,
+    opened: u64,
+    read_at: Option<Revision>,
+}
+
+/// The Faults of a server. They have a store of their own in memory, so they neither survive a
+/// restart nor move the revisions of other objects.
+pub struct Rehearsal {
+    store: Arc<ObjectStore>,
+    backend: Arc<dyn Backend>,
+    clock: Arc<dyn Clock>,
+    controller: Option<Arc<FlowController>>,
+    state: Mutex<State>,
+    changed: Arc<Notify>,
+    /// Keeps an older status from overwriting a newer one.
+    publishing: tokio::sync::Mutex<()>,
+}
+
+impl Rehearsal {
+    /// Opens the store of Faults, which the caller adds to its catalog.
+    ///
+    /// # Errors
+    ///
+    /// Those of the store.
+    pub async fn open(clock: Arc<dyn Clock>) -> Result<Opened, storage::Error> {
+        let stored = resource::Stored::default();
+        let resource = Arc::new(resource::counted_in(Arc::clone(&stored)));
+        let backend: Arc<dyn Backend> = Arc::new(Memory::with_options(storage::Options::default()));
+        let (_, opener) = Stores::open(&backend, &Resources::default()).await?;
+        let store = opener.open(&resource).await?;
+        stored.get_or_init(|| Arc::downgrade(&store));
+        Ok(Opened { store, backend, clock })
+    }
+
+    /// Follows changes that no request makes, such as a held client that leaves. Never ends.
+    pub async fn run(self: Arc<Self>) {
+        let follow = async {
+            loop {
+                let seen = self.store.cache.progress();
+                self.settle().await;
+                tokio::select! {
+                    Ok(()) = self.store.cache.wait_for(Revision(seen.0 + 1)) => {}
+                    () = self.changed.notified() => {}
+                }
+            }
+        };
+        tokio::join!(follow, storage::compact_each(COMPACTION_INTERVAL, &self.backend));
+    }
+
+    /// Puts the stored Faults in force. A write of a Fault is answered only after this.
+    pub async fn settle(&self) {
+        self.read_store(&mut self.state.lock());
+        self.publish().await;
+    }
+
+    /// Counts a request, and waits for as long as a Fault holds it. `None` if none fires.
+    pub async fn meet(&self, stage: Stage, caller: &Caller) -> Option<Verdict> {
+        if is_untouchable(caller) {
+            return None;
+        }
+        let (has_matched, fired) = {
+            let state = &mut *self.state.lock();
+            self.read_store(state);
+            let (has_matched, fired) = self.first_to_fire(state.faults.iter_mut(), stage, caller);
+            let step = |(name, fault): (&String, &mut InForce)| {
+                (name.clone(), fault.step(name), fault.ledger.spec.after_commit == Some(true))
+            };
+            (has_matched, fired.map(step))
+        };
+        if has_matched {
+            self.publish().await;
+        }
+        let (fault, step, after_commit) = fired?;
+        match step {
+            Step::Now(effect) => return Some(Verdict { fault, effect, after_commit }),
+            Step::Delay(delay, _held) => tokio::time::sleep(delay).await,
+            Step::Hold(number, mut released, _held) => {
+                // An error means that the Fault was deleted.
+                drop(released.wait_for(|released| *released >= number).await);
+            }
+        }
+        self.publish().await;
+        Some(Verdict { fault, effect: Effect::Proceed, after_commit })
+    }
+
+    /// Lets Faults reach a watch, now and later. Also returns the name of one that fires at once.
+    pub async fn open_watch(
+        self: &Arc<Self>,
+        caller: Caller,
+    ) -> Option<(OpenWatch, Option<String>)> {
+        if is_untouchable(&caller) {
+            return None;
+        }
+        let (slot, changes) = watch::channel(None);
+        let (number, fired) = {
+            let state = &mut *self.state.lock();
+            self.read_store(state);
+            let fired = self.claim(state.faults.iter_mut(), &caller, &slot);
+            state.opened += 1;
+            state.watches.insert(state.opened, (caller, slot.clone()));
+            (state.opened, fired)
+        };
+        let watch = OpenWatch { rehearsal: Arc::clone(self), number, slot, changes };
+        self.publish().await;
+        Some((watch, fired))
+    }
+
+    pub(crate) fn forget_watch(&self, number: u64) {
+        self.state.lock().watches.remove(&number);
+    }
+
+    /// Whether any Fault matched, and the one that fired. Those after it do not see the request.
+    fn first_to_fire<'f>(
+        &self,
+        faults: impl Iterator<Item = (&'f String, &'f mut InForce)>,
+        stage: Stage,
+        caller: &Caller,
+    ) -> (bool, Option<(&'f String, &'f mut InForce)>) {
+        let mut has_matched = false;
+        for (name, fault) in faults.filter(|(_, fault)| fault.ledger.matches(stage, caller)) {
+            has_matched = true;
+            if fault.ledger.count(caller, MicroTime::from_system_time(self.clock.now())) {
+                return (true, Some((name, fault)));
+            }
+        }
+        (has_matched, None)
+    }
+
+    fn claim<'f>(
+        &self,
+        faults: impl Iterator<Item = (&'f String, &'f mut InForce)>,
+        caller: &Caller,
+        slot: &Slot,
+    ) -> Option<String> {
+        let (name, fault) = self.first_to_fire(faults, Stage::Watching, caller).1?;
+        let watch = fault.ledger.spec.watch.as_ref()?;
+        let (events_left, end) = (watch.after_events.unwrap_or(0), watch.end());
+        slot.send_replace(Some(Claim { events_left, end, held: fault.hold() }));
+        Some(name.clone())
+    }
+
+    fn read_store(&self, state: &mut State) {
+        let revision = Some(self.store.cache.progress());
+        if std::mem::replace(&mut state.read_at, revision) == revision {
+            return;
+        }
+        let mut gone = std::mem::take(&mut state.faults);
+        let mut new = Vec::new();
+        for entry in self.store.peek_in("") {
+            let (name, uid) =
+                (entry.object.metadata.name.to_string(), entry.object.metadata.uid.to_string());
+            let Ok(spec) =
+                FaultSpec::deserialize(&entry.object.value(&self.store.resource)["spec"])
+            else {
+                continue;
+            };
+            let is_known = gone.get(&name).is_some_and(|fault| fault.uid == uid);
+            let mut fault = is_known.then(|| gone.remove(&name)).flatten().unwrap_or_else(|| {
+                new.push(name.clone());
+                InForce::begin(
+                    &name,
+                    uid,
+                    &spec,
+                    self.controller.clone(),
+                    Arc::clone(&self.changed),
+                )
+            });
+            fault.set_spec(spec);
+            state.faults.insert(name, fault);
+        }
+        if gone.is_empty() && new.is_empty() {
+            return;
+        }
+        for (caller, slot) in state.watches.values() {
+            let is_gone = |claim: &mut Claim| gone.values().any(|fault| fault.owns(&claim.held));
+            slot.send_if_modified(|claim| claim.take_if(is_gone).is_some());
+            if slot.borrow().is_none() {
+                self.claim(
+                    state.faults.iter_mut().filter(|(name, _)| new.contains(name)),
+                    caller,
+                    slot,
+                );
+            }
+        }
+    }
+
+    /// Writes each status that has changed.
+    pub(crate) async fn publish(&self) {
+        let _alone = self.publishing.lock().await;
+        let changed: Vec<_> = {
+            let state = self.state.lock();
+            let faults = state.faults.iter();
+            faults
+                .filter_map(|(name, fault)| {
+                    Some((name.clone(), fault.uid.clone(), fault.unpublished()?))
+                })
+                .collect()
+        };
+        for (name, uid, status) in changed {
+            write_status(&self.store, &name, &uid, &status).await;
+            if let Some(fault) =
+                self.state.lock().faults.get_mut(&name).filter(|fault| fault.uid == uid)
+            {
+                fault.published = (status.matched, status.holding, status.message);
+            }
+        }
+    }
+}
+
+/// The store of Faults, before the server has flow control.
+pub struct Opened {
+    /// For the catalog.
+    pub store: Arc<ObjectStore>,
+    backend: Arc<dyn Backend>,
+    clock: Arc<dyn Clock>,
+}
+
+impl Opened {
+    /// `controller` is API Priority and Fairness, if it is on.
+    #[must_use]
+    pub fn with(self, controller: Option<Arc<FlowController>>) -> Rehearsal {
+        let Self { store, backend, clock } = self;
+        let (state, changed, publishing) = Default::default();
+        Rehearsal { store, backend, clock, controller, state, changed, publishing }
+    }
+}
+
+async fn write_status(store: &ObjectStore, name: &str, uid: &str, status: &FaultStatus) {
+    let key = store.resource.key("", name);
+    // A conflict means that a client has changed the spec meanwhile.
+    while let Some(entry) = store.cache.peek(&key).filter(|entry| entry.object.metadata.uid == uid)
+    {
+        let mut fault = entry.object.value(&store.resource);
+        fault["status"] = serde_json::json!(status);
+        match store.update(&key, &fault, RawTexts::default(), entry.modified).await {
+            Err(storage::Error::Conflict { .. }) => tokio::task::yield_now().await,
+            _ => return,
+        }
+    }
+}
+
+/// A test must always be able to remove its Faults, and to see that the server lives.
+fn is_untouchable(caller: &Caller) -> bool {
+    let mut segments = caller.info.path.split('/').skip(1);
+    matches!(
+        (segments.next(), segments.next()),
+        (Some("healthz" | "livez" | "readyz"), _) | (Some("apis"), Some(GROUP))
+    )
+}

@@ -1,0 +1,72 @@
+//! An open watch, and what a Fault has ordered for it.
+
+use std::sync::Arc;
+
+use tokio::sync::watch;
+
+use crate::fault::WatchEnd;
+use crate::in_force::Held;
+use crate::runtime::Rehearsal;
+
+/// What a watch is to do next.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Order {
+    /// No Fault has fired for it.
+    None,
+    /// It delivers objects one by one, and reports each with [`OpenWatch::delivered`].
+    Count,
+    /// It ends, or stalls.
+    End(WatchEnd),
+}
+
+/// A Fault's hold on a watch.
+pub(crate) struct Claim {
+    pub(crate) events_left: i64,
+    pub(crate) end: WatchEnd,
+    pub(crate) held: Held,
+}
+
+pub(crate) type Slot = watch::Sender<Option<Claim>>;
+
+/// A watch that Faults can reach, until this is dropped.
+pub struct OpenWatch {
+    pub(crate) rehearsal: Arc<Rehearsal>,
+    pub(crate) number: u64,
+    pub(crate) slot: Slot,
+    pub(crate) changes: watch::Receiver<Option<Claim>>,
+}
+
+impl OpenWatch {
+    /// The order that holds now.
+    pub fn order(&mut self) -> Order {
+        match &*self.changes.borrow_and_update() {
+            None => Order::None,
+            Some(claim) if claim.events_left > 0 => Order::Count,
+            Some(claim) => Order::End(claim.end),
+        }
+    }
+
+    /// Waits until the order may be another than when it was last read.
+    pub async fn changed(&mut self) {
+        // The channel stays open, because `slot` is a sender.
+        let _open = self.changes.changed().await;
+    }
+
+    /// Counts an object that was delivered.
+    pub fn delivered(&self) {
+        self.slot.send_modify(|claim| claim.iter_mut().for_each(|claim| claim.events_left -= 1));
+    }
+
+    /// Notes in the Fault's status that the watch ends now.
+    pub async fn end(&mut self) {
+        self.rehearsal.forget_watch(self.number);
+        drop(self.slot.send_replace(None));
+        self.rehearsal.publish().await;
+    }
+}
+
+impl Drop for OpenWatch {
+    fn drop(&mut self) {
+        self.rehearsal.forget_watch(self.number);
+    }
+}
