@@ -60,6 +60,7 @@ mod shell;
 mod state;
 mod test_server;
 pub mod transport;
+mod view;
 
 #[doc(hidden)]
 pub use compat::*;

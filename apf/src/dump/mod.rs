@@ -1,5 +1,6 @@
 //! The debug dumps.
 
+mod read;
 mod table;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ use crate::classify::DistinguisherMethod;
 use crate::controller::FlowController;
 use crate::gate::{GuestView, RequestDescription};
 
+pub use self::read::{LevelRow, NoDump, QueueRow, RequestRow};
 pub use self::table::render;
 
 const LEVEL_COLUMNS: [&str; 10] = [

@@ -7,7 +7,8 @@ use std::process::ExitCode;
 
 use tokio::runtime::Builder;
 
-use crate::commands::{Findings, apf};
+use crate::commands::Findings;
+use crate::commands::apf::{self, Apf};
 use crate::config::Config;
 use crate::envtest::{Etcd, Parent};
 use crate::exit::Exit;
@@ -33,7 +34,10 @@ pub fn main() -> ExitCode {
         Ok(Invocation::Command(Command::Run(subcommand))) => {
             offline(subcommand.run(&mut stdin().lock()), failure)
         }
-        Ok(Invocation::Apf(apf)) => offline(apf.run(&mut stdin().lock()), failure),
+        Ok(Invocation::Apf(Apf::Report(report))) => {
+            offline(report.run(&mut stdin().lock()), failure)
+        }
+        Ok(Invocation::Apf(Apf::View(arguments))) => view(&arguments),
         Ok(Invocation::Command(Command::StandIn(etcd))) => stand_in(&etcd, parent),
         Ok(Invocation::Run(run)) => {
             crate::logging::start(run.config.verbosity, run.config.logging_format);
@@ -107,6 +111,14 @@ async fn return_free_memory() {
         tokio::time::sleep(INTERVAL).await;
         mimalloc::collect(true);
     }
+}
+
+fn view(arguments: &apf::view::Arguments) -> ExitCode {
+    until_stopped(Builder::new_current_thread(), None, async |shutdown| {
+        let announce = |url: &str| drop(writeln!(std::io::stdout(), "{url}"));
+        let shown = shutdown.initiated.run_until_cancelled(crate::view::serve(arguments, announce));
+        Box::pin(shown).await.unwrap_or(Ok(())).map_err(|error| error.to_string())
+    })
 }
 
 fn stand_in(etcd: &Etcd, parent: Parent) -> ExitCode {

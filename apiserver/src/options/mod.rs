@@ -61,7 +61,7 @@ pub(crate) struct Run {
 pub(crate) enum Invocation {
     Command(Command),
     Run(Run),
-    Apf(Box<Apf>),
+    Apf(Apf),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
@@ -101,7 +101,7 @@ pub(crate) fn invocation(arguments: Vec<OsString>) -> Result<Invocation, Exit> {
     }
     match matches.subcommand() {
         Some((parser::RUN, of_run)) => run(&matches, of_run).map(Invocation::Run),
-        Some((apf::NAME, matches)) => Apf::read(matches).map(Box::new).map(Invocation::Apf),
+        Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
         Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
             Some(shell) => Exit::Success(parser::completion_script(*shell)),
             None => {

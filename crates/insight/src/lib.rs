@@ -1,6 +1,6 @@
 //! Answers questions about API Priority and Fairness without a server: where a request goes and why
 //! ([`explain`]), what is wrong with a configuration ([`lint`]), and what it would do to some
-//! traffic ([`simulate`]).
+//! traffic ([`simulate`]). [`live`] keeps what a running server reports.
 //!
 //! All decisions are made by the classifier, estimator, queue sets and borrowing of [`apf`], which
 //! the server runs too. Nothing here opens a file or reads a clock. Each report is `Serialize`, and
@@ -19,6 +19,7 @@
 mod configuration;
 pub mod explain;
 pub mod lint;
+pub mod live;
 mod metrics;
 mod objects;
 pub mod page;

@@ -16,10 +16,22 @@ pub struct Metrics {
     resources: BTreeMap<String, BTreeMap<String, Stored>>,
     /// Before 1.34 lists cost by their objects, not by their bytes.
     costs_by_count: bool,
-    nominal_seats: BTreeMap<String, f64>,
-    exempt_upper_seats: Option<f64>,
+    pub(crate) levels: BTreeMap<String, LevelMetrics>,
+    /// When the server started, in seconds since 1970.
+    pub(crate) started: Option<f64>,
     /// The sum in seconds and the count, by FlowSchema.
     executions: BTreeMap<String, (f64, f64)>,
+}
+
+/// A level's limits in seats, and how long its requests have waited.
+#[derive(Debug, Clone, Copy, Default, PartialEq)]
+pub(crate) struct LevelMetrics {
+    pub(crate) least: f64,
+    pub(crate) nominal: f64,
+    pub(crate) current: f64,
+    pub(crate) most: Option<f64>,
+    pub(crate) waited_seconds: f64,
+    pub(crate) waits: f64,
 }
 
 /// What is known about a resource.
@@ -43,13 +55,17 @@ pub enum MetricsError {
     Empty,
 }
 
-const READ: [&str; 8] = [
+const READ: [&str; 12] = [
     "resource_objects",
     "resource_size_estimate_bytes",
     "storage_objects",
     "longrunning_requests",
     "flowcontrol_nominal_limit_seats",
     "flowcontrol_upper_limit_seats",
+    "flowcontrol_lower_limit_seats",
+    "flowcontrol_current_limit_seats",
+    "flowcontrol_request_wait_duration_seconds_sum",
+    "flowcontrol_request_wait_duration_seconds_count",
     "flowcontrol_request_execution_seconds_sum",
     "flowcontrol_request_execution_seconds_count",
 ];
@@ -61,8 +77,11 @@ impl Metrics {
     ///
     /// [`MetricsError`]
     pub fn parse(text: &str) -> Result<Self, MetricsError> {
-        let (mut metrics, mut has_sizes) = (Self::default(), false);
+        let (mut metrics, mut has_sizes, mut started) = (Self::default(), false, None);
         for (number, line) in (1..).zip(text.split_inclusive('\n')) {
+            if let Some(seconds) = line.strip_prefix("process_start_time_seconds ") {
+                started = seconds.trim().parse().ok();
+            }
             let sample = line.trim().strip_prefix("apiserver_").and_then(|it| it.split_once('{'));
             let Some((name, rest)) = sample.filter(|(name, _)| READ.contains(name)) else {
                 continue;
@@ -80,7 +99,7 @@ impl Metrics {
         if metrics == Self::default() {
             return Err(MetricsError::Empty);
         }
-        Ok(Self { costs_by_count: !has_sizes, ..metrics })
+        Ok(Self { costs_by_count: !has_sizes, started, ..metrics })
     }
 
     fn take(&mut self, name: &str, labels: &str, value: f64) {
@@ -104,16 +123,16 @@ impl Metrics {
                 let watches = &mut self.stored(group, resource).watches;
                 *watches = watches.saturating_add(value as u64);
             }
-            "flowcontrol_nominal_limit_seats" => {
-                self.nominal_seats.insert(label("priority_level").to_owned(), value);
-            }
-            "flowcontrol_upper_limit_seats" if label("priority_level") == EXEMPT => {
-                self.exempt_upper_seats = Some(value);
-            }
             _ if name.contains("execution_seconds") => {
                 let (sum, count) =
                     self.executions.entry(label("flow_schema").to_owned()).or_default();
                 *(if name.ends_with("_sum") { sum } else { count }) += value;
+            }
+            _ if name.starts_with("flowcontrol_") => {
+                self.levels
+                    .entry(label("priority_level").to_owned())
+                    .or_default()
+                    .take(name, value);
             }
             _ => {}
         }
@@ -132,9 +151,9 @@ impl Metrics {
     /// to a little more.
     #[must_use]
     pub fn seats(&self) -> Option<u64> {
-        let exact = self.exempt_upper_seats.zip(self.nominal_seats.get(EXEMPT));
-        let sum = || self.nominal_seats.values().sum();
-        Some(exact.map_or_else(sum, |(upper, nominal)| upper - nominal) as u64).filter(|it| *it > 0)
+        let exact = self.levels.get(EXEMPT).and_then(|exempt| Some(exempt.most? - exempt.nominal));
+        let sum = || self.levels.values().map(|level| level.nominal).sum();
+        Some(exact.unwrap_or_else(sum) as u64).filter(|it| *it > 0)
     }
 
     pub(crate) fn knows_objects(&self) -> bool {
@@ -162,6 +181,19 @@ impl Metrics {
             interested_watches: &|_| watchers,
         };
         estimator.estimate(target, query).work
+    }
+}
+
+impl LevelMetrics {
+    fn take(&mut self, name: &str, value: f64) {
+        match name {
+            "flowcontrol_lower_limit_seats" => self.least = value,
+            "flowcontrol_nominal_limit_seats" => self.nominal = value,
+            "flowcontrol_current_limit_seats" => self.current = value,
+            "flowcontrol_upper_limit_seats" => self.most = Some(value),
+            "flowcontrol_request_wait_duration_seconds_sum" => self.waited_seconds += value,
+            _ => self.waits += value,
+        }
     }
 }
 

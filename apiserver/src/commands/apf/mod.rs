@@ -1,4 +1,4 @@
-//! `apiserver apf`: explains, lints and simulates any cluster's flow control. The work is done by
+//! `apiserver apf`: explains, lints, simulates and shows any cluster's flow control. The work is done by
 //! the crate `insight`; here are the flags and the files.
 
 mod cluster;
@@ -9,6 +9,7 @@ mod logs;
 mod objects;
 mod progress;
 mod simulate;
+pub(crate) mod view;
 
 use std::fmt::Display;
 use std::io::Read;
@@ -27,6 +28,15 @@ pub(crate) const UNREADABLE: u8 = 2;
 
 #[derive(Debug, Clone, PartialEq, clap::Subcommand)]
 pub(crate) enum Apf {
+    #[command(flatten)]
+    Report(Box<Report>),
+    /// Serve a live page of a cluster's seats, queues and 429s; needs kubectl
+    View(view::Arguments),
+}
+
+/// The commands that need no server.
+#[derive(Debug, Clone, PartialEq, clap::Subcommand)]
+pub(crate) enum Report {
     /// Show which FlowSchema takes a request and why, or who lands where in an audit log
     Explain(explain::Arguments),
     /// Find FlowSchemas and priority levels that do not do what was meant
@@ -43,7 +53,7 @@ enum Output {
 
 pub(crate) fn parser() -> Command {
     let parser = Apf::augment_subcommands(Command::new(NAME))
-        .about("Explain, lint and simulate API Priority and Fairness, without a server")
+        .about("Explain, lint, simulate and view any cluster's API Priority and Fairness")
         .after_help(
             "Exits with 1 for findings or unmet expectations, and with 2 for unreadable input.",
         )
@@ -54,11 +64,15 @@ pub(crate) fn parser() -> Command {
 impl Apf {
     pub(crate) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         if matches.subcommand().is_none() {
-            return Err(Exit::failure(["name a command: explain, lint or simulate".to_owned()]));
+            return Err(Exit::failure([
+                "name a command: explain, lint, simulate or view".to_owned()
+            ]));
         }
         Self::from_arg_matches(matches).map_err(|error| Exit::from_parser(&error))
     }
+}
 
+impl Report {
     pub(crate) fn run(&self, stdin: &mut dyn Read) -> Result<Findings, Exit> {
         let findings = match self {
             Self::Explain(arguments) => explain::run(arguments, stdin),

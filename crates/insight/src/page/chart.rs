@@ -31,7 +31,7 @@ struct Measure {
     has_limit: bool,
 }
 
-const MEASURES: [Measure; 3] = [
+const MEASURES: [Measure; 4] = [
     Measure { class: "seats", title: "Seats in use", value: |it, _| it.seats, has_limit: true },
     Measure {
         class: "waiting",
@@ -45,9 +45,15 @@ const MEASURES: [Measure; 3] = [
         value: |point, time| point.rejected as f64 / time.step_seconds,
         has_limit: false,
     },
+    Measure {
+        class: "waiting",
+        title: "Mean wait in seconds",
+        value: |it, _| it.mean_wait,
+        has_limit: false,
+    },
 ];
 
-/// The three charts of each timeline, on common scales. A chart that would be empty for all of them
+/// The charts of each timeline, on common scales. A chart that would be empty for all of them
 /// is left out, except that of seats.
 #[must_use]
 pub fn level_charts(timelines: &[&LevelTimeline], time: TimeAxis) -> Vec<String> {

@@ -1,9 +1,10 @@
-//! Reports as HTML: one file, with inline SVG and no script.
+//! Reports as HTML with inline SVG: a simulation as one file without a script, and the [`live`] page.
 //!
 //! [`document`], [`STYLE`] and [`level_charts`] know nothing of simulations, so that any page about
 //! levels over time can use them.
 
 mod chart;
+pub mod live;
 mod simulation;
 
 use api::text::printable;

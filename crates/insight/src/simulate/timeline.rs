@@ -51,6 +51,9 @@ pub struct Point {
     pub waiting: f64,
     /// How many requests it rejected.
     pub rejected: u64,
+    /// How long its requests waited on average, in seconds. Only a live server tells.
+    #[serde(skip)]
+    pub mean_wait: f64,
 }
 
 pub(super) struct Recorder {

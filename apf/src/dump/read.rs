@@ -1,0 +1,195 @@
+//! Reads the three dumps of any server. Columns are found by their names, which differ between
+//! versions of kube-apiserver.
+
+use jiff::Timestamp;
+
+use super::NO_TIME;
+
+/// The only column whose cells clients choose, and which may therefore hold commas.
+const DISTINGUISHER: &str = "FlowDistingsher";
+
+/// No server counts so far, and sums of such counts do not overflow.
+const COUNT_MAX: u64 = 1 << 40;
+
+/// The text is not the dump that was expected.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("not a dump of API Priority and Fairness: it has no column {0}")]
+pub struct NoDump(&'static str);
+
+/// A row of `dump_priority_levels`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct LevelRow {
+    /// The priority level.
+    pub level: String,
+    /// Requests in its queues.
+    pub waiting: u64,
+    /// Requests that have seats.
+    pub executing: u64,
+    /// Its 429s since the server started.
+    pub rejected: u64,
+}
+
+/// A row of `dump_queues`. Those of a level come in the order of their indexes.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct QueueRow {
+    /// The priority level.
+    pub level: String,
+    /// Requests in this queue.
+    pub waiting: u64,
+    /// The seats of those that came through it.
+    pub seats: u64,
+}
+
+/// A row of `dump_requests`.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RequestRow {
+    /// The priority level.
+    pub level: String,
+    /// The FlowSchema.
+    pub schema: String,
+    /// A user, a namespace or nothing.
+    pub distinguisher: String,
+    /// When it arrived, by the server's clock.
+    pub arrived: Timestamp,
+    /// The larger of its initial and final seats.
+    pub seats: u64,
+    /// Whether it has its seats.
+    pub is_executing: bool,
+}
+
+impl LevelRow {
+    /// Reads `dump_priority_levels`.
+    ///
+    /// # Errors
+    ///
+    /// [`NoDump`]
+    pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
+        let names =
+            ["PriorityLevelName", "WaitingRequests", "ExecutingRequests", "RejectedRequests"];
+        rows(text, names, |[level, waiting, executing, rejected]| {
+            let [waiting, executing, rejected] = [waiting, executing, rejected].map(count);
+            Some(Self { level: level.to_owned(), waiting, executing, rejected })
+        })
+    }
+}
+
+impl QueueRow {
+    /// Reads `dump_queues`.
+    ///
+    /// # Errors
+    ///
+    /// [`NoDump`]
+    pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
+        rows(
+            text,
+            ["PriorityLevelName", "PendingRequests", "SeatsInUse"],
+            |[level, waiting, seats]| {
+                Some(Self {
+                    level: level.to_owned(),
+                    waiting: waiting.parse().ok()?,
+                    seats: count(seats),
+                })
+            },
+        )
+    }
+}
+
+impl RequestRow {
+    /// Reads `dump_requests` without details.
+    ///
+    /// # Errors
+    ///
+    /// [`NoDump`]
+    pub fn read(text: &str) -> Result<Vec<Self>, NoDump> {
+        let names = [
+            "PriorityLevelName",
+            "FlowSchemaName",
+            DISTINGUISHER,
+            "ArriveTime",
+            "InitialSeats",
+            "FinalSeats",
+            "StartTime",
+        ];
+        rows(text, names, |[level, schema, distinguisher, arrived, initial, last, started]| {
+            Some(Self {
+                level: level.to_owned(),
+                schema: schema.to_owned(),
+                distinguisher: distinguisher.to_owned(),
+                arrived: arrived.parse().ok()?,
+                seats: count(initial).max(count(last)),
+                is_executing: started != NO_TIME,
+            })
+        })
+    }
+}
+
+/// Old servers write `<none>` for the exempt level.
+fn count(cell: &str) -> u64 {
+    cell.parse().map_or(0, |count: u64| count.min(COUNT_MAX))
+}
+
+/// Rows that cannot be read, such as the halves of one whose user name has a line break, are left out.
+fn rows<const N: usize, T>(
+    text: &str,
+    names: [&'static str; N],
+    row: impl Fn([&str; N]) -> Option<T>,
+) -> Result<Vec<T>, NoDump> {
+    let mut lines = text.lines();
+    let header: Vec<&str> = lines.next().unwrap_or_default().split(',').map(str::trim).collect();
+    let position = |name: &str| header.iter().position(|column| *column == name);
+    let mut wanted = [0; N];
+    for (at, name) in wanted.iter_mut().zip(names) {
+        *at = position(name).ok_or(NoDump(name))?;
+    }
+    let free = position(DISTINGUISHER).unwrap_or(header.len() - 1);
+    let read = |line: &str| {
+        let mut cells: Vec<&str> = line.splitn(free + 1, ',').collect();
+        let rest = cells.pop()?;
+        cells.extend(rest.rsplitn(header.len() - free, ','));
+        cells.get_mut(free..)?.reverse();
+        (cells.len() == header.len()).then(|| row(wanted.map(|at| cells[at].trim()))).flatten()
+    };
+    Ok(lines.filter_map(read).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::{REQUEST_COLUMNS, render, row};
+    use super::*;
+    use crate::test_support::vectors;
+
+    #[test]
+    fn every_row_of_the_recorded_dumps_is_read() {
+        for case in vectors("debug-dumps")["endpoints"].as_array().unwrap() {
+            let (path, text) = (case["path"].as_str().unwrap(), case["text"].as_str().unwrap());
+            let read = match path {
+                _ if path.ends_with("dump_priority_levels") => LevelRow::read(text).unwrap().len(),
+                _ if path.ends_with("dump_queues") => QueueRow::read(text).unwrap().len(),
+                _ => RequestRow::read(text).unwrap().len(),
+            };
+            assert_eq!(read + 1, case["rows"].as_array().unwrap().len(), "{path}");
+        }
+    }
+
+    #[test]
+    fn a_user_name_may_have_commas() {
+        let time = "2026-01-02T03:04:05.5Z";
+        let cells = ["low", "all", "3", "0", "CN=a, O=b,", time, "1", "4", "5ms", NO_TIME];
+        let read = RequestRow::read(&render(&[row(&REQUEST_COLUMNS), row(&cells), row(&["cut"])]));
+        let expected = RequestRow {
+            level: "low".to_owned(),
+            schema: "all".to_owned(),
+            distinguisher: "CN=a, O=b,".to_owned(),
+            arrived: time.parse().unwrap(),
+            seats: 4,
+            is_executing: false,
+        };
+        assert_eq!(read.unwrap(), [expected]);
+    }
+
+    #[test]
+    fn another_text_is_no_dump() {
+        assert_eq!(LevelRow::read("<html>"), Err(NoDump("PriorityLevelName")));
+        assert_eq!(QueueRow::read(""), Err(NoDump("PriorityLevelName")));
+    }
+}

@@ -1,0 +1,20 @@
+//! The flags of `apiserver apf view`.
+
+use std::path::PathBuf;
+
+#[derive(Debug, Clone, PartialEq, clap::Args)]
+#[group(skip)]
+pub(crate) struct Arguments {
+    /// The kubeconfig [as kubectl finds it]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) kubeconfig: Option<PathBuf>,
+    /// Its context [the current one]
+    #[arg(long, value_name = "NAME")]
+    pub(crate) context: Option<String>,
+    /// The page's port on 127.0.0.1 [a free one]
+    #[arg(long, value_name = "PORT", default_value_t = 0, hide_default_value = true)]
+    pub(crate) port: u16,
+    /// Start a small server in memory, overload it, and show that
+    #[arg(long, conflicts_with_all = ["kubeconfig", "context"])]
+    pub(crate) demo: bool,
+}

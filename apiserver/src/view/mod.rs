@@ -1,0 +1,78 @@
+//! `apiserver apf view`: reads a cluster through `kubectl proxy`, and serves a page about it.
+
+mod demo;
+mod kubectl;
+mod poll;
+mod upstream;
+mod web;
+
+use std::io;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use insight::live::Monitor;
+use parking_lot::Mutex;
+use tokio::net::TcpListener;
+
+use self::demo::Demo;
+use self::kubectl::{Kubectl, Proxy};
+use crate::commands::apf::view::Arguments;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("cannot listen on 127.0.0.1:{0}: {1}")]
+    Listen(u16, #[source] io::Error),
+    #[error("cannot run kubectl, which connects to the cluster and must be on the PATH: {0}")]
+    NoKubectl(#[source] io::Error),
+    #[error("kubectl failed: {0}")]
+    Kubectl(String),
+    #[error("cannot create a temporary directory: {0}")]
+    Directory(#[source] io::Error),
+    #[error("the system has no random numbers for a token")]
+    Token,
+    #[error(transparent)]
+    Server(#[from] crate::test_server::Error),
+    #[error(transparent)]
+    Kubeconfig(#[from] crate::pki::Error),
+}
+
+/// Serves the page until the future is dropped, or kubectl ends. `announce` is told its URL.
+pub(crate) async fn serve(arguments: &Arguments, announce: impl FnOnce(&str)) -> Result<(), Error> {
+    let cannot_listen = |error| Error::Listen(arguments.port, error);
+    let listener =
+        TcpListener::bind((Ipv4Addr::LOCALHOST, arguments.port)).await.map_err(cannot_listen)?;
+    let address = listener.local_addr().map_err(cannot_listen)?;
+    let directory = private_directory().map_err(Error::Directory)?;
+    let demo = match arguments.demo {
+        true => Some(Demo::start(directory.path()).await?),
+        false => None,
+    };
+    let kubeconfig = demo.as_ref().map(|demo| &demo.kubeconfig).or(arguments.kubeconfig.as_ref());
+    let kubectl = Kubectl { kubeconfig: kubeconfig.cloned(), context: arguments.context.clone() };
+    let cluster = kubectl.cluster()?;
+    let paths = poll::PATHS.into_iter().chain(demo.is_some().then_some(demo::PATH));
+    let mut proxy = Proxy::start(&kubectl, directory.path(), paths).await?;
+    let (upstream, monitor) = (proxy.upstream(), Arc::new(Mutex::new(Monitor::default())));
+    let token = web::token().ok_or(Error::Token)?;
+    announce(&format!("http://{address}/#token={token}"));
+    let page = web::router(web::Page { monitor: Arc::clone(&monitor), cluster, token });
+    tokio::select! {
+        served = axum::serve(listener, page) => served.map_err(cannot_listen),
+        never = poll::run(&upstream, &monitor) => match never {},
+        () = demo::traffic(&upstream), if demo.is_some() => Ok(()),
+        error = proxy.ended() => Err(error),
+    }
+}
+
+/// Whoever reaches the proxy's socket in it reads with the user's credentials.
+fn private_directory() -> io::Result<tempfile::TempDir> {
+    use std::os::unix::fs::PermissionsExt as _;
+    let only_owner = std::fs::Permissions::from_mode(0o700);
+    tempfile::Builder::new().prefix("apf-view-").permissions(only_owner).tempdir()
+}
+
+/// Seconds since 1970.
+fn now() -> u64 {
+    use api::time::Clock as _;
+    api::time::SystemClock.now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default().as_secs()
+}

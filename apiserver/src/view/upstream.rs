@@ -1,0 +1,87 @@
+//! GET requests to the cluster, through the proxy's socket.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, StatusCode};
+use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper_util::rt::TokioIo;
+use tokio::net::UnixStream;
+use tokio_util::task::AbortOnDropHandle;
+
+/// Longer than a request waits in a queue by default.
+const TIMEOUT: Duration = Duration::from_secs(20);
+const BODY_BYTES_MAX: usize = 64 << 20;
+const MESSAGE_CHARACTERS_MAX: usize = 400;
+
+/// Why there is no body. The page shows the text.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Unread {
+    #[error("The connection to the cluster is lost: {0}")]
+    Unreachable(String),
+    #[error("The cluster did not respond within {} seconds.", TIMEOUT.as_secs())]
+    Late,
+    #[error("The cluster does not accept this context's credentials.")]
+    Unauthorized,
+    #[error("A permission is missing: {0}")]
+    Forbidden(String),
+    #[error(
+        "The cluster does not serve {0}. It needs --enable-priority-and-fairness and --profiling."
+    )]
+    NotServed(&'static str),
+    #[error("The cluster responded with {0}: {1}")]
+    Failed(StatusCode, String),
+}
+
+pub(super) struct Upstream {
+    pub(super) socket: PathBuf,
+}
+
+impl Upstream {
+    pub(super) async fn get(
+        &self,
+        path: &'static str,
+        headers: &[(&str, &str)],
+    ) -> Result<String, Unread> {
+        let exchanged = tokio::time::timeout(TIMEOUT, self.exchange(path, headers)).await;
+        let (code, body) = exchanged
+            .map_err(|_| Unread::Late)?
+            .map_err(|why| Unread::Unreachable(why.to_string()))?;
+        let text = String::from_utf8_lossy(&body);
+        match code {
+            StatusCode::OK => Ok(text.into_owned()),
+            StatusCode::UNAUTHORIZED => Err(Unread::Unauthorized),
+            StatusCode::FORBIDDEN => Err(Unread::Forbidden(message(&text))),
+            StatusCode::NOT_FOUND => Err(Unread::NotServed(path)),
+            // The cluster's own errors are a Status; this one is the proxy's.
+            StatusCode::INTERNAL_SERVER_ERROR if !text.starts_with('{') => {
+                Err(Unread::Unreachable(message(&text)))
+            }
+            _ => Err(Unread::Failed(code, message(&text))),
+        }
+    }
+
+    async fn exchange(
+        &self,
+        path: &str,
+        headers: &[(&str, &str)],
+    ) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
+        let socket = TokioIo::new(UnixStream::connect(&self.socket).await?);
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
+        let _connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        let request =
+            Request::get(path).header("host", "localhost").header("user-agent", "apf-view");
+        let request =
+            headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let response = sender.send_request(request.body(Empty::<Bytes>::new())?).await?;
+        let code = response.status();
+        Ok((code, Limited::new(response.into_body(), BODY_BYTES_MAX).collect().await?.to_bytes()))
+    }
+}
+
+/// That of a Status, or else the text.
+fn message(body: &str) -> String {
+    let status: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
+    status["message"].as_str().unwrap_or(body).trim().chars().take(MESSAGE_CHARACTERS_MAX).collect()
+}

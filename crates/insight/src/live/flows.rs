@@ -1,0 +1,79 @@
+//! Which flows hold and want seats, by the samples of `dump_requests`.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+
+use apf::dump::RequestRow;
+
+use super::WINDOW;
+
+/// So many flows of a sample are kept, which bounds the memory.
+const KEPT: usize = 64;
+
+/// Level, FlowSchema and distinguisher.
+type Key = [String; 3];
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Load {
+    pub(crate) seats: u64,
+    pub(crate) waiting: u64,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Flow<'a> {
+    pub(crate) key: &'a Key,
+    pub(crate) now: Load,
+    /// Over all samples.
+    pub(crate) mean_seats: f64,
+    pub(crate) mean_waiting: f64,
+}
+
+#[derive(Default)]
+pub(super) struct Flows {
+    samples: VecDeque<(u64, Vec<(Key, Load)>)>,
+}
+
+impl Flows {
+    pub(super) fn add(&mut self, now: u64, requests: &[RequestRow]) {
+        let mut loads = BTreeMap::<_, Load>::new();
+        for request in requests {
+            let load =
+                loads.entry([&request.level, &request.schema, &request.distinguisher]).or_default();
+            match request.is_executing {
+                true => load.seats += request.seats,
+                false => load.waiting += 1,
+            }
+        }
+        let mut loads = Vec::from_iter(loads);
+        loads.sort_by_key(|(_, load)| Reverse(load.seats + load.waiting));
+        let loads = loads.into_iter().take(KEPT).map(|(key, load)| (key.map(String::clone), load));
+        self.samples.retain(|(time, _)| *time < now && time + WINDOW as u64 > now);
+        self.samples.push_back((now, loads.collect()));
+    }
+
+    pub(super) fn heaviest(&self, count: usize) -> Vec<Flow<'_>> {
+        let mut flows = BTreeMap::new();
+        let samples = self.samples.len() as f64;
+        for (age, (_, loads)) in self.samples.iter().rev().enumerate() {
+            for (key, load) in loads {
+                let now = if age == 0 { *load } else { Load::default() };
+                let flow = flows.entry(key).or_insert(Flow {
+                    key,
+                    now,
+                    mean_seats: 0.0,
+                    mean_waiting: 0.0,
+                });
+                flow.mean_seats += load.seats as f64 / samples;
+                flow.mean_waiting += load.waiting as f64 / samples;
+            }
+        }
+        // A flow that has only just begun must not hide behind those of the past minutes.
+        let weight = |flow: &Flow<'_>| {
+            flow.mean_seats + flow.mean_waiting + (flow.now.seats + flow.now.waiting) as f64
+        };
+        let mut flows: Vec<_> = flows.into_values().collect();
+        flows.sort_by(|a, b| weight(b).total_cmp(&weight(a)));
+        flows.truncate(count);
+        flows
+    }
+}

@@ -1,0 +1,41 @@
+//! A level's last five minutes, with a point for each second.
+
+use super::WINDOW;
+use crate::simulate::Point;
+
+#[derive(Debug, Clone, Default)]
+pub(crate) struct History {
+    pub(crate) points: Vec<Point>,
+    /// How many points came since the last scrape.
+    unscraped: usize,
+}
+
+impl History {
+    /// Adds a sample that came `elapsed` seconds after the last. Its 429s are spread over them.
+    /// After an outage the seconds between have no seats and no limit; else they are like the sample.
+    pub(super) fn add(&mut self, elapsed: u64, was_away: bool, mut point: Point) {
+        point.mean_wait = self.points.last().map_or(0.0, |last| last.mean_wait);
+        if elapsed == 0 {
+            point.rejected += self.points.pop().map_or(0, |replaced| replaced.rejected);
+        }
+        let seconds = elapsed.max(1);
+        let (each, rest) = (point.rejected / seconds, point.rejected % seconds);
+        let between = Point { rejected: each, ..if was_away { Point::default() } else { point } };
+        let added = seconds.min(WINDOW as u64) as usize;
+        self.points.extend(std::iter::repeat_n(between, added - 1));
+        self.points.push(Point { rejected: each + rest, ..point });
+        self.points.drain(..self.points.len().saturating_sub(WINDOW));
+        self.unscraped += added;
+    }
+
+    /// Gives the seconds since the last scrape their mean wait, and the present its limit.
+    pub(super) fn scraped(&mut self, limit: f64, mean_wait: f64) {
+        let since = std::mem::take(&mut self.unscraped);
+        self.points.iter_mut().rev().take(since).for_each(|point| point.mean_wait = mean_wait);
+        self.points.last_mut().into_iter().for_each(|point| point.limit = limit);
+    }
+
+    pub(crate) fn rejected(&self) -> u64 {
+        self.points.iter().map(|point| point.rejected).sum()
+    }
+}

@@ -1,0 +1,242 @@
+//! What a running server has reported in the last five minutes. It is handed each response and the
+//! time.
+
+mod flows;
+mod history;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use apf::config::{EXEMPT, LevelKind};
+use apf::dump::{LevelRow, NoDump, QueueRow, RequestRow};
+use api::json::Fields as _;
+use serde_json::Value;
+
+pub(crate) use self::flows::Flow;
+use self::flows::Flows;
+use self::history::History;
+use crate::lint::{Finding, Policy, lint};
+use crate::metrics::LevelMetrics;
+use crate::simulate::Point;
+use crate::{Configuration, Metrics, Objects, Request, Server, explain};
+
+/// How many seconds are kept.
+const WINDOW: usize = 300;
+
+/// One reading of the three dumps.
+#[derive(Debug, Clone, Default)]
+pub struct Sample {
+    levels: Vec<LevelRow>,
+    queues: Vec<QueueRow>,
+    requests: Vec<RequestRow>,
+}
+
+impl Sample {
+    /// Reads `dump_priority_levels`, `dump_queues` and `dump_requests`.
+    ///
+    /// # Errors
+    ///
+    /// [`NoDump`]
+    pub fn read(levels: &str, queues: &str, requests: &str) -> Result<Self, NoDump> {
+        Ok(Self {
+            levels: LevelRow::read(levels)?,
+            queues: QueueRow::read(queues)?,
+            requests: RequestRow::read(requests)?,
+        })
+    }
+}
+
+/// A cluster's objects and what lint finds in them.
+pub struct Linted {
+    configuration: Configuration,
+    /// Or why there are none.
+    pub(crate) findings: Result<Vec<Finding>, String>,
+}
+
+impl Linted {
+    /// Lints the objects of a cluster with so many seats. This can take a second.
+    #[must_use]
+    pub fn new(objects: Objects, seats: Option<u64>) -> Self {
+        let server = Server::default();
+        let server = Server { seats: seats.unwrap_or(server.seats), ..server };
+        let configuration = Configuration::new(objects.into_cluster(), server);
+        let report = lint(
+            &configuration,
+            &Configuration::new(Objects::bootstrap(), server),
+            &Policy::default(),
+        );
+        Self {
+            configuration,
+            findings: report.map(|it| it.findings).map_err(|why| why.to_string()),
+        }
+    }
+}
+
+/// What is read from a server, each by itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Source {
+    /// The three dumps.
+    Dumps,
+    /// `/metrics`
+    Metrics,
+    /// FlowSchemas and priority levels.
+    Objects,
+}
+
+/// A Fault and its counts.
+#[derive(Debug, Clone)]
+pub(crate) struct Fault {
+    pub(crate) name: String,
+    /// Matched, fired and holding.
+    pub(crate) counts: [i64; 3],
+}
+
+/// A priority level at the last sample.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Level {
+    pub(crate) row: LevelRow,
+    pub(crate) seats: u64,
+    pub(crate) queues: Vec<QueueRow>,
+    /// Of the requests that wait now.
+    pub(crate) longest_wait_seconds: f64,
+    pub(crate) history: History,
+}
+
+/// The state of the live page.
+#[derive(Default)]
+pub struct Monitor {
+    pub(crate) levels: BTreeMap<String, Level>,
+    flows: Flows,
+    metrics: Metrics,
+    pub(crate) linted: Option<Linted>,
+    pub(crate) faults: Vec<Fault>,
+    /// Why a source cannot be read at present.
+    pub(crate) problems: BTreeMap<Source, String>,
+    /// In seconds since 1970, as are all times here.
+    pub(crate) sampled: Option<u64>,
+    /// When another process began to respond.
+    pub(crate) server_changed: Option<u64>,
+}
+
+impl Monitor {
+    /// Notes why a source cannot be read. What it gave before is kept.
+    pub fn fail(&mut self, source: Source, why: String) {
+        self.problems.insert(source, why);
+    }
+
+    /// Takes the dumps of the second `now`.
+    pub fn sample(&mut self, now: u64, Sample { levels, queues, requests }: Sample) {
+        let was_away = self.problems.remove(&Source::Dumps).is_some();
+        let elapsed = self.sampled.replace(now).map_or(1, |before| now.saturating_sub(before));
+        let mut before = std::mem::take(&mut self.levels);
+        let mut rejections = Vec::new();
+        for row in levels {
+            let (known, history) =
+                before.remove(&row.level).map(|it| (it.row.rejected, it.history)).unzip();
+            if known.is_some_and(|known| known > row.rejected) {
+                self.server_changed = Some(now);
+            }
+            rejections.push((
+                row.level.clone(),
+                row.rejected.saturating_sub(known.unwrap_or(row.rejected)),
+            ));
+            let level = Level { row, history: history.unwrap_or_default(), ..Level::default() };
+            self.levels.insert(level.row.level.clone(), level);
+        }
+        self.place(queues, &requests);
+        for (name, rejected) in rejections {
+            let limit = self.limits(&name).map_or(0.0, |limits| limits.current);
+            let Some(level) = self.levels.get_mut(&name) else { continue };
+            let (seats, waiting) = (level.seats as f64, level.row.waiting as f64);
+            level.history.add(
+                elapsed,
+                was_away,
+                Point { limit, seats, waiting, rejected, mean_wait: 0.0 },
+            );
+        }
+        self.flows.add(now, &requests);
+    }
+
+    fn place(&mut self, queues: Vec<QueueRow>, requests: &[RequestRow]) {
+        for queue in queues {
+            if let Some(level) = self.levels.get_mut(&queue.level) {
+                level.seats += queue.seats;
+                level.queues.push(queue);
+            }
+        }
+        // The request for the dump is in it, so its latest arrival is the server's present.
+        let present = requests.iter().map(|request| request.arrived).max().unwrap_or_default();
+        for request in requests {
+            let Some(level) = self.levels.get_mut(&request.level) else { continue };
+            if !request.is_executing {
+                let waited = present.duration_since(request.arrived).as_secs_f64();
+                level.longest_wait_seconds = level.longest_wait_seconds.max(waited);
+            } else if level.queues.is_empty() {
+                level.seats += request.seats;
+            }
+        }
+    }
+
+    /// Takes a scrape of the second `now`.
+    pub fn scrape(&mut self, now: u64, metrics: Metrics) {
+        self.problems.remove(&Source::Metrics);
+        let before = std::mem::replace(&mut self.metrics, metrics);
+        let is_same = before.started == self.metrics.started;
+        if !is_same && before.started.is_some() {
+            self.server_changed = Some(now);
+        }
+        for (name, level) in &mut self.levels {
+            let Some(after) = self.metrics.levels.get(name) else { continue };
+            let before = before.levels.get(name).filter(|_| is_same);
+            let waits =
+                before.map(|it| (after.waited_seconds - it.waited_seconds, after.waits - it.waits));
+            let mean =
+                waits.filter(|(_, count)| *count > 0.0).map_or(0.0, |(sum, count)| sum / count);
+            level.history.scraped(after.current, mean.max(0.0));
+        }
+    }
+
+    /// Takes the cluster's objects; `None` if they are as before.
+    pub fn configure(&mut self, linted: Option<Linted>) {
+        self.problems.remove(&Source::Objects);
+        self.linted = linted.or(self.linted.take());
+    }
+
+    /// Takes a FaultList.
+    pub fn rehearse(&mut self, list: &Value) {
+        let fault = |fault: &Value| Fault {
+            name: fault.member("metadata").text("name").to_owned(),
+            counts: ["matched", "fired", "holding"]
+                .map(|count| fault.member("status").int(count).unwrap_or(0)),
+        };
+        self.faults = list.items("items").iter().map(fault).collect();
+    }
+
+    /// The server's seats, once a scrape has told them.
+    #[must_use]
+    pub fn seats(&self) -> Option<u64> {
+        self.metrics.seats()
+    }
+
+    /// Where a request would go; `None` until the objects are read.
+    #[must_use]
+    pub fn explain(&self, request: &Request) -> Option<explain::Explanation> {
+        Some(explain::request(&self.linted.as_ref()?.configuration, &self.metrics, request))
+    }
+
+    pub(crate) fn limits(&self, level: &str) -> Option<&LevelMetrics> {
+        self.metrics.levels.get(level)
+    }
+
+    pub(crate) fn kind(&self, level: &str) -> Option<LevelKind> {
+        let levels = self.linted.as_ref().map(|linted| linted.configuration.seating.levels());
+        let configured = levels.and_then(|levels| levels.get(level)).map(|it| it.spec.kind);
+        configured.or((level == EXEMPT).then_some(LevelKind::Exempt))
+    }
+
+    /// The flows that held or wanted the most seats, heaviest first.
+    pub(crate) fn heaviest_flows(&self, count: usize) -> Vec<Flow<'_>> {
+        self.flows.heaviest(count)
+    }
+}

@@ -1,0 +1,72 @@
+//! One level: its charts and its queues.
+
+use apf::config::{LevelKind, LimitResponse};
+use apf::dump::QueueRow;
+
+use super::{escape, levels};
+use crate::live::{Level, Monitor};
+use crate::page::{TimeAxis, level_charts};
+use crate::simulate::LevelTimeline;
+use crate::text::counted;
+
+const QUEUES_SHOWN: usize = 1024;
+
+pub(super) fn section(monitor: &Monitor, level: &Level) -> String {
+    let (name, points) = (&level.row.level, level.history.points.clone());
+    let first = (monitor.sampled.unwrap_or(0) + 1).saturating_sub(points.len() as u64);
+    let time = TimeAxis { step_seconds: 1.0, start: Some(first % 86_400) };
+    let exempt = levels::is_exempt(monitor, level) || monitor.limits(name).is_none();
+    let charts =
+        level_charts(&[&LevelTimeline { level: name.clone(), exempt, points }], time).concat();
+    let (response, length_limit) = match monitor.kind(name) {
+        Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
+            let (queues, length) =
+                (counted(level.queues.len() as u64, "queue"), queuing.queue_length_limit);
+            let hand = queuing.dealer.deal(0).cards().len();
+            (format!("{queues} of length {length}, {hand} for each flow. "), Some(length.into()))
+        }
+        Some(LevelKind::Limited { .. }) => {
+            ("No queues: it rejects when it is full. ".to_owned(), None)
+        }
+        Some(LevelKind::Exempt) => ("Its requests never wait. ".to_owned(), None),
+        None => (String::new(), None),
+    };
+    let limits = monitor.limits(name).filter(|_| !exempt).map(|limits| {
+        let most = limits.most.map(|most| format!(", at most {most}")).unwrap_or_default();
+        format!("Seats: nominal {}, at least {}{most}.", limits.nominal, limits.least)
+    });
+    format!(
+        "<h2>Level {}</h2><section id=\"detail\"><p class=\"about\">{response}{}</p><div class=\"sides\">{charts}</div>{}</section>",
+        escape(name),
+        limits.unwrap_or_default(),
+        queues(&level.queues, length_limit),
+    )
+}
+
+fn queues(queues: &[QueueRow], length_limit: Option<u64>) -> String {
+    if queues.is_empty() {
+        return String::new();
+    }
+    let cell = |(index, QueueRow { waiting, seats, .. }): (usize, &QueueRow)| {
+        let class = match (*waiting, *seats) {
+            (0, 0) => "",
+            (0, _) => "serving",
+            _ if length_limit.is_some_and(|limit| *waiting >= limit) => "full",
+            _ => "queued",
+        };
+        let text = if *waiting > 0 { waiting.to_string() } else { String::new() };
+        let seats = counted(*seats, "seat");
+        format!(
+            "<span class=\"{class}\" title=\"queue {index}: {waiting} waiting, {seats} in use\">{text}</span>"
+        )
+    };
+    let cells: String = queues.iter().take(QUEUES_SHOWN).enumerate().map(cell).collect();
+    let heading = match queues.len() > QUEUES_SHOWN {
+        true => format!("Requests in the first {QUEUES_SHOWN} queues"),
+        false => "Requests in each queue".to_owned(),
+    };
+    format!(
+        "<p class=\"legend\"><span>{heading}</span><span class=\"serving\">only executing</span>\
+         <span class=\"queued\">waiting</span><span class=\"full\">full</span></p><div class=\"queues\">{cells}</div>"
+    )
+}

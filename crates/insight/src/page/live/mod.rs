@@ -1,0 +1,118 @@
+//! The live page. Its script only fetches [`content`] each second and puts it in place.
+
+mod detail;
+mod levels;
+mod tables;
+
+use super::escape;
+use crate::live::{Monitor, Source};
+use crate::text::{counted, seconds};
+
+/// The page without content. It loads `view.css` and `view.js`.
+pub const SHELL: &str = include_str!("shell.html");
+/// `view.js`
+pub const SCRIPT: &str = include_str!("view.js");
+/// `view.css`
+pub const STYLE: &str = concat!(include_str!("../style.css"), include_str!("view.css"));
+
+/// An older sample is shown as stale.
+const FRESH_SECONDS: u64 = 3;
+const SERVER_CHANGE_SHOWN_SECONDS: u64 = 300;
+
+/// All that changes, in the second `now`. `chosen` is the level to show in detail; if there is none
+/// of that name, it is the one in most trouble.
+#[must_use]
+pub fn content(monitor: &Monitor, cluster: &str, chosen: &str, now: u64) -> String {
+    let age = monitor.sampled.map(|sampled| now.saturating_sub(sampled));
+    let is_live = age.is_some_and(|age| age <= FRESH_SECONDS)
+        && !monitor.problems.contains_key(&Source::Dumps);
+    let (class, state) = match monitor.sampled.zip(age) {
+        Some((sampled, _)) if is_live => ("live", format!("live, {}", clock(sampled))),
+        Some((sampled, age)) => {
+            ("stale", format!("last read at {}, {} ago", clock(sampled), counted(age, "second")))
+        }
+        None => ("stale", "nothing read yet".to_owned()),
+    };
+    let numbers = match levels::shown(monitor, chosen) {
+        None => String::new(),
+        Some(level) => [
+            totals(monitor),
+            levels::table(monitor, level),
+            detail::section(monitor, level),
+            tables::flows(monitor),
+            tables::faults(monitor),
+        ]
+        .concat(),
+    };
+    format!(
+        "<p class=\"scope\"><b>{}</b> <span class=\"state {class}\">{state}</span></p>\
+         <div role=\"alert\">{}</div><div class=\"numbers {class}\">{numbers}</div><div>{}</div>",
+        escape(cluster),
+        notices(monitor, now),
+        tables::findings(monitor),
+    )
+}
+
+fn clock(time: u64) -> String {
+    format!("{:02}:{:02}:{:02} UTC", time / 3600 % 24, time / 60 % 60, time % 60)
+}
+
+fn notices(monitor: &Monitor, now: u64) -> String {
+    let notice =
+        |what: &str, why: &str| format!("<p class=\"alert\"><b>{what}</b> {}</p>", escape(why));
+    // A lost connection fails all sources alike, and is said once.
+    let of_dumps = monitor.problems.get(&Source::Dumps);
+    let problems = monitor
+        .problems
+        .iter()
+        .filter(|(source, why)| **source == Source::Dumps || of_dumps != Some(why));
+    let problems = problems.map(|(source, why)| match source {
+        Source::Dumps => notice("Seats and queues cannot be read.", why),
+        Source::Metrics => notice("Limits and mean waits cannot be read.", why),
+        Source::Objects => notice("FlowSchemas and priority levels cannot be read.", why),
+    });
+    let changed = monitor.server_changed.filter(|time| now < time + SERVER_CHANGE_SHOWN_SECONDS);
+    let changed = changed.map(|time| {
+        let what = format!("Another server process responds since {}.", clock(time));
+        notice(&what, "Each has its own seats and queues, so the charts before and after differ.")
+    });
+    problems.chain(changed).collect()
+}
+
+fn totals(monitor: &Monitor) -> String {
+    let levels = || monitor.levels.values();
+    let seats: u64 =
+        levels().filter(|level| !levels::is_exempt(monitor, level)).map(|level| level.seats).sum();
+    let waiting: u64 = levels().map(|level| level.row.waiting).sum();
+    let longest = levels().map(|level| level.longest_wait_seconds).fold(0.0, f64::max);
+    let rejected: u64 = levels().map(|level| level.history.rejected()).sum();
+    let total =
+        monitor.seats().map(|total| format!(" <small>of {total}</small>")).unwrap_or_default();
+    let tile = |name: &str, class: &str, value: String| {
+        format!("<div><dt>{name}</dt><dd class=\"{class}\">{value}</dd></div>")
+    };
+    let waits = if waiting > 0 { "waiting" } else { "" };
+    format!(
+        "<dl>{}{}{}{}</dl>",
+        tile("Seats in use", "", format!("{seats}{total}")),
+        tile("Waiting", waits, waiting.to_string()),
+        tile(
+            "Longest wait now",
+            waits,
+            if waiting > 0 { seconds(longest) } else { "none".to_owned() }
+        ),
+        tile(
+            &format!("429s in {}", span(monitor)),
+            if rejected > 0 { "rejected" } else { "" },
+            rejected.to_string()
+        ),
+    )
+}
+
+/// How far the history reaches.
+fn span(monitor: &Monitor) -> String {
+    match monitor.levels.values().map(|level| level.history.points.len()).max().unwrap_or(0) {
+        seconds @ ..120 => format!("{seconds} s"),
+        seconds => format!("{} min", (seconds + 30) / 60),
+    }
+}

@@ -1,0 +1,100 @@
+//! The heaviest flows, Faults and lint findings.
+
+use apf::config::{LevelKind, LimitResponse};
+use apf::shuffle_shard::flow_hash;
+
+use super::{escape, span};
+use crate::lint::{Finding, Severity};
+use crate::live::{Fault, Flow, Monitor};
+
+const FLOWS: usize = 10;
+const FINDINGS: usize = 50;
+
+pub(super) fn flows(monitor: &Monitor) -> String {
+    let row =
+        |Flow { key: [level, schema, distinguisher], now, mean_seats, mean_waiting }: Flow<'_>| {
+            let mut hand = match monitor.kind(level) {
+                Some(LevelKind::Limited { response: LimitResponse::Queue(queuing), .. }) => {
+                    queuing.dealer.deal(flow_hash(schema, distinguisher)).cards().to_vec()
+                }
+                _ => Vec::new(),
+            };
+            hand.sort_unstable();
+            let hand: Vec<_> = hand.iter().map(u32::to_string).collect();
+            let flow = if distinguisher.is_empty() {
+                format!("<span class=\"zero\">all of {}</span>", escape(schema))
+            } else {
+                escape(distinguisher)
+            };
+            format!(
+                "<tr><td>{flow}</td><td>{}</td><td>{}</td><td>{}</td><td class=\"{}\">{}</td>\
+             <td>{mean_seats:.1}</td><td>{mean_waiting:.1}</td><td class=\"zero\">{}</td></tr>",
+                escape(schema),
+                escape(level),
+                now.seats,
+                if now.waiting > 0 { "waiting" } else { "zero" },
+                now.waiting,
+                hand.join(" "),
+            )
+        };
+    format!(
+        "<h2>Heaviest flows</h2><section class=\"table\"><table class=\"flows\"><thead>\
+         <tr class=\"groups\"><th colspan=\"3\"></th><th colspan=\"2\">now</th><th colspan=\"2\">mean of {}</th><th></th></tr>\
+         <tr><th>User or namespace</th><th>FlowSchema</th><th>Level</th><th>Seats</th><th>Waiting</th>\
+         <th>Seats</th><th>Waiting</th><th>Its queues</th></tr></thead><tbody>{}</tbody></table></section>",
+        span(monitor),
+        monitor.heaviest_flows(FLOWS).into_iter().map(row).collect::<String>(),
+    )
+}
+
+pub(super) fn faults(monitor: &Monitor) -> String {
+    if monitor.faults.is_empty() {
+        return String::new();
+    }
+    let row = |Fault { name, counts }: &Fault| {
+        format!(
+            "<tr><td>{}</td>{}</tr>",
+            escape(name),
+            counts.map(|count| format!("<td>{count}</td>")).concat()
+        )
+    };
+    format!(
+        "<h2>Faults</h2><section class=\"table\"><table class=\"faults\"><thead><tr><th>Name</th><th>Matched</th>\
+         <th>Fired</th><th>Holding</th></tr></thead><tbody>{}</tbody></table></section>",
+        monitor.faults.iter().map(row).collect::<String>(),
+    )
+}
+
+pub(super) fn findings(monitor: &Monitor) -> String {
+    let item = |finding: &&Finding| {
+        let (class, severity) = match finding.severity {
+            Severity::Error => ("rejected", "error"),
+            Severity::Warning => ("waiting", "warning"),
+            Severity::Note => ("zero", "note"),
+        };
+        format!(
+            "<p><b class=\"{class}\">{severity}</b> <code>{}</code> {}<br><small>{} {}. Fix: {}</small></p>",
+            finding.rule.id(),
+            escape(&finding.message),
+            finding.kind,
+            escape(&finding.name),
+            escape(&finding.fix),
+        )
+    };
+    let body = match monitor.linted.as_ref().map(|linted| &linted.findings) {
+        None => return String::new(),
+        Some(Err(why)) => format!("<p>{}</p>", escape(why)),
+        Some(Ok(findings)) if findings.is_empty() => "<p>No findings.</p>".to_owned(),
+        Some(Ok(findings)) => {
+            let mut findings: Vec<_> = findings.iter().collect();
+            findings.sort_by_key(|finding| {
+                (finding.severity != Severity::Error, finding.severity == Severity::Note)
+            });
+            let more = findings.len().checked_sub(FINDINGS).filter(|more| *more > 0);
+            let more = more
+                .map(|more| format!("<p><code>apiserver apf lint</code> lists {more} more.</p>"));
+            findings.iter().take(FINDINGS).map(item).chain(more).collect()
+        }
+    };
+    format!("<h2>Lint</h2><section class=\"findings\">{body}</section>")
+}

@@ -1,0 +1,112 @@
+// Fetches the page's content each second. The program renders it and escapes all names.
+
+const INTERVAL_MILLISECONDS = 1000;
+const TIMEOUT_MILLISECONDS = 5000;
+
+/**
+ * @template {Element} T
+ * @param {string} id
+ * @param {new () => T} type
+ * @returns {T}
+ */
+function element(id, type) {
+  const found = document.getElementById(id);
+  if (!(found instanceof type)) throw new Error(`the page has no #${id}`);
+  return found;
+}
+
+const content = element("content", HTMLDivElement);
+const lost = element("lost", HTMLParagraphElement);
+const pause = element("pause", HTMLInputElement);
+const form = element("explain", HTMLFormElement);
+const explanation = element("explanation", HTMLPreElement);
+
+/** The level that was clicked; without one the program chooses. */
+let level = "";
+
+/**
+ * @param {string} path
+ * @param {Record<string, string>} query
+ * @returns {Promise<string>} the body; an error has a message for the user
+ */
+async function get(path, query) {
+  // A fragment is never sent, so the token reaches no log and no other site.
+  const token = new URLSearchParams(location.hash.slice(1)).get("token") ?? "";
+  const response = await fetch(`${path}?${new URLSearchParams(query)}`, {
+    headers: { Authorization: `Bearer ${encodeURIComponent(token)}` },
+    signal: AbortSignal.timeout(TIMEOUT_MILLISECONDS),
+  }).catch(() => {
+    throw new Error("The connection to apiserver apf view is lost. Is it still running?");
+  });
+  const text = await response.text();
+  if (!response.ok) throw new Error(text);
+  return text;
+}
+
+/**
+ * Changes only what differs, so that focus, selection, scrolling and tooltips survive.
+ * @param {Node} shown
+ * @param {Node} wanted
+ * @returns {void}
+ */
+function patchChildren(shown, wanted) {
+  const children = [...wanted.childNodes];
+  while (shown.childNodes.length > children.length) shown.lastChild?.remove();
+  for (const [index, child] of children.entries()) {
+    const old = shown.childNodes[index];
+    if (!old) {
+      shown.appendChild(child);
+    } else if (old instanceof Element && child instanceof Element && old.tagName === child.tagName) {
+      for (const name of old.getAttributeNames()) {
+        if (!child.hasAttribute(name)) old.removeAttribute(name);
+      }
+      for (const { name, value } of child.attributes) {
+        if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+      }
+      patchChildren(old, child);
+    } else if (!old.isEqualNode(child)) {
+      old.replaceWith(child);
+    }
+  }
+}
+
+/**
+ * @param {unknown} error
+ * @returns {string}
+ */
+function message(error) {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** @returns {Promise<void>} */
+async function refresh() {
+  try {
+    const template = document.createElement("template");
+    template.innerHTML = await get("content", { level });
+    patchChildren(content, template.content);
+    lost.hidden = true;
+  } catch (error) {
+    lost.textContent = message(error);
+    lost.hidden = false;
+  }
+  content.classList.toggle("lost", !lost.hidden);
+}
+
+content.addEventListener("click", ({ target }) => {
+  const row = target instanceof Element ? target.closest("[data-level]") : null;
+  if (!row) return;
+  level = row.getAttribute("data-level") ?? "";
+  void refresh();
+});
+
+form.addEventListener("submit", async (event) => {
+  event.preventDefault();
+  const fields = [...new FormData(form)].map(([name, value]) => [name, String(value)]);
+  explanation.textContent = await get("explain", Object.fromEntries(fields)).catch(message);
+  explanation.hidden = false;
+});
+
+for (;;) {
+  if (!pause.checked && !document.hidden) await refresh();
+  await new Promise((resolve) => setTimeout(resolve, INTERVAL_MILLISECONDS));
+}
