@@ -144,6 +144,15 @@ impl Change {
     }
 }
 
+/// Orders changes of different keys that depend on each other, across the processes that share a store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Fence {
+    /// What those changes compete for.
+    pub name: &'static str,
+    /// The revision of the state that the change was decided on.
+    pub seen: Revision,
+}
+
 /// A change that was made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Committed {
@@ -214,8 +223,8 @@ pub enum Error {
     /// The store is full. Reads, deletions and compaction go on.
     #[error("the store is full")]
     NoSpace,
-    /// The store takes no changes until its disk does. Whether a change that was on its way when the
-    /// disk failed is made is decided then.
+    /// The store takes no changes until its disk, or etcd, does. A change that was on its way may or
+    /// may not be made.
     #[error("the store is read-only: {0}")]
     ReadOnly(String),
     /// The store's files are not usable.
@@ -328,4 +337,24 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
 
     /// How the store is.
     fn status(&self) -> Status;
+
+    /// Whether other processes change the store too.
+    fn is_shared(&self) -> bool {
+        false
+    }
+
+    /// Waits until [`Self::status`] and watches know all that any process was acknowledged before.
+    fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
+    /// Like [`Self::commit`], but [`Error::Conflict`] if another process has made a change with this
+    /// fence after [`Fence::seen`]. Within one process the caller's lock must order them.
+    fn commit_fenced(
+        &self,
+        change: Change,
+        _fence: Fence,
+    ) -> BoxFuture<'_, Result<Committed, Error>> {
+        self.commit(change)
+    }
 }

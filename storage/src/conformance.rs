@@ -14,21 +14,21 @@ use crate::backend::{
 /// # Panics
 ///
 /// Where the store does not do what it must.
-pub(crate) async fn run(mut open: impl FnMut() -> Arc<dyn Backend>) {
-    changes_are_made_only_in_the_expected_state(&*open()).await;
-    revisions_grow_by_one(&*open()).await;
-    the_past_can_be_read_until_it_is_compacted(&*open()).await;
-    pages_come_in_order(&*open()).await;
-    watches_see_every_change_once_and_in_order(&*open()).await;
-    watches_resume_from_any_kept_revision(&*open()).await;
-    watches_may_start_in_the_future(&*open()).await;
-    deletions_have_revisions_of_their_own(&*open()).await;
-    compactions_keep_what_is_current(&*open()).await;
-    watches_that_are_not_read_end_and_harm_nobody(open()).await;
-    watches_end_with_the_store(open()).await;
-    concurrent_writers_never_lose_a_change(open()).await;
-    every_watch_sees_one_order_under_concurrent_writers(open()).await;
-    a_change_nobody_waits_for_happens_wholly_or_not_at_all(&*open()).await;
+pub(crate) async fn run(mut open: impl AsyncFnMut() -> Arc<dyn Backend>) {
+    changes_are_made_only_in_the_expected_state(&*open().await).await;
+    revisions_grow_by_one(&*open().await).await;
+    the_past_can_be_read_until_it_is_compacted(&*open().await).await;
+    pages_come_in_order(&*open().await).await;
+    watches_see_every_change_once_and_in_order(&*open().await).await;
+    watches_resume_from_any_kept_revision(&*open().await).await;
+    watches_may_start_in_the_future(&*open().await).await;
+    deletions_have_revisions_of_their_own(&*open().await).await;
+    compactions_keep_what_is_current(&*open().await).await;
+    watches_that_are_not_read_end_and_harm_nobody(open().await).await;
+    watches_end_with_the_store(open().await).await;
+    concurrent_writers_never_lose_a_change(open().await).await;
+    every_watch_sees_one_order_under_concurrent_writers(open().await).await;
+    a_change_nobody_waits_for_happens_wholly_or_not_at_all(&*open().await).await;
 }
 
 /// A change that creates a key.
@@ -277,17 +277,17 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
     async fn memory_does_what_a_backend_must() {
-        run(|| Arc::new(crate::memory::Memory::new())).await;
+        run(async || Arc::new(crate::memory::Memory::new()) as _).await;
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
     async fn sled_does_what_a_backend_must() {
         let directory = tempfile::tempdir().unwrap();
         let mut number = 0;
-        run(|| {
+        run(async || {
             number += 1;
             let path = directory.path().join(number.to_string());
-            Arc::new(crate::sled::Sled::open(&path, crate::sled::Options::default()).unwrap())
+            Arc::new(crate::sled::Sled::open(&path, crate::sled::Options::default()).unwrap()) as _
         })
         .await;
     }

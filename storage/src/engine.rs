@@ -1,4 +1,4 @@
-//! What backends in this process share: the index behind a lock, and its watchers.
+//! What the backends share: the index behind a lock, and its watchers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -98,6 +98,21 @@ impl Engine {
         // Under the index's lock, so that a new watch misses nothing and sees nothing twice.
         self.tell(&Arc::new(event));
         Ok(committed)
+    }
+
+    /// The same for a change that was made elsewhere.
+    pub(crate) fn follow(&self, revision: Revision, key: Key, value: Option<bytes::Bytes>) {
+        let mut index = self.index.write();
+        self.tell(&Arc::new(index.follow(revision, key, value)));
+    }
+
+    /// Starts again from another state. Watches end as if they had been too slow.
+    pub(crate) fn reset(&self, anew: Index) {
+        let mut index = self.index.write();
+        *index = anew;
+        for watcher in self.watchers.lock().drain(..) {
+            watcher.too_slow.store(true, Ordering::Release);
+        }
     }
 
     fn tell(&self, event: &Arc<Event>) {

@@ -1,8 +1,9 @@
-//! Keys, bytes, revisions and caches. Knows no kinds, no JSON and no HTTP.
+//! Keys, bytes, revisions and caches. Knows no kinds and no JSON.
 //!
-//! [`Backend`] is what a store must do; [`memory::Memory`] and [`sled::Sled`] do it over the same
-//! pure index ([`mvcc::Index`]), and pass the same suite (`conformance`). [`cache::Cache`] is the
-//! watch cache above a backend: decoded objects of one prefix, their recent history, watchers.
+//! [`Backend`] is what a store must do; [`memory::Memory`], [`sled::Sled`] and [`etcd::Etcd`] do it
+//! over the same pure index ([`mvcc::Index`]), and pass the same suite (`conformance`).
+//! [`cache::Cache`] is the watch cache above a backend: decoded objects of one prefix, their recent
+//! history, watchers.
 
 pub mod backend;
 pub mod cache;
@@ -10,6 +11,7 @@ mod compaction;
 #[cfg(test)]
 mod conformance;
 mod engine;
+pub mod etcd;
 pub mod fault;
 pub mod memory;
 pub mod mvcc;
@@ -18,7 +20,7 @@ mod registry;
 pub mod sled;
 
 pub use backend::{
-    At, Backend, Change, Committed, Error, Event, EventKind, Key, KeyValue, Page, Revision,
+    At, Backend, Change, Committed, Error, Event, EventKind, Fence, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch, WatchEnd,
 };
 pub use compaction::{COMPACTION_INTERVAL, compact_each};

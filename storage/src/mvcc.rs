@@ -108,9 +108,27 @@ impl Index {
     /// What kept it from being made; the index is as it was.
     pub fn apply(&mut self, change: &Change) -> Result<(Committed, Event), Error> {
         let previous = self.check(change)?;
-        let revision = self.revision.next();
-        let value = change.value().cloned();
-        let key = change.key().clone();
+        Ok(self.record(
+            self.revision.next(),
+            change.key().clone(),
+            change.value().cloned(),
+            previous,
+        ))
+    }
+
+    /// Takes a change that was made elsewhere, at a later revision. No value means a deletion.
+    pub(crate) fn follow(&mut self, revision: Revision, key: Key, value: Option<Bytes>) -> Event {
+        let previous = self.latest(&key);
+        self.record(revision, key, value, previous).1
+    }
+
+    fn record(
+        &mut self,
+        revision: Revision,
+        key: Key,
+        value: Option<Bytes>,
+        previous: Option<KeyValue>,
+    ) -> (Committed, Event) {
         let created = previous.as_ref().map_or(revision, |previous| previous.created);
         self.revision = revision;
         self.bytes += stored_bytes(&key, value.as_ref());
@@ -128,7 +146,7 @@ impl Index {
         let current =
             KeyValue { key, value: shown.unwrap_or_default(), created, modified: revision };
         let event = Event { kind, current, previous: previous.clone() };
-        Ok((Committed { revision, previous }, event))
+        (Committed { revision, previous }, event)
     }
 
     /// Reads one key.

@@ -69,7 +69,12 @@ impl<D: Decoder> Cache<D> {
     pub async fn wait_until(&self, freshness: Freshness) -> Result<(), ReadError> {
         match freshness {
             Freshness::Any => Ok(()),
-            Freshness::Consistent => Ok(self.wait_for(self.backend.status().revision).await?),
+            Freshness::Consistent => {
+                if self.backend.is_shared() {
+                    self.backend.catch_up().await?;
+                }
+                Ok(self.wait_for(self.backend.status().revision).await?)
+            }
             Freshness::NotOlderThan(requested) => {
                 match tokio::time::timeout(FUTURE_WAIT, self.wait_for(requested)).await {
                     Ok(seen) => Ok(seen?),

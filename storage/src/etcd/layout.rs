@@ -1,0 +1,103 @@
+//! Where things are below the prefix, and how etcd's revisions become the store's.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `format` | `apiserver objects 1 BASE`, and ` importing` until an import is complete |
+//! | `head` | none; it is put with every change |
+//! | `data:KEY` | that of the store's key |
+//! | `fence:NAME` | none; it is put with every change behind that fence |
+//!
+//! The revision that created `format` is the store's revision BASE: 1 in a new store, and that of
+//! the export in an imported one, so that no resourceVersion is ever given twice.
+
+use super::wire;
+use crate::backend::{Error, Key, KeyValue, Revision};
+
+const FORMAT: &str = "apiserver objects 1 ";
+const IMPORTING: &str = " importing";
+
+/// The prefix, with one slash at its end.
+#[derive(Debug, Clone)]
+pub(super) struct Layout(String);
+
+impl Layout {
+    pub(super) fn new(prefix: &str) -> Self {
+        let slashed = format!("/{}/", prefix.trim_matches('/'));
+        Self(if slashed == "//" { "/".to_owned() } else { slashed })
+    }
+
+    fn key(&self, kind: &str, name: &str) -> Vec<u8> {
+        [&self.0, kind, name].concat().into_bytes()
+    }
+
+    pub(super) fn format(&self) -> Vec<u8> {
+        self.key("format", "")
+    }
+
+    pub(super) fn head(&self) -> Vec<u8> {
+        self.key("head", "")
+    }
+
+    pub(super) fn data(&self, key: &Key) -> Vec<u8> {
+        self.key("data:", key.as_str())
+    }
+
+    pub(super) fn fence(&self, name: &str) -> Vec<u8> {
+        self.key("fence:", name)
+    }
+
+    /// The first key of the prefix, and the first behind it.
+    pub(super) fn bounds(&self) -> (Vec<u8>, Vec<u8>) {
+        (self.0.clone().into_bytes(), format!("{}0", &self.0[..self.0.len() - 1]).into_bytes())
+    }
+
+    /// The store's key, if this is a key of data.
+    pub(super) fn stored_key(&self, key: &[u8]) -> Option<Key> {
+        let key = std::str::from_utf8(key).ok()?;
+        key.strip_prefix(&self.0)?.strip_prefix("data:").map(Key::new)
+    }
+
+    pub(super) fn refusal(&self, why: &str) -> Error {
+        Error::Corrupt(format!("the etcd prefix {} {why}", self.0))
+    }
+
+    /// Reads the value of `format`.
+    pub(super) fn numbering(&self, format: &wire::KeyValue) -> Result<Numbering, Error> {
+        let text = String::from_utf8_lossy(&format.value);
+        if text.ends_with(IMPORTING) {
+            return Err(self.refusal("holds an import that is not complete: wait for it, or delete the prefix and import again"));
+        }
+        let base = text.strip_prefix(FORMAT).and_then(|base| base.parse().ok());
+        let base =
+            base.ok_or_else(|| self.refusal("holds a format that this version does not know"))?;
+        Ok(Numbering { origin: format.create_revision, base })
+    }
+}
+
+pub(super) fn format_value(base: Revision, is_importing: bool) -> bytes::Bytes {
+    format!("{FORMAT}{base}{}", if is_importing { IMPORTING } else { "" }).into()
+}
+
+/// etcd's revision `origin` is the store's revision `base`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Numbering {
+    origin: u64,
+    base: u64,
+}
+
+impl Numbering {
+    pub(super) fn ours(self, etcd: u64) -> Revision {
+        Revision((etcd + self.base).saturating_sub(self.origin))
+    }
+
+    /// Never 0, which would stand for a key that does not exist.
+    pub(super) fn etcd(self, ours: Revision) -> u64 {
+        ours.0.saturating_add(self.origin).saturating_sub(self.base).max(1)
+    }
+
+    pub(super) fn entry(self, key: Key, stored: wire::KeyValue) -> KeyValue {
+        let (created, modified) =
+            (self.ours(stored.create_revision), self.ours(stored.mod_revision));
+        KeyValue { key, value: stored.value.into(), created, modified }
+    }
+}

@@ -1,0 +1,195 @@
+//! The messages of etcd's gRPC API that are used, with only the fields that are. They are the same
+//! from 3.4 to 3.6. A `oneof` is written as optional fields, which is the same on the wire.
+
+use bytes::Bytes;
+use prost::Message;
+
+pub(super) const RANGE: &str = "/etcdserverpb.KV/Range";
+pub(super) const TXN: &str = "/etcdserverpb.KV/Txn";
+pub(super) const COMPACT: &str = "/etcdserverpb.KV/Compact";
+pub(super) const WATCH: &str = "/etcdserverpb.Watch/Watch";
+
+const EQUAL: i32 = 0;
+const LESS: i32 = 2;
+const MOD_REVISION: i32 = 2;
+
+#[derive(Clone, Copy, Message)]
+pub(super) struct Header {
+    #[prost(uint64, tag = "3")]
+    pub(super) revision: u64,
+}
+
+/// Values are copied out of the response, so that one object does not keep all of it alive.
+#[derive(Clone, Message)]
+pub(super) struct KeyValue {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) key: Vec<u8>,
+    #[prost(uint64, tag = "2")]
+    pub(super) create_revision: u64,
+    #[prost(uint64, tag = "3")]
+    pub(super) mod_revision: u64,
+    /// How often the key was put.
+    #[prost(uint64, tag = "4")]
+    pub(super) version: u64,
+    #[prost(bytes = "vec", tag = "5")]
+    pub(super) value: Vec<u8>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct RangeRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) range_end: Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    pub(super) limit: u64,
+    #[prost(uint64, tag = "4")]
+    pub(super) revision: u64,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct RangeResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: Header,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) kvs: Vec<KeyValue>,
+    #[prost(bool, tag = "3")]
+    pub(super) more: bool,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct PutRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+    #[prost(bytes = "bytes", tag = "2")]
+    value: Bytes,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct DeleteRangeRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    key: Vec<u8>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct RequestOp {
+    #[prost(message, optional, tag = "1")]
+    range: Option<RangeRequest>,
+    #[prost(message, optional, tag = "2")]
+    put: Option<PutRequest>,
+    #[prost(message, optional, tag = "3")]
+    delete_range: Option<DeleteRangeRequest>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct ResponseOp {
+    #[prost(message, optional, tag = "1")]
+    pub(super) range: Option<RangeResponse>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct Compare {
+    #[prost(int32, tag = "1")]
+    result: i32,
+    #[prost(int32, tag = "2")]
+    target: i32,
+    #[prost(bytes = "vec", tag = "3")]
+    key: Vec<u8>,
+    #[prost(uint64, optional, tag = "6")]
+    mod_revision: Option<u64>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct TxnRequest {
+    #[prost(message, repeated, tag = "1")]
+    pub(super) compare: Vec<Compare>,
+    #[prost(message, repeated, tag = "2")]
+    pub(super) success: Vec<RequestOp>,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) failure: Vec<RequestOp>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct TxnResponse {
+    #[prost(message, required, tag = "1")]
+    pub(super) header: Header,
+    #[prost(bool, tag = "2")]
+    pub(super) succeeded: bool,
+    #[prost(message, repeated, tag = "3")]
+    pub(super) responses: Vec<ResponseOp>,
+}
+
+#[derive(Clone, Copy, Message)]
+pub(super) struct CompactionRequest {
+    #[prost(uint64, tag = "1")]
+    pub(super) revision: u64,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct WatchRequest {
+    #[prost(message, required, tag = "1")]
+    pub(super) create_request: WatchCreateRequest,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct WatchCreateRequest {
+    #[prost(bytes = "vec", tag = "1")]
+    pub(super) key: Vec<u8>,
+    #[prost(bytes = "vec", tag = "2")]
+    pub(super) range_end: Vec<u8>,
+    #[prost(uint64, tag = "3")]
+    pub(super) start_revision: u64,
+}
+
+/// Without `fragment` in the request, all events of a revision are in one response.
+#[derive(Clone, Message)]
+pub(super) struct WatchResponse {
+    #[prost(bool, tag = "4")]
+    pub(super) canceled: bool,
+    #[prost(uint64, tag = "5")]
+    pub(super) compact_revision: u64,
+    #[prost(string, tag = "6")]
+    pub(super) cancel_reason: String,
+    #[prost(message, repeated, tag = "11")]
+    pub(super) events: Vec<Event>,
+}
+
+#[derive(Clone, Message)]
+pub(super) struct Event {
+    /// An enum of two values: PUT and DELETE.
+    #[prost(bool, tag = "1")]
+    pub(super) is_delete: bool,
+    #[prost(message, required, tag = "2")]
+    pub(super) kv: KeyValue,
+}
+
+impl RangeRequest {
+    pub(super) fn of(key: Vec<u8>) -> Self {
+        Self { key, ..Self::default() }
+    }
+}
+
+impl RequestOp {
+    pub(super) fn get(key: Vec<u8>) -> Self {
+        Self { range: Some(RangeRequest::of(key)), ..Self::default() }
+    }
+
+    pub(super) fn put(key: Vec<u8>, value: Bytes) -> Self {
+        Self { put: Some(PutRequest { key, value }), ..Self::default() }
+    }
+
+    pub(super) fn delete(key: Vec<u8>) -> Self {
+        Self { delete_range: Some(DeleteRangeRequest { key }), ..Self::default() }
+    }
+}
+
+/// A key that does not exist was modified at revision 0.
+impl Compare {
+    pub(super) fn modified_at(key: Vec<u8>, revision: u64) -> Self {
+        Self { result: EQUAL, target: MOD_REVISION, key, mod_revision: Some(revision) }
+    }
+
+    pub(super) fn unmodified_since(key: Vec<u8>, revision: u64) -> Self {
+        Self { result: LESS, ..Self::modified_at(key, revision + 1) }
+    }
+}
