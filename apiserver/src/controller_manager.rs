@@ -7,7 +7,8 @@ use std::sync::Arc;
 use controllers::flow_control::{EventCounter, consumer, producer};
 use controllers::system_objects::{self, ClusterInfo};
 use controllers::{
-    Client, api_service_availability, crd, dynamic_admission, identity, node_graph, rbac,
+    Client, api_service_availability, crd, dynamic_admission, identity, leadership, node_graph,
+    rbac,
 };
 use registry::resources::Resource;
 use tokio::time::Instant;
@@ -69,9 +70,13 @@ impl<'a> ControllerManager<'a> {
     pub(crate) async fn start(&self) -> Result<(), String> {
         let Self { server, config, client, cluster, root_ca } = self;
         crd::start(client).await?;
-        api_service_availability::start(client)?;
-        controllers::start_enabled(client, &config.controllers, root_ca, &server.quota_locks)
-            .await?;
+        let needs = leadership::Needs {
+            enabled: config.controllers.clone(),
+            root_ca: (*root_ca).to_owned(),
+            quota_locks: server.quota_locks.clone(),
+        };
+        leadership::start(client, needs).await?;
+        api_service_availability::start(client, Arc::clone(&server.aggregator))?;
         if config.feature_gates.enabled("APIServerIdentity") {
             let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
             match pki::hostname() {

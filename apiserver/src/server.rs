@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use api::time::{Clock, SystemClock};
 use auth::authenticate::TokenAuthenticator;
-use storage::fault::Faults;
-use storage::{Backend, Change, Key};
+use futures_util::TryFutureExt as _;
 use tokio::runtime::Handle;
 use validation::flowcontrol::Gates;
 
 use crate::access::{Access, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
-use crate::config::{Config, OBJECTS};
+use crate::config::Config;
 use crate::controller_manager::ControllerManager;
 use crate::draining::Draining;
 use crate::filters::Service;
@@ -24,8 +23,8 @@ use crate::metrics::{About, Counting};
 use crate::nonresource::{AboutServer, build_info};
 use crate::object_counts::ObjectCounts;
 use crate::pki::{self, Kubeconfig, Pki};
-use crate::secure_serving;
 use crate::transport::{ConnectionInfo, Listener, Shutdown, Workers};
+use crate::{outgoing, secure_serving, store};
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;
 use registry::Registry;
@@ -38,11 +37,6 @@ pub use crate::state::Server;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
-const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
-
-/// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
-const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
-
 /// A server that is ready to serve.
 pub struct Ready {
     server: Arc<Server>,
@@ -70,6 +64,12 @@ pub(crate) enum StartError {
     Manifest(#[from] ManifestError),
     #[error("{0}")]
     Other(String),
+}
+
+impl From<store::Error> for StartError {
+    fn from(error: store::Error) -> Self {
+        Self::Other(error.to_string())
+    }
 }
 
 impl From<String> for StartError {
@@ -118,15 +118,18 @@ pub(crate) async fn start_with(
     // The tables of all kinds and the keys of all certificates take a while; disks, too.
     let runtime_config = config.runtime_config.clone();
     let resources = aside(move || Ok(Resources::built_in(&runtime_config)));
-    let backend = open_storage(config).await?;
+    let backend = store::open(config).await?;
+    let shared = store::cluster_keys(&*backend, config).await?;
     let pki = {
         let config = config.clone();
         aside(move || {
             let hostname = pki::hostname();
-            Pki::prepare(&config, hostname.as_deref(), now).map_err(|error| error.to_string())
+            Pki::prepare_with(&config, hostname.as_deref(), now, shared)
+                .map_err(|error| error.to_string())
         })
     };
-    let (pki, resources, ()) = tokio::try_join!(pki, resources, note_installation(&backend, now))?;
+    let noted = store::note_installation(&*backend, now).map_err(|error| error.to_string());
+    let (pki, resources, ()) = tokio::try_join!(pki, resources, noted)?;
     let listener = secure_serving::listen(config, &pki)?;
     let address = listener.local_address().map_err(|error| error.to_string())?;
     let url = format!("https://{}", pki::reachable(address));
@@ -186,6 +189,9 @@ pub(crate) async fn start_with(
         metrics,
         stop: shutdown.refusing.clone(),
         rehearsal,
+        aggregator: Arc::new(
+            outgoing::aggregator(&config.aggregation).map_err(|error| error.to_string())?,
+        ),
         backend,
     });
     Box::pin(populate(&server, config, &pki, address.port(), plan)).await?;
@@ -289,31 +295,4 @@ fn about(config: &Config, now: i64) -> About {
             false => "impersonation",
         },
     }
-}
-
-async fn open_storage(config: &Config) -> Result<Arc<dyn Backend>, String> {
-    let (kind, directory) = (config.storage_backend, config.data_dir.join(OBJECTS));
-    let options = storage::Options::default();
-    let faults = std::env::var_os(FAULTS_VARIABLE).map(|path| Faults::in_file(path.into()));
-    let opened = aside(move || {
-        let opened = match faults {
-            Some(faults) => storage::open_with_faults(kind, &directory, options, &faults),
-            None => storage::open(kind, &directory, options),
-        };
-        opened.map_err(|error| error.to_string())
-    });
-    opened.await
-}
-
-/// Notes in a new store when and by whom it was made. So that no state that clients can ask for
-/// is empty: as on kube-apiserver, a watch from the very first revision is too old.
-async fn note_installation(backend: &Arc<dyn Backend>, now: i64) -> Result<(), String> {
-    let key = Key::new(INSTALLATION_KEY);
-    if backend.status().keys > 0 {
-        return Ok(());
-    }
-    let note = serde_json::json!({ "version": env!("CARGO_PKG_VERSION"), "unixSeconds": now });
-    let value = note.to_string().into();
-    backend.commit(Change::Create { key, value }).await.map_err(|error| error.to_string())?;
-    Ok(())
 }

@@ -69,6 +69,8 @@ pub struct Server {
     pub stop: CancellationToken,
     /// The Faults, with `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
+    /// The aggregated API servers.
+    pub(crate) aggregator: Arc<delegation::aggregation::Aggregator>,
     pub(crate) backend: Arc<dyn Backend>,
 }
 

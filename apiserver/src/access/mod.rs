@@ -1,32 +1,35 @@
 //! Who senders are and what they may do, as the flags say: puts the parts of [`auth`] together.
 
+mod authorizers;
+mod stored_objects;
+
 use std::sync::Arc;
 
-use api::time::Timestamp;
 use auth::authenticate::service_account::{
-    LiveObject, ObjectKind, ObjectLookup, ObjectRef, PublicKey, ServiceAccountTokens, SigningKey,
-    TokenIssuer, TokenSpec, public_keys,
+    LegacyTokens, ObjectRef, PublicKey, ServiceAccountTokens, SigningKey, TokenIssuer, TokenSpec,
+    public_keys,
 };
 use auth::authenticate::{
-    Anonymous, Authenticator, BOOTSTRAP_TOKEN_NAMESPACE, BootstrapTokens, SecretLookup,
-    StoredSecret, TokenAuthenticator, TokenFile,
+    Anonymous, AuthenticationError, Authenticator, BootstrapTokens, Known, TokenAuthenticator,
+    TokenFile,
 };
 use auth::authorize::node::NodeAuthorizer;
 use auth::authorize::rbac::RbacAuthorizer;
 use auth::authorize::rbac::bootstrap::{self, BootstrapError};
-use auth::authorize::{AuthorizationMode, Union};
+use auth::authorize::{Attributes, Union};
 use auth::impersonate::ConstrainedImpersonation;
 use auth::user::ServiceAccountName;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
+use delegation::{Chain, Endpoint, Resolved, TokenWebhook};
 use serde_json::{Value, json};
 
+use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
+use self::stored_objects::StoredObjects;
 use crate::authentication::{AuthenticationConfig, Issuers, Reload};
-use crate::authorization_config;
 use crate::config::{Config, IssuerFlags};
 use crate::pki::{self, Pki};
 use registry::catalog::Catalog;
 use registry::objects::Stores;
+use storage::cache::Freshness;
 
 /// The service account that the kubeconfig has a token of.
 const ACCOUNT: ServiceAccountName<'_> =
@@ -53,6 +56,10 @@ pub struct Access {
     pub issuers: Arc<Issuers>,
     /// How changes of the file with those are found.
     pub(crate) reload: Option<Reload>,
+    /// The authorizers one by one, if a webhook is among them.
+    delegating: Option<Chain>,
+    token_webhook: Option<TokenWebhook>,
+    catalog: Arc<Catalog>,
 }
 
 impl Access {
@@ -63,12 +70,7 @@ impl Access {
     /// One line about the token file, or about a configuration in a file.
     pub fn new(config: &Config, keys: &TokenKeys, catalog: &Arc<Catalog>) -> Result<Self, String> {
         let constrained = config.feature_gates.enabled("ConstrainedImpersonation");
-        let rbac = Arc::new(RbacAuthorizer::default());
-        let modes = match &config.authorization_config {
-            Some(path) => authorization_config::read(path)?,
-            None => config.authorization_modes.clone(),
-        };
-        let node = Arc::new(NodeAuthorizer::try_new().map_err(|error| error.to_string())?);
+        let Authorizers { chain, rbac, node } = Authorizers::new(config)?;
         let (external, reload) = external(config)?;
         let anonymous = anonymous(config, &external)?;
         let files = config.issuer_key_files.clone();
@@ -78,18 +80,17 @@ impl Access {
             anonymous,
             ..authenticator(config, keys, catalog)?
         };
-        let mut authorizer = Union::of_modes(&modes, &rbac, &node);
-        if config.rehearsal {
-            authorizer = Union::new(vec![Arc::new(rehearsal::MastersOnly), Arc::new(authorizer)]);
-        }
         Ok(Self {
             authenticator,
             issuers: Arc::new(issuers),
             reload,
-            authorizer,
-            rbac: modes.contains(&AuthorizationMode::Rbac).then_some(rbac),
+            authorizer: chain.union(),
+            delegating: chain.has_webhook().then_some(chain),
+            token_webhook: token_webhook(config)?,
+            catalog: Arc::clone(catalog),
+            rbac,
             restricts_nodes: config.restricts_nodes,
-            node: modes.contains(&AuthorizationMode::Node).then_some(node),
+            node,
             impersonation: if constrained {
                 ConstrainedImpersonation::Enabled
             } else {
@@ -97,6 +98,56 @@ impl Access {
             },
         })
     }
+
+    /// The user of a token, after fetching whatever it needs: the newest objects, an issuer's keys,
+    /// the webhook's verdict. No `audiences` means the server's own.
+    pub(crate) async fn review_token(
+        &self,
+        token: &str,
+        audiences: &[String],
+        now: i64,
+    ) -> Result<Known, AuthenticationError> {
+        let review = || self.authenticator.review_token(token, audiences, now);
+        let mut error = match review() {
+            Ok(known) => return Ok(known),
+            Err(error) => error,
+        };
+        // Only an authenticator that took the token for one of its own has added an error.
+        let is_recognized = error.errors.len() > 1;
+        if self.issuers.fetch_for(token, now).await || (is_recognized && self.catch_up().await) {
+            error = match review() {
+                Ok(known) => return Ok(known),
+                Err(error) => error,
+            };
+        }
+        let Some(webhook) = &self.token_webhook else { return Err(error) };
+        match webhook.review(token, audiences).await {
+            Ok(Some(known)) => return Ok(known),
+            Ok(None) => {}
+            Err(why) => error.errors.push(why),
+        }
+        Err(error)
+    }
+
+    /// Whether another replica may just have stored a token's account, and this one has it now.
+    async fn catch_up(&self) -> bool {
+        let accounts = self.catalog.peek().stores.find("", "serviceaccounts").cloned();
+        let Some(accounts) = accounts.filter(|accounts| accounts.is_shared()) else { return false };
+        accounts.cache.wait_until(Freshness::Consistent).await.is_ok()
+    }
+
+    /// The authorizer for one question, after its webhooks have responded; `None` if it has none.
+    pub(crate) async fn resolve(&self, attributes: &Attributes<'_>) -> Option<Resolved> {
+        Some(Box::pin(self.delegating.as_ref()?.resolve(attributes)).await)
+    }
+}
+
+fn token_webhook(config: &Config) -> Result<Option<TokenWebhook>, String> {
+    let Some(flags) = &config.token_webhook else { return Ok(None) };
+    let endpoint = Endpoint::read(&flags.file, flags.version, WEBHOOK_TIMEOUT);
+    let endpoint =
+        endpoint.map_err(|error| format!("--authentication-token-webhook-config-file {error}"))?;
+    Ok(Some(TokenWebhook::new(endpoint, flags.ttl, config.api_audiences.clone())))
 }
 
 fn authenticator(
@@ -116,6 +167,13 @@ fn authenticator(
         keys: keys.verifying.clone(),
         api_audiences: audiences(),
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
+    }));
+    tokens.push(Box::new(LegacyTokens {
+        keys: keys.verifying.clone(),
+        api_audiences: audiences(),
+        objects: config
+            .service_account_lookup
+            .then(|| Arc::new(StoredObjects(Arc::clone(catalog))) as _),
     }));
     if config.bootstrap_tokens {
         let secrets = StoredObjects(Arc::clone(catalog));
@@ -262,47 +320,6 @@ pub struct Issued {
     pub token: String,
     /// What can be told of it, and known from it, without giving it away.
     pub id: String,
-}
-
-/// What tokens depend on is looked up among the stored objects.
-struct StoredObjects(Arc<Catalog>);
-
-impl ObjectLookup for StoredObjects {
-    fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
-        let plural = match kind {
-            ObjectKind::ServiceAccount => "serviceaccounts",
-            ObjectKind::Pod => "pods",
-            ObjectKind::Secret => "secrets",
-            ObjectKind::Node => "nodes",
-        };
-        let found = self.0.peek().stores.peek("", plural, namespace, name)?;
-        let metadata = &found.object.metadata;
-        Some(LiveObject {
-            uid: metadata.uid.clone(),
-            deleted_unix_seconds: metadata.deletion_timestamp.map(Timestamp::unix_seconds),
-        })
-    }
-}
-
-impl SecretLookup for StoredObjects {
-    fn find(&self, name: &str) -> Option<StoredSecret> {
-        let served = self.0.peek();
-        let store = served.stores.find("", "secrets")?;
-        let found = served.stores.peek("", "secrets", BOOTSTRAP_TOKEN_NAMESPACE, name)?;
-        let secret = found.object.value(&store.resource);
-        let data = secret["data"].as_object().into_iter().flatten();
-        let data = data
-            .filter_map(|(key, value)| Some((key.clone(), STANDARD.decode(value.as_str()?).ok()?)));
-        Some(StoredSecret {
-            secret_type: secret["type"].as_str().unwrap_or_default().to_owned(),
-            is_being_deleted: found.object.metadata.deletion_timestamp.is_some(),
-            data: data.collect(),
-        })
-    }
-
-    fn unix_seconds(&self, time: &str) -> Option<i64> {
-        time.parse::<Timestamp>().ok().map(Timestamp::unix_seconds)
-    }
 }
 
 /// The roles and bindings that there are from the start: the default ones, and those of the

@@ -1,17 +1,20 @@
 //! `AuthorizationConfiguration` of `apiserver.config.k8s.io`: the modes of
 //! `--authorization-mode`, in a file.
 
+mod webhook;
+
 use std::collections::BTreeSet;
 use std::path::Path;
 
 use api::Schema;
 use api::decode::null_as_empty;
-use api::schema::Json;
 use auth::authorize::AuthorizationMode;
+use delegation::AccessWebhook;
 use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_subdomain};
 
+use self::webhook::WebhookConfiguration;
 use crate::config_file;
 
 const KIND: &str = "AuthorizationConfiguration";
@@ -44,23 +47,29 @@ struct AuthorizerConfiguration {
     kind: String,
     /// What metrics call it.
     name: String,
-    /// Where a webhook is; not supported.
+    /// How a webhook is called.
     #[serde(skip_serializing_if = "Option::is_none")]
-    webhook: Option<Json>,
+    webhook: Option<WebhookConfiguration>,
 }
 
-/// The modes that a file lists.
+/// One authorizer.
+pub(crate) enum Configured {
+    Mode(AuthorizationMode),
+    Webhook(Box<AccessWebhook>),
+}
+
+/// The authorizers that a file lists.
 ///
 /// # Errors
 ///
 /// One line with everything that is wrong.
-pub(crate) fn read(path: &Path) -> Result<Vec<AuthorizationMode>, String> {
+pub(crate) fn read(path: &Path) -> Result<Vec<Configured>, String> {
     let at = |error: &dyn std::fmt::Display| format!("--authorization-config {error}");
     let text = config_file::read(path).map_err(|error| at(&error))?;
     parse(&text, path).map_err(|error| at(&error))
 }
 
-fn parse(text: &[u8], path: &Path) -> Result<Vec<AuthorizationMode>, String> {
+fn parse(text: &[u8], path: &Path) -> Result<Vec<Configured>, String> {
     let configuration: AuthorizationConfiguration =
         config_file::parse(text, path, KIND).map_err(|error| error.to_string())?;
     let (modes, errors) = check(&configuration.authorizers);
@@ -70,7 +79,7 @@ fn parse(text: &[u8], path: &Path) -> Result<Vec<AuthorizationMode>, String> {
     }
 }
 
-fn check(authorizers: &[AuthorizerConfiguration]) -> (Vec<AuthorizationMode>, ErrorList) {
+fn check(authorizers: &[AuthorizerConfiguration]) -> (Vec<Configured>, ErrorList) {
     let (root, mut errors) = (FieldPath::new("authorizers"), ErrorList::default());
     let (mut modes, mut types, mut names) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
     if authorizers.is_empty() {
@@ -93,9 +102,16 @@ fn check(authorizers: &[AuthorizerConfiguration]) -> (Vec<AuthorizationMode>, Er
             continue;
         }
         check_name(name, &mut names, &path.child("name"), &mut errors);
-        match kind.parse() {
-            Ok(mode) => modes.push(mode),
-            Err(_) => errors.push(Error::invalid(&at, kind, "not supported by this server")),
+        match (kind.parse(), webhook) {
+            (Ok(mode), _) => modes.push(Configured::Mode(mode)),
+            (Err(_), _) if kind != WEBHOOK => {
+                errors.push(Error::invalid(&at, kind, "not supported by this server"));
+            }
+            (Err(_), None) => {
+                errors.push(Error::required(&path.child("webhook"), "required when type=Webhook"));
+            }
+            (Err(_), Some(webhook)) => modes
+                .extend(webhook.build(&path, &mut errors).map(Box::new).map(Configured::Webhook)),
         }
         if webhook.is_some() && kind != WEBHOOK {
             let detail = "may only be specified when type=Webhook";
@@ -128,7 +144,7 @@ fn check_name<'n>(
 mod tests {
     use super::*;
 
-    fn read(authorizers: &str) -> Result<Vec<AuthorizationMode>, String> {
+    fn read(authorizers: &str) -> Result<Vec<Configured>, String> {
         let text = format!(
             "apiVersion: apiserver.config.k8s.io/v1\nkind: {KIND}\nauthorizers: {authorizers}\n"
         );
@@ -138,7 +154,10 @@ mod tests {
     #[test]
     fn modes_are_taken_in_their_order() {
         let modes = read("[{ type: Node, name: node }, { type: RBAC, name: rbac }]").unwrap();
-        assert_eq!(modes, [AuthorizationMode::Node, AuthorizationMode::Rbac]);
+        assert!(matches!(
+            modes[..],
+            [Configured::Mode(AuthorizationMode::Node), Configured::Mode(AuthorizationMode::Rbac)]
+        ));
     }
 
     #[test]
@@ -162,10 +181,11 @@ mod tests {
             ),
             (
                 "[{ type: Webhook, name: a, webhook: { timeout: 3s } }]",
-                "authorizers[0].type: Invalid value: \"Webhook\": not supported by this server",
+                "[authorizers[0].subjectAccessReviewVersion: Required value, authorizers[0].failurePolicy: \
+                 Required value, authorizers[0].connectionInfo.type: Required value]",
             ),
         ] {
-            assert_eq!(read(authorizers).unwrap_err(), format!("authz.yaml: {error}"));
+            assert_eq!(read(authorizers).err().unwrap(), format!("authz.yaml: {error}"));
         }
     }
 }

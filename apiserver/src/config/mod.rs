@@ -4,6 +4,7 @@ mod audit;
 mod authentication;
 pub(crate) mod connections;
 mod feature_gates;
+mod others;
 mod tls;
 
 use std::net::IpAddr;
@@ -23,6 +24,7 @@ pub use self::audit::{
 pub use self::authentication::{FrontProxyFlags, IssuerFlags, OidcFlags};
 pub use self::connections::Bounds;
 pub use self::feature_gates::FeatureGates;
+pub use self::others::{AccessWebhookFlags, AggregationFlags, EtcdFlags, TokenWebhookFlags};
 pub use self::tls::{CipherSuites, MinVersion, Protocol};
 
 /// This program's own version.
@@ -36,8 +38,10 @@ pub(crate) const OBJECTS: &str = "objects";
 pub struct Config {
     /// The data directory.
     pub data_dir: PathBuf,
-    /// Where objects are stored.
+    /// Where objects are stored, unless they are in etcd.
     pub storage_backend: BackendKind,
+    /// The etcd that objects are stored in.
+    pub etcd: Option<EtcdFlags>,
     /// How long old revisions stay readable.
     pub compaction_interval: Duration,
     /// How often stored objects are counted; never, if it is zero.
@@ -112,8 +116,16 @@ pub struct Config {
     pub token_seconds_max: Option<i64>,
     /// The audiences of tokens.
     pub api_audiences: Vec<String>,
-    /// The authorizers, in order.
+    /// Whether the token of a Secret counts only while that exists.
+    pub service_account_lookup: bool,
+    /// The webhook for bearer tokens.
+    pub token_webhook: Option<TokenWebhookFlags>,
+    /// The authorizers in order, but for a webhook.
     pub authorization_modes: Vec<AuthorizationMode>,
+    /// The webhook among them.
+    pub access_webhook: Option<AccessWebhookFlags>,
+    /// How aggregated API servers are called.
+    pub aggregation: AggregationFlags,
     /// The admission settings, apart from those in `admission_config`.
     pub admission: admission::Config,
     /// A file with an `AdmissionConfiguration`.

@@ -17,6 +17,7 @@ use auth::impersonate::{impersonate, requested_user, strip_headers};
 use auth::request_info::{RequestInfo, RequestInfoError};
 use auth::user::UNAUTHENTICATED_GROUP;
 use axum::body::Body;
+use delegation::Resolved;
 use futures_util::FutureExt as _;
 use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{Request, Response, Version};
@@ -138,7 +139,8 @@ async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Resul
         }
         let seats = admit(server, &authenticated, &endpoint, &mut phases).await?;
         let admitted = Admitted::new(authenticated, seats);
-        let authorized = authorize(server, admitted, &mut phases)?;
+        let resolved = server.access.resolve(&admitted.attributes()).await;
+        let authorized = authorize(server, admitted, resolved, &mut phases)?;
         let Some(faults) = &server.rehearsal else {
             return dispatch(server, authorized, route, &endpoint).await;
         };
@@ -271,9 +273,10 @@ async fn authenticate(
     let mut found = authenticator.authenticate(&credentials, now);
     if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(token) = bearer_token(&parts.headers)
-        && Box::pin(server.access.issuers.fetch_for(&token, now)).await
     {
-        found = authenticator.authenticate(&credentials, now);
+        let reviewed = Box::pin(server.access.review_token(&token, &[], now)).await;
+        found.outcome =
+            reviewed.map_or_else(Outcome::Unauthorized, |known| Outcome::Authenticated(known.user));
     }
     let took = phases.lap();
     found.warnings.into_iter().for_each(|warning| record.warn(warning.to_owned()));
@@ -378,9 +381,11 @@ fn applicant(authenticated: &Authenticated, now: Instant) -> Applicant<'_> {
 fn authorize(
     server: &Server,
     request: Admitted,
+    resolved: Option<Resolved>,
     phases: &mut Stopwatch,
 ) -> Result<Authorized, Failure> {
-    let authorized = request.authorize(&server.access.authorizer, |record, authorization| {
+    let authorizer = resolved.as_ref().map_or(&server.access.authorizer, |it| &it.authorizer);
+    let authorized = request.authorize(authorizer, |record, authorization| {
         let (took, allowed) = (phases.lap(), authorization.is_allowed());
         server.metrics.requests.authorized(allowed, took);
         record.audit.took(Part::Authorization, took);
@@ -390,7 +395,10 @@ fn authorize(
             server.metrics.requests.passed(Filter::Authorization, took);
         }
     });
-    Ok(authorized?)
+    match (authorized, resolved.and_then(|resolved| resolved.failure)) {
+        (Err(_), Some(why)) => Err(Status::internal_error(&why).into()),
+        (authorized, _) => Ok(authorized?),
+    }
 }
 
 /// Calls the handler of the route.

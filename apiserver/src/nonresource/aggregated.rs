@@ -1,88 +1,92 @@
-//! Groups that APIServices promise and other servers would serve. No request is passed on to them: a
-//! version that is not served here is answered as kube-apiserver answers for a server that it cannot
-//! reach.
+//! Paths below `/apis` that are not served here, and may be an aggregated API server's.
 
+use api::json::Fields as _;
+use api::status::Status;
+use axum::body::Body;
+use delegation::aggregation::{ForwardError, Sender};
+use futures_util::StreamExt as _;
+use http::Request;
+use http_body_util::BodyDataStream;
+use registry::documents::Aggregated;
 use serde_json::{Value, json};
 
-use super::plain;
-use crate::request::Authorized;
+use crate::request::{Authorized, read_body};
 use crate::response::{Failure, Reply};
 use crate::state::Server;
-use registry::objects::{ObjectEntry, ObjectStore};
 
-const API_SERVICES: (&str, &str) = ("apiregistration.k8s.io", "apiservices");
+/// `/apis`, with the aggregated groups.
+pub(super) fn groups(server: &Server) -> Value {
+    let mut groups = server.served().documents.groups();
+    server.aggregator.listing().add_to_groups(&mut groups);
+    groups
+}
 
-/// The answer to a path below such a group; `None` if nobody promised it.
-pub(super) fn answer(
+/// `/apis` as aggregated discovery; `None` if the server's own document is all there is.
+pub(super) fn all_groups(server: &Server) -> Option<Aggregated> {
+    let listing = Some(server.aggregator.listing()).filter(|listing| !listing.is_empty())?;
+    let mut groups = serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
+    listing.add_to_aggregated(&mut groups);
+    Some(Aggregated::new(&groups))
+}
+
+/// `/apis/GROUP`; `None` if the server's own document is all there is, or there is no such group.
+pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
+    let groups = (!server.aggregator.listing().is_empty()).then(|| groups(server))?;
+    let group = groups.items("groups").iter().find(|group| group.text("name") == name)?;
+    Some(
+        json!({"kind": "APIGroup", "apiVersion": "v1", "name": name, "versions": group["versions"], "preferredVersion": group["preferredVersion"]}),
+    )
+}
+
+/// The name of the APIService that hands this path to another server.
+pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
+    let mut segments = path.strip_prefix("/apis/")?.split('/');
+    let (group, version) = segments.next().zip(segments.next())?;
+    let name = format!("{version}.{group}");
+    let stored = server.served().object("apiregistration.k8s.io", "apiservices", "", &name)?;
+    // `/apis/b/v1.a` must not reach the server of `/apis/a.b/v1`, for which it was not authorized.
+    (stored["spec"].has("service") && stored["spec"].text("group") == group).then_some(name)
+}
+
+/// Passes a request on. It keeps its seats until the response begins.
+pub(super) async fn forward(
     server: &Server,
-    request: &Authorized,
-    path: &str,
-) -> Option<Result<Reply, Failure>> {
-    let rest = path.strip_prefix("/apis/")?;
-    match rest.trim_end_matches('/').split('/').collect::<Vec<_>>()[..] {
-        [""] => None,
-        [group] => {
-            let versions = versions(server, group);
-            (!versions.is_empty()).then(|| plain(request, Some(document(group, &versions))))
-        }
-        [group, version, ..] => {
-            let name = format!("{version}.{group}");
-            let served = server.served();
-            let store = served.stores.find(API_SERVICES.0, API_SERVICES.1)?;
-            let promised = store.cache.peek(&store.resource.key("", &name))?;
-            spec(store, &promised)["service"]
-                .is_object()
-                .then(|| Ok(Reply::text(503, "service unavailable\n")))
-        }
-        [] => None,
+    mut request: Authorized,
+    api_service: &str,
+) -> Result<Reply, Failure> {
+    let remote = server
+        .aggregator
+        .listing()
+        .remote(api_service)
+        .cloned()
+        .ok_or_else(|| failure(&ForwardError::Unavailable))?;
+    let body = read_body(&mut request.body).await?;
+    let Authorized { record, parts, user, connection, info, .. } = request;
+    if info.verb == "watch" {
+        // When its initial events end is not known here, and they are the other server's work.
+        drop(record.take_seats());
     }
-}
-
-/// The promised versions of a group, the first choice first.
-fn versions(server: &Server, group: &str) -> Vec<String> {
-    let served = server.served();
-    let Some(store) = served.stores.find(API_SERVICES.0, API_SERVICES.1) else {
-        return Vec::new();
+    let sender = Sender { user: &user, peer: connection.peer.ip(), audit_id: &record.audit_id };
+    let response =
+        remote.forward(&*server.catalog, sender, Request::from_parts(*parts, body)).await;
+    let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
+    head.version = http::Version::default();
+    let body = match info.is_long_running() {
+        true => Body::from_stream(
+            BodyDataStream::new(body).take_until(server.stop.clone().cancelled_owned()),
+        ),
+        false => Body::new(body),
     };
-    let mut versions: Vec<(i64, String)> = Vec::new();
-    for entry in store.cache.peek_list().entries.iter() {
-        let spec = spec(store, entry);
-        if spec["group"] == group && spec["service"].is_object() {
-            let priority = spec["versionPriority"].as_i64().unwrap_or_default();
-            let version = spec["version"].as_str().unwrap_or_default();
-            versions.push((-priority, version.to_owned()));
-        }
-    }
-    versions.sort();
-    versions.into_iter().map(|(_, version)| version).collect()
+    Ok(Reply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
 
-fn spec(store: &ObjectStore, entry: &ObjectEntry) -> Value {
-    entry.object.value(&store.resource)["spec"].take()
-}
-
-fn document(group: &str, versions: &[String]) -> Value {
-    let versions: Vec<Value> = versions
-        .iter()
-        .map(|version| json!({ "groupVersion": format!("{group}/{version}"), "version": version }))
-        .collect();
-    json!({
-        "kind": "APIGroup",
-        "apiVersion": "v1",
-        "name": group,
-        "versions": versions,
-        "preferredVersion": versions.first(),
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_version_of_a_group_is_preferred() {
-        let document = document("a.b", &["v2".to_owned(), "v1".to_owned()]);
-        assert_eq!(document["preferredVersion"]["groupVersion"], "a.b/v2");
-        assert_eq!(document["versions"][1]["version"], "v1");
+fn failure(error: &ForwardError) -> Failure {
+    let text = |code| Failure::Text { code, text: format!("{error}\n") };
+    match error {
+        ForwardError::Unavailable => text(503),
+        ForwardError::Redirect => text(502),
+        ForwardError::Upgrade => text(501),
+        ForwardError::Unreachable(_) => Status::service_unavailable(error.to_string()).into(),
+        ForwardError::Identity(_) => Status::internal_error(&error.to_string()).into(),
     }
 }

@@ -43,12 +43,22 @@ fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
 fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     check_accept(request, &DOCUMENT_TYPES)?;
     let documents = &server.served().documents;
-    discovery(request, documents.core_versions(), documents.core_groups())
+    match accept::negotiate_aggregated(&request.record.accept) {
+        Some(accepted) => Ok(documents::aggregated(documents.core_groups(), request, accepted)),
+        None => plain(request, Some(documents.core_versions())),
+    }
 }
 
 fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
-    let documents = &server.served().documents;
-    discovery(request, documents.groups(), documents.all_groups())
+    let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
+        return plain(request, Some(aggregated::groups(server)));
+    };
+    let (served, completed) = (server.served(), aggregated::all_groups(server));
+    Ok(documents::aggregated(
+        completed.as_ref().unwrap_or_else(|| served.documents.all_groups()),
+        request,
+        accepted,
+    ))
 }
 
 fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
@@ -70,10 +80,13 @@ fn health_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failur
     Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
 }
 
-/// A path without a route: one of an aggregated API, or else 404.
+/// A path without a route: the document of an aggregated group, or else 404.
 fn unrouted(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
-    aggregated::answer(server, request, &request.info.path)
-        .unwrap_or_else(|| Ok(Reply::not_found()))
+    let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
+    match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
+        Some(group) => plain(request, Some(group)),
+        None => Ok(Reply::not_found()),
+    }
 }
 
 /// Metrics; compressed, however few, for those who take them so. Who compares them with earlier ones
@@ -107,7 +120,10 @@ pub(crate) fn group(
     request: &Authorized,
     group: &str,
 ) -> Result<Reply, Failure> {
-    plain(request, server.served().documents.group(group))
+    plain(
+        request,
+        aggregated::group(server, group).or_else(|| server.served().documents.group(group)),
+    )
 }
 
 /// The document of a group version.
@@ -131,18 +147,6 @@ fn plain(request: &Authorized, document: Option<Value>) -> Result<Reply, Failure
         Some(document) => Ok(Reply::document(&document, accepted)),
         None => Err(Status::unknown_resource().into()),
     }
-}
-
-/// A list of versions or groups: whole, if the client asks for it so.
-fn discovery(
-    request: &Authorized,
-    plain_document: Value,
-    whole: &registry::documents::Aggregated,
-) -> Result<Reply, Failure> {
-    if let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) {
-        return Ok(documents::aggregated(whole, request, accepted));
-    }
-    plain(request, Some(plain_document))
 }
 
 fn version(_: &Server, request: &Authorized) -> Result<Reply, Failure> {

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tower::ServiceExt as _;
 
-use super::openapi;
+use super::{aggregated, openapi};
 use crate::health::{Endpoint, Probed};
 use crate::request::Authorized;
 use crate::response::{Failure, Reply};
@@ -81,6 +81,9 @@ impl Call {
 
 /// Serves a non-resource request.
 pub(crate) async fn serve(server: &Arc<Server>, request: Authorized) -> Result<Reply, Failure> {
+    if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
+        return Box::pin(aggregated::forward(server, request, &api_service)).await;
+    }
     let Some(uri) = routed_uri(&request.info.path) else { return Ok(Reply::not_found()) };
     let mut routed = Request::new(Body::empty());
     *routed.uri_mut() = uri;

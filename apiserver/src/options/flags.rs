@@ -5,6 +5,7 @@ use clap::{Arg, ArgAction, ValueHint};
 use super::audit_flags::AUDIT_FLAGS;
 use super::identity_flags::IDENTITY_FLAGS;
 use super::life_flags::LIFE_FLAGS;
+use super::other_server_flags::OTHER_SERVER_FLAGS;
 use super::serving_flags::SERVING_FLAGS;
 
 /// How a flag's value is written.
@@ -60,7 +61,7 @@ impl Kind {
 
 pub(super) struct Flag {
     section: &'static str,
-    name: &'static str,
+    pub(super) name: &'static str,
     kind: Kind,
     default: &'static str,
     help: &'static str,
@@ -83,7 +84,7 @@ pub(super) const AUTHORIZATION: &str = "Authorization";
 pub(super) const AUDIT: &str = "Audit log";
 const ADMISSION: &str = "Admission";
 const CONTROLLERS: &str = "Controllers";
-const STORAGE: &str = "Storage";
+pub(super) const STORAGE: &str = "Storage";
 pub(super) const OUTPUT: &str = "Logs and output";
 const ACCEPTED: &str = "Accepted for compatibility, without effect";
 
@@ -101,7 +102,7 @@ static FLAGS: &[Flag] = &[
         "storage-backend",
         Kind::Text,
         "sled",
-        "Where objects are stored: sled (on disk) or memory (gone at exit); etcd3 is taken for sled",
+        "Where objects are stored: sled (on disk), memory (gone at exit) or etcd; etcd3 is taken for sled",
     ),
     flag(
         STORAGE,
@@ -300,7 +301,7 @@ static FLAGS: &[Flag] = &[
         "authorization-mode",
         Kind::List,
         "RBAC",
-        "Who decides what a user may do, in order: RBAC, Node, AlwaysAllow, AlwaysDeny",
+        "Who decides what a user may do, in order: RBAC, Node, Webhook, AlwaysAllow, AlwaysDeny",
     ),
     flag(
         ADMISSION,
@@ -365,7 +366,8 @@ pub(super) fn accepted() -> impl Iterator<Item = (&'static str, Kind)> {
 
 /// The flags that do something.
 fn ours() -> impl Iterator<Item = &'static Flag> {
-    let groups = [FLAGS, LIFE_FLAGS, SERVING_FLAGS, IDENTITY_FLAGS, AUDIT_FLAGS];
+    let groups =
+        [FLAGS, LIFE_FLAGS, SERVING_FLAGS, IDENTITY_FLAGS, OTHER_SERVER_FLAGS, AUDIT_FLAGS];
     groups.into_iter().flatten()
 }
 

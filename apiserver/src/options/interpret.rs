@@ -14,7 +14,7 @@ use validation::text::go_quote;
 use super::reader::{Mode, Reader};
 use super::{
     AdmissionPlugins, Config, Controllers, FeatureGates, RuntimeConfig, audit_flags,
-    identity_flags, life_flags, serving_flags,
+    identity_flags, life_flags, other_server_flags, serving_flags,
 };
 use crate::config::ManifestSource;
 use crate::envtest::Persona;
@@ -56,6 +56,7 @@ fn config(reader: &mut Reader<'_>) -> Config {
     let bare = !admission.plugins.has("ServiceAccount");
     Config {
         storage_backend: storage_backend(reader),
+        etcd: other_server_flags::etcd(reader),
         compaction_interval: reader.duration("etcd-compaction-interval"),
         count_objects_period: reader.duration("etcd-count-metric-poll-period"),
         bind_address: reader.address("bind-address").unwrap_or(IpAddr::V4(Ipv4Addr::LOCALHOST)),
@@ -93,7 +94,11 @@ fn config(reader: &mut Reader<'_>) -> Config {
         api_audiences: or(audiences, issuers.first().map_or(ISSUER, String::as_str)),
         service_account_issuers: issuers,
         token_seconds_max: token_seconds_max(reader),
+        service_account_lookup: reader.boolean("service-account-lookup"),
+        token_webhook: other_server_flags::token_webhook(reader),
         authorization_modes: modes,
+        access_webhook: other_server_flags::access_webhook(reader),
+        aggregation: other_server_flags::aggregation(reader),
         controllers: controllers(reader, bare),
         restricts_nodes: admission.plugins.has("NodeRestriction"),
         admission,
@@ -107,7 +112,11 @@ fn config(reader: &mut Reader<'_>) -> Config {
         load: load(reader),
         keeps_pki: reader.writes_to("cert-dir"),
         writes_kubeconfig: writes_kubeconfig(reader),
-        without_effect: reader.without_effect(),
+        without_effect: reader
+            .without_effect()
+            .into_iter()
+            .chain(other_server_flags::without_effect(reader))
+            .collect(),
         cert_dir: reader.path("cert-dir").unwrap_or_else(|| data_dir.join("pki")),
         kubeconfig_out: reader
             .path("kubeconfig-out")
@@ -212,8 +221,10 @@ fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
     match reader.text("storage-backend") {
         // kube-apiserver's, for which ours on disk stands in.
         "etcd3" => BackendKind::Sled,
+        // Nothing is on this server's disk then.
+        "etcd" => BackendKind::Memory,
         name => BackendKind::from_name(name).unwrap_or_else(|| {
-            reader.wrong("storage-backend", name, "must be sled or memory");
+            reader.wrong("storage-backend", name, "must be sled, memory or etcd");
             BackendKind::Memory
         }),
     }
@@ -284,7 +295,10 @@ fn authorization_modes(reader: &mut Reader<'_>) -> Vec<AuthorizationMode> {
                 repeated |= modes.contains(&mode);
                 modes.push(mode);
             }
-            Err(_) if matches!(*name, "ABAC" | "Webhook") => {
+            Err(_) if *name == "Webhook" => {
+                repeated |= names.iter().filter(|other| *other == name).count() > 1;
+            }
+            Err(_) if *name == "ABAC" => {
                 reader.refuse(format!("authorization-mode {name} is not supported by this server"));
             }
             Err(unknown) => reader.refuse(unknown.to_string()),

@@ -9,6 +9,7 @@ mod flags;
 mod identity_flags;
 mod interpret;
 mod life_flags;
+mod other_server_flags;
 mod parser;
 mod reader;
 mod serving_flags;

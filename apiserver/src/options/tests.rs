@@ -177,7 +177,7 @@ fn what_is_wrong_is_said_in_kube_apiservers_words() {
         ),
         (
             "--authorization-mode=Webhook",
-            "authorization-mode Webhook is not supported by this server",
+            "authorization-mode Webhook's authorization config file not passed",
         ),
         ("--authorization-mode=Nope", "authorization-mode \"Nope\" is not a valid mode"),
         (
@@ -301,7 +301,7 @@ fn help_and_version_are_no_failures() {
             "Authorization:",
             "Logs and output:",
             "Accepted for compatibility, without effect:",
-            "--etcd-servers <strings>",
+            "--etcd-servers-overrides <strings>",
         ] {
             at += text[at..].find(section).unwrap_or_else(|| panic!("{section} in\n{text}"));
         }

@@ -70,7 +70,7 @@ impl Authority {
         Self::from_pair(make_authority()?, store::PairFiles::default())
     }
 
-    fn from_pair(pair: Pair, files: store::PairFiles) -> Result<Self, Error> {
+    pub(super) fn from_pair(pair: Pair, files: store::PairFiles) -> Result<Self, Error> {
         let broken = |path: &Path| {
             let path = path.to_owned();
             move |error: rcgen::Error| Error::Content { path, why: error.to_string() }
@@ -113,7 +113,7 @@ impl Authority {
     }
 }
 
-fn make_authority() -> Result<Pair, Error> {
+pub(super) fn make_authority() -> Result<Pair, Error> {
     let key = generate_key()?;
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

@@ -7,9 +7,10 @@ use std::path::{Path, PathBuf};
 
 use auth::authenticate::service_account::SigningKey;
 
-use super::authority::AUTHORITY;
+use super::authority::{AUTHORITY, make_authority};
 use super::store::{self, PairFiles};
 use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
+use crate::config::Config;
 use crate::os;
 
 /// The file of the key that signs service account tokens.
@@ -44,8 +45,26 @@ pub(super) fn client_files(context: &str) -> String {
 impl Home {
     pub(super) const MEMORY: Self = Self { directory: None, is_writable: false };
 
+    pub(super) fn of(config: &Config) -> Self {
+        if config.keeps_pki { Self::find(&config.cert_dir, &config.data_dir) } else { Self::MEMORY }
+    }
+
+    /// The CA and the token key that are here, or new ones. Nothing is written.
+    pub(super) fn keys_or_new(&self) -> Result<(Pair, String), Error> {
+        let Some(directory) = &self.directory else {
+            return Ok((make_authority()?, make_signing_key()?));
+        };
+        let authority =
+            PairFiles::new(directory, AUTHORITY).load()?.map_or_else(make_authority, Ok)?;
+        Ok((
+            authority,
+            store::read_if_there(&directory.join(SIGNING_KEY))?
+                .map_or_else(make_signing_key, Ok)?,
+        ))
+    }
+
     /// `--cert-dir` if that can be used, else a directory in `--data-dir`.
-    pub(super) fn find(cert_dir: &Path, data_dir: &Path) -> Self {
+    fn find(cert_dir: &Path, data_dir: &Path) -> Self {
         let beside =
             data_dir.join(if data_dir.join("pki") == cert_dir { "pki-generated" } else { "pki" });
         for directory in [cert_dir.to_owned(), beside] {
@@ -98,12 +117,17 @@ impl Home {
     }
 
     pub(super) fn signing_key(&self) -> Result<PemFile, Error> {
-        let make = || SigningKey::generate_pem().map_err(|_| rcgen::Error::RingUnspecified.into());
         match self.directory.as_ref().map(|directory| directory.join(SIGNING_KEY)) {
-            Some(path) if self.is_writable || path.exists() => store::load_or_make_key(path, make),
-            _ => Ok(PemFile { path: PathBuf::new(), text: make()? }),
+            Some(path) if self.is_writable || path.exists() => {
+                store::load_or_make_key(path, make_signing_key)
+            }
+            _ => Ok(PemFile { path: PathBuf::new(), text: make_signing_key()? }),
         }
     }
+}
+
+fn make_signing_key() -> Result<String, Error> {
+    SigningKey::generate_pem().map_err(|_| rcgen::Error::RingUnspecified.into())
 }
 
 /// Whether nothing of an operator's is in the files.

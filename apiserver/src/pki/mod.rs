@@ -5,6 +5,7 @@
 //! the directory that `home` chooses.
 
 mod authority;
+mod cluster_keys;
 mod contents;
 mod home;
 mod identities;
@@ -17,6 +18,7 @@ mod store;
 use std::path::PathBuf;
 
 pub use authority::{Authority, Subject};
+pub(crate) use cluster_keys::ClusterKeys;
 pub(crate) use https::x509::{CaBundle, Certificate, ChainError, Usage, certificates, signature};
 pub use identities::{
     ADMINISTRATORS, CERTIFICATE_IDENTITIES, CertificateIdentity, READERS, SERVICE_ACCOUNT_CONTEXT,

@@ -7,8 +7,8 @@ use auth::authenticate::Holder;
 use super::home::{Home, Issued, client_files};
 use super::store::{self, PairFiles};
 use super::{
-    Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, Error, Identity, Kubeconfig, Pair,
-    PemFile, Subject, certificates, inspect, names,
+    Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, ClusterKeys, Error, Identity,
+    Kubeconfig, Pair, PemFile, Subject, certificates, inspect, names,
 };
 use crate::config::Config;
 
@@ -47,12 +47,22 @@ impl Pki {
     ///
     /// See [`Error`]; one line, which begins with the file at fault.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let home = match config.keeps_pki {
-            true => Home::find(&config.cert_dir, &config.data_dir),
-            false => Home::MEMORY,
-        };
+        Self::prepare_with(config, hostname, now, None)
+    }
+
+    /// The same. With `shared` keys, certificates are made from those and no file is written.
+    pub(crate) fn prepare_with(
+        config: &Config,
+        hostname: Option<&str>,
+        now: i64,
+        shared: Option<ClusterKeys>,
+    ) -> Result<Self, Error> {
+        let home = if shared.is_some() { Home::MEMORY } else { Home::of(config) };
         let operators = operators_serving_certificate(config)?;
-        let authority = home.authority()?;
+        let authority = match &shared {
+            Some(shared) => Authority::from_pair(shared.authority(), PairFiles::default())?,
+            None => home.authority()?,
+        };
         let (server_authority, Issued { certificate, key }) = match operators {
             Some(issued) => (issued.certificate.public_text()?, issued),
             None => {
@@ -61,7 +71,7 @@ impl Pki {
                 (authority.certificate.clone(), issued)
             }
         };
-        let (signing_key, token_keys) = token_keys(config, &home)?;
+        let (signing_key, token_keys) = token_keys(config, &home, shared)?;
         let pki = Self {
             certificate,
             key,
@@ -167,12 +177,17 @@ fn clients(
 }
 
 /// The key that signs tokens, and those that they are checked with besides it.
-fn token_keys(config: &Config, home: &Home) -> Result<(PemFile, Vec<PemFile>), Error> {
+fn token_keys(
+    config: &Config,
+    home: &Home,
+    shared: Option<ClusterKeys>,
+) -> Result<(PemFile, Vec<PemFile>), Error> {
     let named = config.service_account_key_files.iter().map(|path| store::read(path));
     let keys = named.collect::<Result<Vec<_>, _>>()?;
-    let signing_key = match &config.service_account_signing_key_file {
-        Some(path) => store::read(path)?,
-        None => home.signing_key()?,
+    let signing_key = match (&config.service_account_signing_key_file, shared) {
+        (Some(path), _) => store::read(path)?,
+        (None, Some(shared)) => PemFile { path: PathBuf::new(), text: shared.token_key },
+        (None, None) => home.signing_key()?,
     };
     keys.iter().chain([&signing_key]).try_for_each(PemFile::check_keys)?;
     Ok((signing_key, keys))

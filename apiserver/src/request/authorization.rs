@@ -9,16 +9,20 @@ use super::{Admitted, Authenticated, Authorized, Record};
 pub(super) struct Allowed(());
 
 impl Admitted {
+    pub(crate) fn attributes(&self) -> Attributes<'_> {
+        let Self(Authenticated { request, user }) = self;
+        Attributes::of_request(user, &request.info)
+    }
+
     /// Asks the authorizer. `observe` sees the decision, whichever it is, for metrics and audit.
     pub(crate) fn authorize(
         self,
         authorizer: &Union,
         observe: impl FnOnce(&Record, &Authorization),
     ) -> Result<Authorized, Forbidden> {
-        let Self(Authenticated { request, user }) = &self;
-        let attributes = Attributes::of_request(user, &request.info);
+        let attributes = self.attributes();
         let authorization = authorizer.authorize(&attributes);
-        observe(&request.received.record, &authorization);
+        observe(&self.0.request.received.record, &authorization);
         if !authorization.is_allowed() {
             return Err(Forbidden::new(&attributes, &authorization.reason));
         }

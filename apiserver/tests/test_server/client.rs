@@ -20,7 +20,9 @@ use tokio_rustls::TlsConnector;
 /// One connection, as the kubeconfig's first user.
 pub(crate) struct Client {
     sender: SendRequest<Full<Bytes>>,
-    token: Option<String>,
+    pub(crate) token: Option<String>,
+    /// Sent with every request.
+    pub(crate) headers: Vec<(&'static str, &'static str)>,
 }
 
 impl Client {
@@ -50,7 +52,7 @@ impl Client {
         let stream = connector.connect("127.0.0.1".try_into().unwrap(), socket).await.unwrap();
         let (sender, connection) = handshake(TokioIo::new(stream)).await.unwrap();
         tokio::spawn(connection);
-        Self { sender, token }
+        Self { sender, token, headers: Vec::new() }
     }
 
     pub(crate) async fn send(
@@ -73,6 +75,9 @@ impl Client {
             .uri(path)
             .header("host", "localhost")
             .header("content-type", "application/json");
+        for (name, value) in &self.headers {
+            request = request.header(*name, *value);
+        }
         if let Some(token) = &self.token {
             request = request.header("authorization", format!("Bearer {token}"));
         }

@@ -3,6 +3,8 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
 mod client;
+mod control_plane;
+mod delegation;
 mod faults;
 mod manifests;
 
@@ -16,8 +18,12 @@ const NAMESPACES: &str = "/api/v1/namespaces";
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 async fn wait_until_gone(client: &mut Client, path: &str) {
+    wait_for_code(client, path, 404).await;
+}
+
+async fn wait_for_code(client: &mut Client, path: &str, code: u16) {
     let gone = async {
-        while client.get(path).await.0 != 404 {
+        while client.get(path).await.0 != code {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };

@@ -1,7 +1,13 @@
 //! Maintains the Available condition of APIServices (upstream: the aggregator's availability
 //! controllers).
 
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
 use api::status::Status;
+use delegation::aggregation::{Aggregator, Remote};
+use futures_util::future::join_all;
 use kinds::api_service::{Availability, availability, service_of, status};
 use serde_json::Value;
 use tokio::time::Instant;
@@ -16,9 +22,11 @@ use registry::service_resolver;
 use registry::write::UpdatedObject;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
+const RETRY: Duration = Duration::from_secs(1);
 
-/// Syncs all APIServices, now and whenever one of them, a Service or an EndpointSlice changes.
-pub fn start(client: &Client) -> Result<(), String> {
+/// Hands all APIServices to the aggregator and checks them: now, whenever one of them, a Service or
+/// an EndpointSlice changes, and when a server is due to be called again.
+pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
     // The API group may be disabled.
     let Ok(mut clients) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else {
         return Ok(());
@@ -28,35 +36,62 @@ pub fn start(client: &Client) -> Result<(), String> {
     let mut watches = WatchSet::new(clients);
     client.spawn(async move {
         loop {
-            let begin = Instant::now();
-            pass(&watches.clients).await;
-            tokio::time::sleep(pause_after(begin.elapsed())).await;
-            watches.changed().await;
+            let due = pass(&watches.clients[0], &aggregator).await;
+            tokio::select! {
+                () = watches.changed() => {}
+                () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+            }
         }
     });
     Ok(())
 }
 
-async fn pass(clients: &[ResourceClient]) {
-    let Some(api_services) = clients.first() else { return };
-    for entry in api_services.store.cache.peek_list().entries.iter() {
-        let object = entry.object.value(&api_services.store.resource);
-        let found = check(&api_services.client, &object);
-        let name = &entry.object.metadata.name;
-        if let Err(error) = update_status(api_services, name, &object, &found).await {
-            tracing::error!(name, error = error.message, "an APIService could not be told of");
+/// Returns when the next server is due.
+async fn pass(api_services: &ResourceClient, aggregator: &Aggregator) -> Option<Instant> {
+    let (begin, ResourceClient { client, store }) = (Instant::now(), api_services);
+    let objects: Vec<Value> =
+        store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
+    aggregator.set(&objects);
+    let (listing, pause) = (aggregator.listing(), pause_after(begin.elapsed()));
+    let sync = async |object: &Value| {
+        let name = metadata::text(object, "name");
+        let remote = listing.remote(name);
+        let found = check(client, object, remote.map(AsRef::as_ref)).await;
+        if let Err(error) = Box::pin(update_status(api_services, name, object, &found)).await {
+            tracing::error!(
+                name,
+                error = error.message,
+                "the status of an APIService cannot be written"
+            );
+            return Some(Instant::now() + RETRY);
         }
-    }
+        remote?.due()
+    };
+    let due = join_all(objects.iter().map(&sync)).await;
+    tokio::time::sleep(pause).await;
+    due.into_iter().flatten().min()
 }
 
-/// Checks an APIService's Service and endpoints.
-fn check(client: &Client, api_service: &Value) -> Availability {
-    let Some((namespace, name)) = service_of(api_service) else {
+/// Checks an APIService's Service and endpoints, and then its server.
+async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) -> Availability {
+    let Some(((namespace, name), remote)) = service_of(api_service).zip(remote) else {
         return availability(api_service, None, &[]);
     };
     let served = client.served();
     let service = served.object("", "services", namespace, name);
-    availability(api_service, service.as_ref(), &service_resolver::slices(&served, namespace, name))
+    let found = availability(
+        api_service,
+        service.as_ref(),
+        &service_resolver::slices(&served, namespace, name),
+    );
+    if !found.available {
+        remote.forget();
+        return found;
+    }
+    match remote.check(&*client.catalog).await {
+        Ok(()) => found,
+        Err(message) => Availability { available: false, reason: "FailedDiscoveryCheck", message },
+    }
 }
 
 async fn update_status(
@@ -66,7 +101,10 @@ async fn update_status(
     found: &Availability,
 ) -> Result<(), Status> {
     let now = api_services.client.clock.timestamp().to_string();
-    if status(&object["status"], found, &now).is_none() {
+    // Replicas that reach a server differently would overwrite each other without end.
+    let is_left_to_leader =
+        found.reason != "Local" && !api_services.client.leads.load(Ordering::Relaxed);
+    if is_left_to_leader || status(&object["status"], found, &now).is_none() {
         return Ok(());
     }
     let uid = metadata::uid(object);

@@ -1,6 +1,7 @@
 //! The controllers' client: the regular write path, without HTTP.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use api::flowcontrol::GROUP;
 use api::status::Status;
@@ -20,13 +21,25 @@ use tokio_util::sync::CancellationToken;
 pub struct Client {
     registry: Arc<Registry>,
     pub(crate) stop: CancellationToken,
+    /// Whether this replica does the work that one of them is enough for.
+    pub(crate) leads: Arc<AtomicBool>,
 }
 
 impl Client {
     /// A client whose controllers end when `stop` is cancelled.
     #[must_use]
     pub fn new(registry: Arc<Registry>, stop: CancellationToken) -> Self {
-        Self { registry, stop }
+        Self { registry, stop, leads: Arc::new(true.into()) }
+    }
+
+    /// A client whose controllers can be stopped by themselves.
+    pub(crate) fn child(&self) -> Self {
+        Self { stop: self.stop.child_token(), ..self.clone() }
+    }
+
+    /// Whether other replicas use the same store.
+    pub(crate) fn has_replicas(&self) -> bool {
+        self.catalog.peek().stores.iter().any(|store| store.is_shared())
     }
 
     /// Runs a task until the server stops.

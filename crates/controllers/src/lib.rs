@@ -13,6 +13,7 @@ pub mod flow_control;
 mod garbage_collector;
 pub mod identity;
 mod informer;
+pub mod leadership;
 mod namespace_defaults;
 mod namespaces;
 pub mod node_graph;
@@ -31,7 +32,7 @@ pub use self::client::Client;
 pub use self::enabled::{Controller, Controllers};
 
 /// Starts the controllers that `--controllers` enables. `root_ca` is the CA of the server, in PEM.
-pub async fn start_enabled(
+async fn start_enabled(
     client: &Client,
     enabled: &Controllers,
     root_ca: &str,

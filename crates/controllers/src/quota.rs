@@ -24,6 +24,8 @@ use registry::write::UpdatedObject;
 const FIELD_MANAGER: &str = "kube-controller-manager";
 /// Changes within this window share one recalculation.
 const BATCH_WINDOW: Duration = Duration::from_millis(50);
+/// With replicas: how long a quota must go uncharged before its objects count as all stored.
+const SETTLE: Duration = Duration::from_secs(2);
 /// How often to check for newly served resources.
 const CATCH_UP: Duration = Duration::from_secs(1);
 /// The interval of full recalculations.
@@ -106,46 +108,72 @@ impl Counter {
     /// Returns the time that was spent on reading objects.
     async fn count_waiting(&mut self) -> Duration {
         let mut counting = Duration::ZERO;
-        for namespace in std::mem::take(&mut self.waiting) {
-            if let Err(status) = self.count(&namespace, &mut counting).await {
-                tracing::error!(namespace, error = status.message, "quotas cannot be counted");
-                self.waiting.insert(namespace);
+        let waiting = std::mem::take(&mut self.waiting).into_iter();
+        let waiting: Vec<_> =
+            waiting.map(|namespace| (self.quotas_of(&namespace), namespace)).collect();
+        if self.quotas.store.is_shared()
+            && waiting.iter().flat_map(|(quotas, _)| quotas).any(|quota| self.is_in_force(quota))
+        {
+            tokio::time::sleep(SETTLE).await;
+        }
+        for (settled, namespace) in waiting {
+            match self.count(&namespace, &settled, &mut counting).await {
+                Ok(true) => continue,
+                Ok(false) => {}
+                Err(status) => {
+                    tracing::error!(namespace, error = status.message, "quotas cannot be counted");
+                }
             }
+            self.waiting.insert(namespace);
         }
         counting
     }
 
-    /// Recalculates a namespace's quotas. The lock keeps admission from charging meanwhile.
-    async fn count(&self, namespace: &str, counting: &mut Duration) -> Result<(), Status> {
+    /// Nothing is charged to a quota before its first count.
+    fn is_in_force(&self, quota: &ObjectEntry) -> bool {
+        quota.object.value(&self.quotas.store.resource)["status"]["used"].is_object()
+    }
+
+    /// Recalculates a namespace's quotas, and returns whether all are done. The lock keeps this
+    /// replica from charging meanwhile; a charge by another shows as a change since `settled`.
+    async fn count(
+        &self,
+        namespace: &str,
+        settled: &[ObjectEntry],
+        counting: &mut Duration,
+    ) -> Result<bool, Status> {
         let _lock = self.locks.lock(namespace).await;
         let synced = self.quotas.store.cache.wait_until(Freshness::Consistent).await;
         synced.map_err(|error| Status::other(error.to_string()))?;
         let begin = Instant::now();
-        let quotas = self.quotas_of(namespace);
+        let is_shared = self.quotas.store.is_shared();
+        let quotas = if is_shared { settled.to_vec() } else { self.quotas_of(namespace) };
+        let mut is_done = true;
         let quotas: Vec<Value> =
             quotas.iter().map(|entry| entry.object.value(&self.quotas.store.resource)).collect();
         let sums = self.sums(namespace, &quotas);
         *counting += begin.elapsed();
         for (quota, sums) in quotas.into_iter().zip(sums) {
-            if counted_status(&quota, &sums).is_none() {
+            if counted_status(&quota, &sums).is_none() && !is_shared {
                 continue;
             }
             let name = metadata::text(&quota, "name");
             let context = self.quotas.context(FIELD_MANAGER, namespace, name, Subresource::STATUS);
             let propose = |live: &Value| {
-                let mut object = live.clone();
-                if let Some(status) = counted_status(live, &sums) {
+                // Its resourceVersion makes the write conflict with any charge since.
+                let mut object = if is_shared { &quota } else { live }.clone();
+                if let Some(status) = counted_status(&object, &sums) {
                     object["status"] = status;
                 }
                 Ok(UpdatedObject { object, applied: false, uid: metadata::uid(&quota) })
             };
             match context.update(propose).await {
                 Ok(_) => {}
-                Err(status) if status.code == 404 || status.code == 409 => {}
+                Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => return Err(status),
             }
         }
-        Ok(())
+        Ok(is_done)
     }
 
     /// The usage of each quota. An object is decoded once for all of them.

@@ -1,7 +1,8 @@
 //! CEL as Kubernetes uses it.
 //!
-//! [`cel`] type-checks expressions, estimates their cost and evaluates them. [`admission`] and
-//! [`authentication`] declare the variables of admission policies and of JWT authenticators.
+//! [`cel`] type-checks expressions, estimates their cost and evaluates them. [`admission`],
+//! [`authentication`] and [`authorization`] declare the variables of policies, JWT authenticators
+//! and authorization webhooks.
 //! [`pattern`] and [`mod@format`] hold the regular expressions and string formats that CEL shares
 //! with CRD schemas.
 //!
@@ -10,6 +11,7 @@
 
 pub mod admission;
 pub mod authentication;
+pub mod authorization;
 pub mod cel;
 mod declared;
 pub mod format;

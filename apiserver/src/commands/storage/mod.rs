@@ -1,5 +1,6 @@
 //! `apiserver storage`: looks after the objects on disk of a server that does not run.
 
+mod etcd;
 mod lines;
 
 use std::fs::File;
@@ -10,7 +11,7 @@ use clap::{Arg, ArgMatches, Command};
 use storage::sled::tools::{self, Checked, Contents};
 
 use super::{Findings, with_help};
-use crate::config::OBJECTS;
+use crate::config::{EtcdFlags, OBJECTS};
 use crate::exit::Exit;
 use crate::manifests::files::STDIN;
 
@@ -23,6 +24,8 @@ pub struct Arguments {
     directory: PathBuf,
     /// What is written or read.
     file: String,
+    /// In the place of the directory.
+    etcd: Option<EtcdFlags>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,7 +56,7 @@ impl Task {
                 Some("The file to write; - is standard output"),
             ),
             Self::Import => (
-                "Make a store of what was exported, in an empty folder, revisions kept",
+                "Make a store of what was exported, in an empty folder or etcd prefix",
                 Some("The file to read; - is standard input"),
             ),
             Self::Compact => ("Drop what was overwritten or deleted, and give its room back", None),
@@ -63,7 +66,7 @@ impl Task {
         let command = with_help(Command::new(self.name()).about(about).arg(folder));
         match file {
             None => command,
-            Some(text) => command.arg(
+            Some(text) => command.args(etcd::arguments()).arg(
                 Arg::new("filename")
                     .long("filename")
                     .short('f')
@@ -95,7 +98,7 @@ impl Arguments {
         let text = |name| matches.try_get_one::<String>(name).ok().flatten().cloned();
         let folder = PathBuf::from(text("data-dir").unwrap_or_default());
         let file = text("filename").unwrap_or_default();
-        Ok(Self { task, directory: folder.join(OBJECTS), file })
+        Ok(Self { task, directory: folder.join(OBJECTS), file, etcd: etcd::flags(matches) })
     }
 }
 
@@ -109,7 +112,10 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
             Ok(report(&checked))
         }
         Task::Export => {
-            let contents = tools::read(directory).map_err(|why| failed(&why))?;
+            let contents = match &arguments.etcd {
+                Some(flags) => etcd::export(flags).map_err(|why| failed(&why))?,
+                None => tools::read(directory).map_err(|why| failed(&why))?,
+            };
             let written = export(&contents, &arguments.file, directory);
             written.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
             Ok(Findings { text: String::new(), ok: true })
@@ -122,8 +128,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
                     .and_then(|file| lines::read(&mut BufReader::new(file) as &mut dyn BufRead)),
             };
             let contents = contents.map_err(|why| failed(&format!("{}: {why}", arguments.file)))?;
-            tools::import(directory, &contents).map_err(|why| failed(&why))?;
-            let (keys, revision) = (contents.entries.len(), contents.revision);
+            let revision = match &arguments.etcd {
+                Some(flags) => etcd::import(flags, &contents).map_err(|why| failed(&why))?,
+                None => tools::import(directory, &contents)
+                    .map(|()| contents.revision)
+                    .map_err(|why| failed(&why))?,
+            };
+            let keys = contents.entries.len();
             Ok(Findings { text: format!("{keys} keys imported, revision {revision}\n"), ok: true })
         }
         Task::Compact => {
@@ -157,8 +168,11 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
         let mut to = BufWriter::new(io::stdout().lock());
         return lines::write(contents, &mut to).and_then(|()| to.flush());
     }
-    let (path, store) = (Path::new(file), store.canonicalize()?);
-    if path.canonicalize().is_ok_and(|existing| existing.starts_with(store)) {
+    let path = Path::new(file);
+    if path
+        .canonicalize()
+        .is_ok_and(|existing| store.canonicalize().is_ok_and(|store| existing.starts_with(store)))
+    {
         return Err(io::Error::other("is in the store's directory and is not overwritten"));
     }
     // Whole, so that a full disk leaves the last export as it was. Secrets are among the objects.

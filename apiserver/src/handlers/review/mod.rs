@@ -116,11 +116,7 @@ pub(super) async fn serve(
     place(&review, &mut asked)?;
     request.record.audit.note_request(|| asked.clone());
     let manager = request.field_manager(&options.field_manager);
-    if let Some(token) = asked["spec"]["token"].as_str() {
-        let now = server.clock.timestamp().unix_seconds();
-        Box::pin(server.access.issuers.fetch_for(token, now)).await;
-    }
-    let answer = answer(server, &request, &review, asked, &manager)?;
+    let answer = Box::pin(answer(server, &request.user, &review, asked, &manager)).await?;
     let answer = in_form(answer, &kind, accepted.transform)?;
     let text = codec::json::to_vec(&answer).into();
     Ok(Reply::Json { code: 201, text, accepted })
@@ -171,9 +167,9 @@ fn place(review: &Review, asked: &mut Value) -> Result<(), Status> {
     Ok(())
 }
 
-fn answer(
+async fn answer(
     server: &Server,
-    request: &Authorized,
+    user: &User,
     review: &Review,
     asked: Value,
     manager: &str,
@@ -184,7 +180,7 @@ fn answer(
             "kind": review.kind(),
             "apiVersion": review.group_version(),
             "metadata": { "creationTimestamp": now.to_string() },
-            "status": { "userInfo": request.user.info() },
+            "status": { "userInfo": user.info() },
         }));
     }
     let mut answer = with_managed_fields(review, asked, Writer { manager, now });
@@ -202,21 +198,21 @@ fn answer(
                 let why = "token is required for TokenReview in authentication";
                 return Err(Status::bad_request(why));
             }
-            token_status(server, spec, now.unix_seconds())
+            token_status(server, spec, now.unix_seconds()).await
         }
-        Review::SelfSubjectAccess => access_status(server, &request.user, spec),
+        Review::SelfSubjectAccess => access_status(server, user, spec).await,
         Review::LocalSubjectAccess(namespace) if namespace.is_empty() => {
             return Err(Status::bad_request("namespace is required on this type: "));
         }
         Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
-            access_status(server, &subject(spec), spec)
+            access_status(server, &subject(spec), spec).await
         }
         Review::SelfSubjectRules => {
             let namespace = spec["namespace"].as_str().unwrap_or_default();
             if namespace.is_empty() {
                 return Err(Status::bad_request("no namespace on request"));
             }
-            let rules = server.access.authorizer.rules_for(&request.user, namespace);
+            let rules = server.access.authorizer.rules_for(user, namespace);
             return Ok(json!({
                 "kind": review.kind(),
                 "apiVersion": review.group_version(),
@@ -242,9 +238,9 @@ fn with_managed_fields(review: &Review, mut question: Value, writer: Writer<'_>)
     track_fields_of_unstored(&kind, "", question, writer)
 }
 
-fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
+async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
     let token = spec["token"].as_str().unwrap_or_default();
-    match server.access.authenticator.review_token(token, &texts(&spec["audiences"]), now) {
+    match server.access.review_token(token, &texts(&spec["audiences"]), now).await {
         Ok(found) => json!({
             "authenticated": true,
             "user": found.user.info(),
@@ -255,9 +251,14 @@ fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
 }
 
 /// Whether a user may do what a spec asks about.
-fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
+async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
     let (verb, target) = question(spec);
-    let answer = server.access.authorizer.authorize(&Attributes { user, verb, target });
+    let attributes = Attributes { user, verb, target };
+    let resolved = server.access.resolve(&attributes).await;
+    let answer = resolved
+        .as_ref()
+        .map_or(&server.access.authorizer, |it| &it.authorizer)
+        .authorize(&attributes);
     let mut status = json!({ "allowed": answer.is_allowed() });
     if answer.decision == Decision::Deny {
         status["denied"] = json!(true);
@@ -265,7 +266,9 @@ fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
     if !answer.reason.is_empty() {
         status["reason"] = json!(answer.reason);
     }
-    let problems = spec.get("resourceAttributes").map(selectors::problems).unwrap_or_default();
+    let failure = resolved.and_then(|resolved| resolved.failure).filter(|_| !answer.is_allowed());
+    let of_selectors = spec.get("resourceAttributes").map(selectors::problems).unwrap_or_default();
+    let problems: Vec<String> = failure.into_iter().chain(of_selectors).collect();
     if !problems.is_empty() {
         status["evaluationError"] = json!(problems.join("; "));
     }

@@ -89,20 +89,30 @@ impl Plugin for ResourceQuota {
                 let delta = delta(&quota);
                 let used = charge(&quota, counted, object, delta);
                 let used = used.map_err(|why| request.forbidden(object, &why.0))?;
-                due.extend(
-                    used.map(|used| (metadata::text(&quota, "name").to_owned(), used, delta)),
-                );
+                due.extend(used.map(|_| (metadata::text(&quota, "name").to_owned(), delta)));
             }
             if request.dry_run {
                 return Ok(None);
             }
-            let mut charges = Vec::new();
-            for (name, used, delta) in due {
-                set_used(registry, store, (namespace, &name), |_| used.clone()).await?;
-                charges.push((name, delta.clone()));
+            let mut charged = Box::new(Charged {
+                store: Arc::clone(store),
+                namespace: namespace.to_owned(),
+                charges: Vec::new(),
+                _lock: lock,
+            });
+            for (name, delta) in due {
+                // Again on what is stored, which another replica may have charged meanwhile.
+                let more = |live: &Value| match charge(live, counted, object, delta) {
+                    Ok(used) => Ok(used.unwrap_or_else(|| live["status"]["used"].clone())),
+                    Err(why) => Err(request.forbidden(object, &why.0)),
+                };
+                if let Err(status) = set_used(registry, store, (namespace, &name), more).await {
+                    charged.cancel(registry).await;
+                    return Err(status);
+                }
+                charged.charges.push((name, delta.clone()));
             }
-            let (store, namespace) = (Arc::clone(store), namespace.to_owned());
-            Ok(Some(Box::new(Charged { store, namespace, charges, _lock: lock }) as _))
+            Ok(Some(charged as _))
         })
     }
 }
@@ -119,7 +129,7 @@ impl Reservation for Charged {
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             for (name, delta) in &self.charges {
-                let less = |live: &Value| without(&live["status"]["used"], delta);
+                let less = |live: &Value| Ok(without(&live["status"]["used"], delta));
                 if let Err(status) =
                     set_used(registry, &self.store, (&self.namespace, name), less).await
                 {
@@ -134,12 +144,12 @@ async fn set_used(
     registry: &Registry,
     store: &Arc<ObjectStore>,
     quota: (&str, &str),
-    used: impl Fn(&Value) -> Value + Send + Sync,
+    used: impl Fn(&Value) -> Result<Value, Status> + Send + Sync,
 ) -> Result<(), Status> {
     let write = WriteContext::internal(registry, store, FIELD_MANAGER, quota, Subresource::STATUS);
     let propose = |live: &Value| {
         let mut object = live.clone();
-        object["status"]["used"] = used(live);
+        object["status"]["used"] = used(live)?;
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     match Box::pin(write.update(propose)).await {

@@ -3,10 +3,12 @@
 mod api_services;
 mod objects;
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::status::Status;
 use serde_json::Value;
+use tokio::time::Instant;
 
 use self::objects::{Cluster, SystemObject, required};
 pub use self::objects::{ClusterInfo, advertised_address};
@@ -19,17 +21,30 @@ use registry::write::WriteContext;
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 const PERIOD: Duration = Duration::from_secs(60);
+/// Replicas that start together compete for the address of the `kubernetes` Service. If the winner
+/// then dies, its claim is repaired within this time.
+const FIRST_PASS_MAX: Duration = Duration::from_secs(90);
+const RETRY: Duration = Duration::from_millis(100);
 
 /// Creates and reconciles the objects, now and then once a minute.
 pub async fn start(client: &Client, info: &ClusterInfo<'_>) -> Result<(), String> {
     let (required, services) = (required(&Cluster::new(client, info)), info.services.clone());
     // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
-    repair_addresses(client, &services).await;
-    pass(client, &required).await?;
+    let end = Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
+    loop {
+        repair_addresses(client, &services).await;
+        match pass(client, &required).await {
+            Err(_) if Instant::now() < end => tokio::time::sleep(RETRY).await,
+            passed => break passed?,
+        }
+    }
     let kept = client.clone();
     client.spawn(async move {
         loop {
             tokio::time::sleep(PERIOD).await;
+            if !kept.leads.load(Ordering::Relaxed) {
+                continue;
+            }
             repair_addresses(&kept, &services).await;
             if let Err(error) = pass(&kept, &required).await {
                 tracing::error!(%error, "the system's objects could not be kept");

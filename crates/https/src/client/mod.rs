@@ -1,4 +1,4 @@
-//! The HTTPS client for admission webhooks, conversion webhooks and token issuers.
+//! The HTTPS client for webhooks, token issuers and aggregated API servers.
 //!
 //! hyper-util pools the connections and hyper-rustls encrypts them. This module makes them behave
 //! as Go's `net/http` does, which is what those servers are tested with.
@@ -18,14 +18,16 @@ use http::header::{AUTHORIZATION, CONTENT_TYPE, HOST, LOCATION};
 use http::uri::Authority;
 use http::{Method, Request, Response, StatusCode, Uri};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
+use hyper::body::Incoming;
 use hyper_util::client::legacy;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use iri_string::types::{UriAbsoluteStr, UriReferenceStr};
+use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 
 pub use error::{Cause, Error};
 use proxy::Proxies;
-pub use verifier::Roots;
+pub use verifier::{Identity, Roots, client_config};
 
 /// How long an unused connection is kept.
 const IDLE_MAX: Duration = Duration::from_secs(90);
@@ -43,37 +45,46 @@ pub struct Client {
 
 /// A request extension: the address at which the host of the request's URL is reached.
 #[derive(Debug, Clone)]
-pub struct Address(pub(crate) Authority);
+pub struct Address(pub Authority);
 
 impl Client {
     /// A client that uses the proxies of the environment.
     pub fn new(roots: Roots, response_bytes_max: usize) -> Result<Self, rustls::Error> {
-        Self::build(roots, None, Proxies::from_environment(), response_bytes_max)
+        Ok(Self::for_url(client_config(roots, None)?, None, response_bytes_max))
+    }
+
+    /// The same with its own TLS. Servers must be certified for `name`, if there is one.
+    pub fn for_url(
+        tls: ClientConfig,
+        name: Option<ServerName<'static>>,
+        response_bytes_max: usize,
+    ) -> Self {
+        Self::build(tls, name, Proxies::from_environment(), response_bytes_max)
     }
 
     /// A client for a Service, which is called at an [`Address`] and must be certified for `name`.
     /// It uses no proxy, since none would know that address.
-    pub(crate) fn for_service(
-        roots: Roots,
+    pub fn for_service(
+        tls: ClientConfig,
         name: ServerName<'static>,
         response_bytes_max: usize,
-    ) -> Result<Self, rustls::Error> {
-        Self::build(roots, Some(name), Proxies::default(), response_bytes_max)
+    ) -> Self {
+        Self::build(tls, Some(name), Proxies::default(), response_bytes_max)
     }
 
     fn build(
-        roots: Roots,
+        tls: ClientConfig,
         name: Option<ServerName<'static>>,
         proxies: Proxies,
         response_bytes_max: usize,
-    ) -> Result<Self, rustls::Error> {
+    ) -> Self {
         let pool = legacy::Client::builder(TokioExecutor::new())
             .pool_timer(TokioTimer::new())
             .pool_idle_timeout(IDLE_MAX)
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
-            .build(connect::connector(verifier::client_config(roots)?, name, proxies));
-        Ok(Self { pool, response_bytes_max })
+            .build(connect::connector(tls, name, proxies));
+        Self { pool, response_bytes_max }
     }
 
     /// Sends a request, follows redirects and reads the whole response. The caller limits the time.
@@ -95,11 +106,12 @@ impl Client {
         Err(Error::new(request.method(), &url, Cause::TooManyRedirects))
     }
 
-    async fn exchange(
+    /// Sends one request, and returns as soon as the head of the response is there.
+    pub async fn stream(
         &self,
         mut request: Request<Bytes>,
         address: Option<&Address>,
-    ) -> Result<Response<Bytes>, Cause> {
+    ) -> Result<Response<Incoming>, Cause> {
         if let Some(Address(address)) = address {
             // The pool tells connections apart by the URL's host, so that becomes the address.
             let mut parts = request.uri().clone().into_parts();
@@ -109,8 +121,15 @@ impl Client {
                 .extend(host.and_then(|it| Some((HOST, it.as_str().parse().ok()?))));
             *request.uri_mut() = Uri::from_parts(parts).map_err(|error| Cause::of(&error))?;
         }
-        let response = self.pool.request(request.map(Full::new)).await;
-        let (head, body) = response.map_err(|error| Cause::of(&error))?.into_parts();
+        self.pool.request(request.map(Full::new)).await.map_err(|error| Cause::of(&error))
+    }
+
+    async fn exchange(
+        &self,
+        request: Request<Bytes>,
+        address: Option<&Address>,
+    ) -> Result<Response<Bytes>, Cause> {
+        let (head, body) = self.stream(request, address).await?.into_parts();
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {

@@ -12,7 +12,7 @@ fn roots(mock: &Mock) -> Roots {
 }
 
 fn client(mock: &Mock) -> Client {
-    Client::build(roots(mock), None, Proxies::default(), BYTES_MAX).unwrap()
+    Client::build(client_config(roots(mock), None).unwrap(), None, Proxies::default(), BYTES_MAX)
 }
 
 fn post(url: &str) -> Request<Bytes> {
@@ -85,12 +85,12 @@ async fn a_token_does_not_follow_a_redirect_to_another_server() {
     let mock = Mock::start(move |_| moved.clone()).await;
     let both = x509::certificates(&format!("{}{}", mock.certificate, other.certificate));
     let client = Client::build(
-        Roots::Only(CaBundle::of_parsable(both)),
+        client_config(Roots::Only(CaBundle::of_parsable(both)), None).unwrap(),
         None,
         Proxies::default(),
         BYTES_MAX,
     );
-    assert_eq!(outcome(&client.unwrap(), &post(&mock.url("/"))).await, "None");
+    assert_eq!(outcome(&client, &post(&mock.url("/"))).await, "None");
 }
 
 #[tokio::test]
@@ -107,8 +107,11 @@ async fn a_service_is_called_at_its_address_under_its_own_name_also_after_a_redi
     for (name, expected) in
         [("hook.default.svc", "hook.default.svc"), ("other.default.svc", other_name)]
     {
-        let client =
-            Client::for_service(roots(&mock), name.try_into().unwrap(), BYTES_MAX).unwrap();
+        let client = Client::for_service(
+            client_config(roots(&mock), None).unwrap(),
+            name.try_into().unwrap(),
+            BYTES_MAX,
+        );
         assert_eq!(outcome(&client, &request).await, expected);
     }
 }
@@ -129,9 +132,13 @@ async fn a_proxy_gets_a_connect_with_its_credentials() {
         tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
         head.to_lowercase()
     });
-    let client =
-        Client::build(roots(&mock), None, Proxies { https, ..Proxies::default() }, BYTES_MAX);
-    assert_eq!(outcome(&client.unwrap(), &post("https://hook.default.svc/")).await, "through");
+    let client = Client::build(
+        client_config(roots(&mock), None).unwrap(),
+        None,
+        Proxies { https, ..Proxies::default() },
+        BYTES_MAX,
+    );
+    assert_eq!(outcome(&client, &post("https://hook.default.svc/")).await, "through");
     let head = tunnel.await.unwrap();
     assert!(head.starts_with("connect hook.default.svc:443 "), "{head}");
     assert!(head.contains("proxy-authorization: basic ytpi"), "{head}");

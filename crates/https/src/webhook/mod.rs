@@ -12,8 +12,8 @@ use serde_json::Value;
 
 use crate::client::{self, Cause};
 
-pub use response::decode;
-pub use target::{ConfigError, Target};
+pub use response::{decode, retry_after, successful_body};
+pub use target::{ConfigError, Target, roots};
 
 /// How large a response may be.
 const RESPONSE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -61,12 +61,12 @@ impl Webhook {
     /// If the configuration cannot be used.
     pub fn new(client_config: &Value, timeout: Duration) -> Result<Self, ConfigError> {
         let target = Target::parse(client_config)?;
-        let roots = target::roots(client_config)?;
+        let tls = client::client_config(roots(client_config)?, None);
+        let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         let client = match target.service_name()? {
-            Some(name) => client::Client::for_service(roots, name, RESPONSE_BYTES_MAX),
-            None => client::Client::new(roots, RESPONSE_BYTES_MAX),
+            Some(name) => client::Client::for_service(tls, name, RESPONSE_BYTES_MAX),
+            None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
         };
-        let client = client.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         Ok(Self { target, client, timeout })
     }
 
@@ -80,7 +80,7 @@ impl Webhook {
         let sending = Box::pin(self.send(services, document));
         let response = tokio::time::timeout(self.timeout, sending).await;
         let failure = match response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline))) {
-            Ok(response) => match response::successful_body(response) {
+            Ok(response) => match successful_body(response) {
                 Ok(body) => return Ok(body),
                 Err(message) => Failure::Response(message),
             },
@@ -116,7 +116,7 @@ impl Webhook {
         }
         let mut response = self.client.send(&request).await?;
         for _ in 0..RETRIES_MAX {
-            let Some(pause) = response::retry_after(&response) else { break };
+            let Some(pause) = retry_after(&response) else { break };
             tokio::time::sleep(pause).await;
             response = self.client.send(&request).await?;
         }

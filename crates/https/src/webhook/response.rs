@@ -16,14 +16,14 @@ use codec::{MediaType, body};
 const QUOTED_BYTES_MAX: usize = 2048;
 
 /// How long to wait before the next try, if the response asks for one.
-pub(super) fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
+pub fn retry_after(response: &Response<Bytes>) -> Option<Duration> {
     let seconds: i64 = header_text(response.headers(), &RETRY_AFTER).parse().ok()?;
     matches!(response.status().as_u16(), 429 | 500..)
         .then(|| Duration::from_secs(seconds.max(0).unsigned_abs()))
 }
 
 /// The body of a successful response, or the message for a failed one.
-pub(super) fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
+pub fn successful_body(response: Response<Bytes>) -> Result<Bytes, String> {
     let content_type = header_text(response.headers(), &CONTENT_TYPE);
     match response.status().as_u16() {
         code @ 200..=206 if response.body().is_empty() => Err(format!(

@@ -108,7 +108,7 @@ impl Target {
 ///
 /// It is no file, so it is read as strictly as kube-apiserver reads it: what fails on a cluster
 /// must fail here.
-pub(super) fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
+pub fn roots(client_config: &Value) -> Result<Roots, ConfigError> {
     let bundle = client_config["caBundle"].as_str().filter(|bundle| !bundle.is_empty());
     let Some(bundle) = bundle else { return Ok(Roots::System) };
     let pem = STANDARD.decode(bundle).map_err(|e| ConfigError::Authorities(e.to_string()))?;

@@ -94,6 +94,11 @@ pub struct Pass {
 
 /// Something scarce that is held until a write is over, such as quota or a ClusterIP.
 pub trait Reservation: Send {
+    /// What keeps other replicas from taking the same meanwhile.
+    fn fence(&self) -> Option<storage::Fence> {
+        None
+    }
+
     /// The object was stored.
     fn commit(self: Box<Self>, _registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(async {})

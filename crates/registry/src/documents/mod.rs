@@ -57,7 +57,8 @@ pub struct Aggregated {
 }
 
 impl Aggregated {
-    fn new(document: &impl serde::Serialize) -> Self {
+    /// Writes a document.
+    pub fn new(document: &impl serde::Serialize) -> Self {
         let text = json::to_vec(document);
         let etag = format!("\"{}\"", sha512_hex(&text));
         Self { text: text.into(), etag }

@@ -6,13 +6,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use api::status::Status;
+use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::services::{
     Free, Network, NodePorts, Refused, addresses, allocate, node_ports, settle, with_further,
 };
 use serde_json::{Value, json};
-use storage::Revision;
 use storage::cache::Freshness;
+use storage::{Fence, Revision};
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::Hook;
@@ -28,6 +29,8 @@ const CIDRS: &str = "servicecidrs";
 const MANAGED_BY: &str = "ipaddress.kubernetes.io/managed-by";
 const FAMILY: &str = "ipaddress.kubernetes.io/ip-family";
 const ALLOCATOR: &str = "ipallocator.k8s.io";
+/// For so long another replica may still be writing the Service of an IPAddress.
+const CLAIM_GRACE_SECONDS: i64 = 60;
 
 /// The ranges that Services are allocated from. Clones share one lock.
 #[derive(Debug, Clone, Default)]
@@ -74,30 +77,16 @@ impl Hook for ServiceNetwork {
             if write.options.dry_run && old.is_some() {
                 return Ok(None);
             }
-            let mut lock = Arc::clone(&self.lock).lock_owned().await;
-            let seen = write.store.cache.wait_until(Freshness::Consistent).await;
-            seen.map_err(|error| errors::read(&error))?;
-            self.assign(write, object, old, &mut lock)?;
-            if write.options.dry_run {
-                return Ok(None);
-            }
-            let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
-            let mut allocation = Box::new(Allocation {
-                namespace: write.namespace.to_owned(),
-                name: metadata::text(object, "name").to_owned(),
-                claimed: Vec::new(),
-                dropped: had.iter().copied().filter(|address| !has.contains(address)).collect(),
-                _lock: lock,
-            });
-            for address in has.into_iter().filter(|address| !had.contains(address)) {
-                let service = (write.namespace, &*allocation.name);
-                if let Err(status) = claim(write.registry, address, service).await {
-                    allocation.cancel(write.registry).await;
-                    return Err(status);
+            let unallocated = write.store.is_shared().then(|| object.clone());
+            loop {
+                match (self.try_allocate(write, object, old).await, &unallocated) {
+                    // Another replica has claimed the address first.
+                    (Err(Status { code: 409, .. }), Some(unallocated)) => {
+                        object.clone_from(unallocated);
+                    }
+                    (allocated, _) => return Ok(allocated?.map(|allocation| allocation as _)),
                 }
-                allocation.claimed.push(address);
             }
-            Ok(Some(allocation as _))
         })
     }
 
@@ -111,6 +100,41 @@ impl ServiceNetwork {
     #[must_use]
     pub fn new(networks: Vec<Network>, ports: NodePorts) -> Self {
         Self { networks, ports, lock: Arc::default() }
+    }
+
+    async fn try_allocate(
+        &self,
+        write: &WriteContext<'_>,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<Option<Box<Allocation>>, Status> {
+        let mut lock = Arc::clone(&self.lock).lock_owned().await;
+        let seen = write.store.cache.wait_until(Freshness::Consistent).await;
+        seen.map_err(|error| errors::read(&error))?;
+        let fence = Fence { name: "node-ports", seen: write.store.cache.progress() };
+        self.assign(write, object, old, &mut lock)?;
+        if write.options.dry_run {
+            return Ok(None);
+        }
+        let (had, has) = (old.map(addresses).unwrap_or_default(), addresses(object));
+        let had_ports = old.map(node_ports).unwrap_or_default();
+        let mut allocation = Box::new(Allocation {
+            namespace: write.namespace.to_owned(),
+            name: metadata::text(object, "name").to_owned(),
+            claimed: Vec::new(),
+            dropped: had.iter().copied().filter(|address| !has.contains(address)).collect(),
+            fence: node_ports(object).iter().any(|port| !had_ports.contains(port)).then_some(fence),
+            _lock: lock,
+        });
+        for address in has.into_iter().filter(|address| !had.contains(address)) {
+            let service = (write.namespace, &*allocation.name);
+            if let Err(status) = claim(write.registry, address, service).await {
+                allocation.cancel(write.registry).await;
+                return Err(status);
+            }
+            allocation.claimed.push(address);
+        }
+        Ok(Some(allocation))
     }
 
     /// Writes free addresses and ports into the Service.
@@ -169,7 +193,15 @@ impl ServiceNetwork {
         let (services, claims) =
             (served.objects("", "services", ""), served.objects(GROUP, PLURAL, ""));
         let held = held_addresses(&services);
-        for claimed in claims.iter().filter(|claimed| is_stale(claimed, &held)) {
+        let settled_before = registry.clock.timestamp().unix_seconds() - CLAIM_GRACE_SECONDS;
+        let is_settled = |claimed: &Value| {
+            let created = metadata::text(claimed, "creationTimestamp").parse::<Timestamp>();
+            !store.is_shared()
+                || created.is_ok_and(|created| created.unix_seconds() < settled_before)
+        };
+        for claimed in
+            claims.iter().filter(|claimed| is_stale(claimed, &held) && is_settled(claimed))
+        {
             let parent = |field| claimed["spec"]["parentRef"][field].as_str().unwrap_or_default();
             if let Ok(address) = metadata::text(claimed, "name").parse() {
                 release(registry, &[address], (parent("namespace"), parent("name"))).await;
@@ -178,8 +210,15 @@ impl ServiceNetwork {
         let named: BTreeSet<&str> =
             claims.iter().map(|claimed| metadata::text(claimed, "name")).collect();
         for service in &services {
+            // Another replica may have deleted it since it was read.
+            let is_there = || {
+                served
+                    .stores
+                    .peek("", "services", identity(service).0, identity(service).1)
+                    .is_some()
+            };
             for address in addresses(service) {
-                if !named.contains(address.to_string().as_str()) {
+                if is_there() && !named.contains(address.to_string().as_str()) {
                     claim(registry, address, identity(service)).await?;
                 }
             }
@@ -196,10 +235,16 @@ struct Allocation {
     claimed: Vec<IpAddr>,
     /// Former ones, which are released if it succeeds.
     dropped: Vec<IpAddr>,
+    /// If it takes node ports, which no object of their own claims.
+    fence: Option<Fence>,
     _lock: OwnedMutexGuard<KnownPorts>,
 }
 
 impl Reservation for Allocation {
+    fn fence(&self) -> Option<Fence> {
+        self.fence
+    }
+
     fn commit(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(
             async move { release(registry, &self.dropped, (&self.namespace, &self.name)).await },

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry};
-use storage::{Backend, Change, Error, Key, KeyValue, Revision};
+use storage::{Backend, Change, Error, Fence, Key, KeyValue, Revision};
 
 use super::{Object, ObjectDecoder, stored};
 use crate::resources::{Resource, Resources, key_prefix};
@@ -37,7 +37,7 @@ impl ObjectStore {
         object: &Value,
         raw: RawTexts,
     ) -> Result<ObjectEntry, Error> {
-        self.put(key, stored::encode(object, self.resource.layout, &raw), None).await
+        self.put(key, stored::encode(object, self.resource.layout, &raw), None, None).await
     }
 
     /// Replaces the object if it is at revision `expected`.
@@ -52,7 +52,8 @@ impl ObjectStore {
         raw: RawTexts,
         expected: Revision,
     ) -> Result<ObjectEntry, Error> {
-        self.put(key, stored::encode(object, self.resource.layout, &raw), Some(expected)).await
+        self.put(key, stored::encode(object, self.resource.layout, &raw), Some(expected), None)
+            .await
     }
 
     /// Creates an object, or replaces the one at revision `expected`. The value is freed before the
@@ -63,10 +64,11 @@ impl ObjectStore {
         object: Value,
         raw: &RawTexts,
         expected: Option<Revision>,
+        fence: Option<Fence>,
     ) -> Result<ObjectEntry, Error> {
         let value = stored::encode(&object, self.resource.layout, raw);
         drop(object);
-        self.put(key, value, expected).await
+        self.put(key, value, expected, fence).await
     }
 
     /// Deletes the object if it is at revision `expected`. Returns the revision of the deletion.
@@ -87,13 +89,18 @@ impl ObjectStore {
         key: &str,
         value: Bytes,
         expected: Option<Revision>,
+        fence: Option<Fence>,
     ) -> Result<ObjectEntry, Error> {
         let key = Key::new(key);
         let change = match expected {
             None => Change::Create { key: key.clone(), value: value.clone() },
             Some(expected) => Change::Update { key: key.clone(), value: value.clone(), expected },
         };
-        let committed = self.backend.commit(change).await?;
+        let committing = match fence {
+            Some(fence) => self.backend.commit_fenced(change, fence),
+            None => self.backend.commit(change),
+        };
+        let committed = committing.await?;
         self.cache.wait_for(committed.revision).await?;
         let modified = committed.revision;
         // Reuse the entry that the cache decoded, unless a later write replaced it.
@@ -105,6 +112,12 @@ impl ObjectStore {
         let stored = KeyValue { key, value, created: modified, modified };
         let object = ObjectDecoder { resource: Arc::clone(&self.resource) }.decode(&stored);
         Ok(Arc::new(Entry { key: stored.key, modified, bytes: stored.value.len(), object }))
+    }
+
+    /// Whether other replicas write to it too.
+    #[must_use]
+    pub fn is_shared(&self) -> bool {
+        self.backend.is_shared()
     }
 
     /// The cached objects of a namespace, or all if it is empty.

@@ -116,10 +116,18 @@ impl WriteContext<'_> {
         }
         let key = self.resource.key(self.namespace, &name);
         let mut stored = self.stored(object).await?;
-        let reserved = self.reserve_new(&request, &mut stored, unallocated).await?;
-        let created = self.store.write(&key, stored, &raw, None).await;
-        // Before the response is converted, which may wait for a webhook.
-        reserved.finish(created.is_ok()).await;
+        let created = loop {
+            let spare = (self.store.is_shared() && hooks.has_hook(self)).then(|| stored.clone());
+            let reserved = self.reserve_new(&request, &mut stored, unallocated.clone()).await?;
+            let created = self.store.write(&key, stored, &raw, None, reserved.fence()).await;
+            // Before the response is converted, which may wait for a webhook.
+            reserved.settle(created.as_ref().err()).await;
+            match (created, spare) {
+                // Another replica has allocated meanwhile, so all together make progress.
+                (Err(storage::Error::Conflict(_)), Some(spare)) => stored = spare,
+                (created, _) => break created,
+            }
+        };
         match created {
             Ok(entry) => Ok(Ok(self.written(entry).await?)),
             Err(storage::Error::KeyExists(_)) => {

@@ -76,8 +76,20 @@ impl Reserved<'_> {
         self.finish(false).await;
     }
 
+    pub(super) fn fence(&self) -> Option<storage::Fence> {
+        self.held.iter().find_map(|held| held.fence())
+    }
+
+    /// Ends the reservations after the write. If it is unknown whether that was made, they are
+    /// kept: a leak is repaired later, but nothing may be given twice.
+    pub(super) async fn settle(self, failure: Option<&storage::Error>) {
+        if !matches!(failure, Some(storage::Error::ReadOnly(_))) {
+            self.finish(failure.is_none()).await;
+        }
+    }
+
     /// Ends the reservations, the last one first.
-    pub(super) async fn finish(self, is_stored: bool) {
+    async fn finish(self, is_stored: bool) {
         for held in self.held.into_iter().rev() {
             if is_stored { held.commit(self.registry) } else { held.cancel(self.registry) }.await;
         }

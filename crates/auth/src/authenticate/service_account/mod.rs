@@ -5,6 +5,7 @@ mod claims;
 mod discovery;
 mod issue;
 mod keys;
+mod legacy;
 mod signer;
 #[cfg(test)]
 mod tests;
@@ -14,4 +15,5 @@ pub use claims::ObjectRef;
 pub use discovery::{JsonWebKey, JsonWebKeySet, OpenIdConfiguration};
 pub use issue::{BoundObject, IssueError, TokenIssuer, TokenSpec};
 pub use keys::{KeyAlgorithm, KeyError, PublicKey, SigningKey, public_keys, read_public_keys};
+pub use legacy::{LegacyTokens, TokenSecret, TokenSecrets};
 pub use verify::{LiveObject, ObjectKind, ObjectLookup, ServiceAccountTokens};

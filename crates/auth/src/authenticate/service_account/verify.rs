@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use validation::text::go_quote;
 
 use super::claims::{Claims, ObjectRef};
@@ -81,7 +82,7 @@ impl TokenAuthenticator for ServiceAccountTokens {
         if !self.is_own_issuer(token) {
             return Ok(None);
         }
-        let claims = self.verify_signature(token)?;
+        let claims = verify_signature(&self.keys, token)?;
         let audiences = self.check_audiences(&claims, audiences)?;
         check_times(&claims, now_unix_seconds)?;
         self.check_objects(&claims, now_unix_seconds)?;
@@ -97,22 +98,6 @@ impl ServiceAccountTokens {
             iss: String,
         }
         unverified(token).is_some_and(|(_, Issuer { iss })| self.issuers.contains(&iss))
-    }
-
-    fn verify_signature(&self, token: &str) -> Result<Claims, String> {
-        let (header, claims) = unverified(token).ok_or("the token's claims are malformed")?;
-        let keys = self.candidates(header.kid.as_deref());
-        if keys.is_empty() {
-            return Err("invalid signature, no keys found".to_owned());
-        }
-        let is_signed = keys.iter().any(|key| key.material.signed(token, &header));
-        if is_signed { Ok(claims) } else { Err(WRONG_SIGNATURE.to_owned()) }
-    }
-
-    /// The key that the token names, or all keys if it names none that is known.
-    fn candidates(&self, id: Option<&str>) -> Vec<&PublicKey> {
-        let named: Vec<_> = self.keys.iter().filter(|key| Some(key.id()) == id).collect();
-        if named.is_empty() { self.keys.iter().collect() } else { named }
     }
 
     fn check_audiences(&self, claims: &Claims, asked: &[String]) -> Result<Vec<String>, String> {
@@ -171,6 +156,24 @@ impl ServiceAccountTokens {
         }
         Ok(())
     }
+}
+
+/// The claims of a token that the key which it names has signed; any key, if it names none of them.
+pub(super) fn verify_signature<T: DeserializeOwned>(
+    keys: &[PublicKey],
+    token: &str,
+) -> Result<T, String> {
+    let (header, claims) = unverified(token).ok_or("the token's claims are malformed")?;
+    if keys.is_empty() {
+        return Err("invalid signature, no keys found".to_owned());
+    }
+    let is_named = |key: &PublicKey| Some(key.id()) == header.kid.as_deref();
+    let names_one = keys.iter().any(is_named);
+    let is_signed = keys
+        .iter()
+        .filter(|key| !names_one || is_named(key))
+        .any(|key| key.material.signed(token, &header));
+    if is_signed { Ok(claims) } else { Err(WRONG_SIGNATURE.to_owned()) }
 }
 
 fn check_times(claims: &Claims, now: i64) -> Result<(), &'static str> {

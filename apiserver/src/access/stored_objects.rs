@@ -1,0 +1,67 @@
+//! What tokens depend on is looked up among the stored objects.
+
+use std::sync::Arc;
+
+use api::time::Timestamp;
+use auth::authenticate::service_account::{
+    LiveObject, ObjectKind, ObjectLookup, TokenSecret, TokenSecrets,
+};
+use auth::authenticate::{BOOTSTRAP_TOKEN_NAMESPACE, SecretLookup, StoredSecret};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use registry::catalog::Catalog;
+
+/// kube-controller-manager sets it on a token that has long been unused.
+const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
+
+pub(super) struct StoredObjects(pub(super) Arc<Catalog>);
+
+impl ObjectLookup for StoredObjects {
+    fn find(&self, kind: ObjectKind, namespace: &str, name: &str) -> Option<LiveObject> {
+        let plural = match kind {
+            ObjectKind::ServiceAccount => "serviceaccounts",
+            ObjectKind::Pod => "pods",
+            ObjectKind::Secret => "secrets",
+            ObjectKind::Node => "nodes",
+        };
+        let found = self.0.peek().stores.peek("", plural, namespace, name)?;
+        let metadata = &found.object.metadata;
+        Some(LiveObject {
+            uid: metadata.uid.clone(),
+            deleted_unix_seconds: metadata.deletion_timestamp.map(Timestamp::unix_seconds),
+        })
+    }
+}
+
+impl SecretLookup for StoredObjects {
+    fn find(&self, name: &str) -> Option<StoredSecret> {
+        let served = self.0.peek();
+        let store = served.stores.find("", "secrets")?;
+        let found = served.stores.peek("", "secrets", BOOTSTRAP_TOKEN_NAMESPACE, name)?;
+        let secret = found.object.value(&store.resource);
+        let data = secret["data"].as_object().into_iter().flatten();
+        let data = data
+            .filter_map(|(key, value)| Some((key.clone(), STANDARD.decode(value.as_str()?).ok()?)));
+        Some(StoredSecret {
+            secret_type: secret["type"].as_str().unwrap_or_default().to_owned(),
+            is_being_deleted: found.object.metadata.deletion_timestamp.is_some(),
+            data: data.collect(),
+        })
+    }
+
+    fn unix_seconds(&self, time: &str) -> Option<i64> {
+        time.parse::<Timestamp>().ok().map(Timestamp::unix_seconds)
+    }
+}
+
+impl TokenSecrets for StoredObjects {
+    fn token_secret(&self, namespace: &str, name: &str) -> Option<TokenSecret> {
+        let secret = self.0.peek().object("", "secrets", namespace, name)?;
+        let metadata = &secret["metadata"];
+        Some(TokenSecret {
+            token: STANDARD.decode(secret["data"]["token"].as_str()?).ok()?,
+            is_revoked: !metadata["deletionTimestamp"].is_null()
+                || !metadata["labels"][INVALID_SINCE].is_null(),
+        })
+    }
+}

@@ -1,0 +1,193 @@
+//! The member `webhook` of an authorizer.
+
+use std::collections::BTreeSet;
+use std::path::Path as FilePath;
+use std::time::Duration;
+
+use api::Schema;
+use api::decode::null_as_empty;
+use auth::authorize::Decision;
+use delegation::{AccessWebhook, Endpoint, Policy, Version};
+use expressions::authorization::MatchCondition;
+use serde::{Deserialize, Serialize};
+use validation::field::{Error, ErrorList, Path};
+
+const TIMEOUT_MAX: Duration = Duration::from_secs(30);
+const AUTHORIZED_TTL: Duration = Duration::from_secs(300);
+const UNAUTHORIZED_TTL: Duration = Duration::from_secs(30);
+const CONDITIONS_MAX: usize = 64;
+
+/// How a webhook is called.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
+#[serde(rename_all = "camelCase", default)]
+#[k8s(package = "io.k8s.apiserver.pkg.apis.apiserver.v1")]
+pub(super) struct WebhookConfiguration {
+    /// How long an allowance is kept.
+    #[serde(rename = "authorizedTTL")]
+    authorized_ttl: String,
+    /// Whether it is kept at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_authorized_requests: Option<bool>,
+    /// How long any other response is kept.
+    #[serde(rename = "unauthorizedTTL")]
+    unauthorized_ttl: String,
+    /// Whether it is kept at all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cache_unauthorized_requests: Option<bool>,
+    /// How long a call may take.
+    timeout: String,
+    /// `v1` or `v1beta1`.
+    subject_access_review_version: String,
+    /// `v1`
+    match_condition_subject_access_review_version: String,
+    /// `NoOpinion` or `Deny`.
+    failure_policy: String,
+    /// Where it is.
+    connection_info: WebhookConnectionInfo,
+    /// When it is called.
+    #[serde(deserialize_with = "null_as_empty")]
+    #[k8s(list_type = "atomic")]
+    match_conditions: Vec<WebhookMatchCondition>,
+}
+
+/// Where a webhook is.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
+#[serde(rename_all = "camelCase", default)]
+#[k8s(package = "io.k8s.apiserver.pkg.apis.apiserver.v1")]
+struct WebhookConnectionInfo {
+    /// `KubeConfigFile`
+    #[serde(rename = "type")]
+    kind: String,
+    /// An absolute path.
+    kube_config_file: String,
+}
+
+/// A condition on a request.
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, Schema)]
+#[serde(rename_all = "camelCase", default)]
+#[k8s(package = "io.k8s.apiserver.pkg.apis.apiserver.v1")]
+struct WebhookMatchCondition {
+    /// In CEL.
+    expression: String,
+}
+
+impl WebhookConfiguration {
+    /// `None` only with errors.
+    pub(super) fn build(&self, path: &Path, errors: &mut ErrorList) -> Option<AccessWebhook> {
+        let timeout = duration(&self.timeout, &path.child("timeout"), errors);
+        match timeout {
+            Some(Duration::ZERO) => errors.push(Error::required(&path.child("timeout"), "")),
+            Some(timeout) if timeout > TIMEOUT_MAX => errors.push(Error::invalid(
+                &path.child("timeout"),
+                &*self.timeout,
+                "must be > 0s and <= 30s",
+            )),
+            _ => {}
+        }
+        let mut ttl = |text, member, is_kept: Option<bool>, default| {
+            let given =
+                duration(text, &path.child(member), errors).filter(|given| !given.is_zero());
+            if is_kept == Some(false) { Duration::ZERO } else { given.unwrap_or(default) }
+        };
+        let authorized_ttl = ttl(
+            &self.authorized_ttl,
+            "authorizedTTL",
+            self.cache_authorized_requests,
+            AUTHORIZED_TTL,
+        );
+        let unauthorized_ttl = ttl(
+            &self.unauthorized_ttl,
+            "unauthorizedTTL",
+            self.cache_unauthorized_requests,
+            UNAUTHORIZED_TTL,
+        );
+        one_of(
+            &self.subject_access_review_version,
+            &["v1", "v1beta1"],
+            &path.child("subjectAccessReviewVersion"),
+            errors,
+        );
+        let condition_version = &self.match_condition_subject_access_review_version;
+        if !(self.match_conditions.is_empty() && condition_version.is_empty()) {
+            one_of(
+                condition_version,
+                &["v1"],
+                &path.child("matchConditionSubjectAccessReviewVersion"),
+                errors,
+            );
+        }
+        one_of(&self.failure_policy, &["NoOpinion", "Deny"], &path.child("failurePolicy"), errors);
+        let on_failure =
+            if self.failure_policy == "NoOpinion" { Decision::NoOpinion } else { Decision::Deny };
+        let version = Version::named(&self.subject_access_review_version).unwrap_or(Version::V1);
+        let endpoint = self.connection_info.read(
+            version,
+            timeout.unwrap_or_default(),
+            &path.child("connectionInfo"),
+            errors,
+        );
+        let conditions = self.conditions(&path.child("matchConditions"), errors);
+        Some(AccessWebhook::new(
+            endpoint?,
+            Policy { authorized_ttl, unauthorized_ttl, on_failure, conditions },
+        ))
+    }
+
+    fn conditions(&self, path: &Path, errors: &mut ErrorList) -> Vec<MatchCondition> {
+        if self.match_conditions.len() > CONDITIONS_MAX {
+            errors.push(Error::too_many(path, self.match_conditions.len(), CONDITIONS_MAX));
+            return Vec::new();
+        }
+        let (mut seen, mut compiled) = (BTreeSet::new(), Vec::new());
+        for (index, WebhookMatchCondition { expression }) in
+            self.match_conditions.iter().enumerate()
+        {
+            let path = path.index(index).child("expression");
+            match MatchCondition::compile(expression) {
+                _ if expression.trim().is_empty() => errors.push(Error::required(&path, "")),
+                _ if !seen.insert(expression) => errors.push(Error::duplicate(&path, expression)),
+                Ok(condition) => compiled.push(condition),
+                Err(why) => errors.push(Error::invalid(&path, expression, why)),
+            }
+        }
+        compiled
+    }
+}
+
+impl WebhookConnectionInfo {
+    fn read(
+        &self,
+        version: Version,
+        timeout: Duration,
+        path: &Path,
+        errors: &mut ErrorList,
+    ) -> Option<Endpoint> {
+        if !one_of(&self.kind, &["KubeConfigFile"], &path.child("type"), errors) {
+            return None;
+        }
+        let (file, path) = (FilePath::new(&self.kube_config_file), path.child("kubeConfigFile"));
+        let read = match file.is_absolute() {
+            true => Endpoint::read(file, version, timeout)
+                .map_err(|why| format!("error loading file: {why}")),
+            false => Err("must be an absolute path".to_owned()),
+        };
+        read.map_err(|why| errors.push(Error::invalid(&path, &*self.kube_config_file, why))).ok()
+    }
+}
+
+/// Zero if it is absent.
+fn duration(text: &str, path: &Path, errors: &mut ErrorList) -> Option<Duration> {
+    let nanos = if text.is_empty() { Some(0) } else { api::time::parse_go_duration(text).ok() };
+    let duration = nanos.and_then(|nanos| nanos.try_into().ok()).map(Duration::from_nanos);
+    errors.extend(duration.is_none().then(|| Error::invalid(path, text, "must be > 0s")));
+    duration
+}
+
+fn one_of(text: &str, supported: &[&str], path: &Path, errors: &mut ErrorList) -> bool {
+    match text {
+        _ if supported.contains(&text) => return true,
+        "" => errors.push(Error::required(path, "")),
+        _ => errors.push(Error::not_supported(path, text, supported)),
+    }
+    false
+}

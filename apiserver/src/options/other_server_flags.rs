@@ -1,0 +1,175 @@
+//! The flags about etcd, webhooks and aggregated API servers, and what they mean.
+
+use delegation::Version;
+
+use super::flags::{AUTHENTICATION, AUTHORIZATION, Flag, Kind, STORAGE, flag};
+use super::reader::Reader;
+use crate::config::{AccessWebhookFlags, AggregationFlags, EtcdFlags, TokenWebhookFlags};
+
+const AGGREGATION: &str = "Aggregated API servers";
+
+/// See the table in `flags`.
+pub(super) static OTHER_SERVER_FLAGS: &[Flag] = &[
+    flag(
+        STORAGE,
+        "etcd-servers",
+        Kind::List,
+        "",
+        "The URLs of etcd's members, with --storage-backend=etcd",
+    ),
+    flag(STORAGE, "etcd-prefix", Kind::Text, EtcdFlags::PREFIX, "What all keys in etcd begin with"),
+    flag(STORAGE, "etcd-cafile", Kind::Text, "", "The CA of etcd's certificates"),
+    flag(STORAGE, "etcd-certfile", Kind::Text, "", "The client certificate for etcd"),
+    flag(STORAGE, "etcd-keyfile", Kind::Text, "", "Its key"),
+    flag(
+        AUTHENTICATION,
+        "service-account-lookup",
+        Kind::Bool,
+        "true",
+        "Take the token of a Secret only while that Secret exists",
+    ),
+    flag(
+        AUTHENTICATION,
+        "authentication-token-webhook-config-file",
+        Kind::Text,
+        "",
+        "The kubeconfig of a webhook that reviews bearer tokens",
+    ),
+    flag(
+        AUTHENTICATION,
+        "authentication-token-webhook-version",
+        Kind::Text,
+        "v1beta1",
+        "The version of its TokenReviews: v1 or v1beta1",
+    ),
+    flag(
+        AUTHENTICATION,
+        "authentication-token-webhook-cache-ttl",
+        Kind::Duration,
+        "2m0s",
+        "How long its responses are kept",
+    ),
+    flag(
+        AUTHORIZATION,
+        "authorization-webhook-config-file",
+        Kind::Text,
+        "",
+        "The kubeconfig of the webhook of the mode Webhook",
+    ),
+    flag(
+        AUTHORIZATION,
+        "authorization-webhook-version",
+        Kind::Text,
+        "v1beta1",
+        "The version of its SubjectAccessReviews: v1 or v1beta1",
+    ),
+    flag(
+        AUTHORIZATION,
+        "authorization-webhook-cache-authorized-ttl",
+        Kind::Duration,
+        "5m0s",
+        "How long its allowances are kept",
+    ),
+    flag(
+        AUTHORIZATION,
+        "authorization-webhook-cache-unauthorized-ttl",
+        Kind::Duration,
+        "30s",
+        "How long its other responses are kept",
+    ),
+    flag(
+        AGGREGATION,
+        "proxy-client-cert-file",
+        Kind::Text,
+        "",
+        "The client certificate by which they know this server as a front proxy",
+    ),
+    flag(AGGREGATION, "proxy-client-key-file", Kind::Text, "", "Its key"),
+    flag(
+        AGGREGATION,
+        "aggregator-reject-forwarding-redirect",
+        Kind::Bool,
+        "true",
+        "Respond with 502 instead of passing their redirects on",
+    ),
+];
+
+fn uses_etcd(reader: &Reader<'_>) -> bool {
+    reader.text("storage-backend") == "etcd"
+}
+
+fn webhook_position(reader: &Reader<'_>) -> Option<usize> {
+    reader.list("authorization-mode").iter().position(|mode| *mode == "Webhook")
+}
+
+/// Those that were given without the flag that turns them on, as envtest gives `--etcd-servers`.
+pub(super) fn without_effect(reader: &Reader<'_>) -> impl Iterator<Item = &'static str> {
+    let is_off = |name: &str| {
+        (name.starts_with("etcd-") && !uses_etcd(reader))
+            || (name.starts_with("authorization-webhook-") && webhook_position(reader).is_none())
+            || (name.starts_with("proxy-client-") && proxy_client(reader).is_none())
+    };
+    OTHER_SERVER_FLAGS
+        .iter()
+        .map(|flag| flag.name)
+        .filter(move |name| is_off(name) && !reader.given(name).is_empty())
+}
+
+pub(super) fn etcd(reader: &mut Reader<'_>) -> Option<EtcdFlags> {
+    if !uses_etcd(reader) {
+        return None;
+    }
+    let servers: Vec<_> = reader.list("etcd-servers").into_iter().map(str::to_owned).collect();
+    if servers.is_empty() {
+        reader.refuse("--etcd-servers must be specified");
+    }
+    Some(EtcdFlags {
+        servers,
+        prefix: reader.text("etcd-prefix").to_owned(),
+        ca_file: reader.path("etcd-cafile"),
+        cert_file: reader.path("etcd-certfile"),
+        key_file: reader.path("etcd-keyfile"),
+    })
+}
+
+pub(super) fn token_webhook(reader: &mut Reader<'_>) -> Option<TokenWebhookFlags> {
+    let ttl = reader.duration("authentication-token-webhook-cache-ttl");
+    let file = reader.path("authentication-token-webhook-config-file")?;
+    Some(TokenWebhookFlags {
+        file,
+        version: version(reader, "authentication-token-webhook-version")?,
+        ttl,
+    })
+}
+
+pub(super) fn access_webhook(reader: &mut Reader<'_>) -> Option<AccessWebhookFlags> {
+    let authorized_ttl = reader.duration("authorization-webhook-cache-authorized-ttl");
+    let unauthorized_ttl = reader.duration("authorization-webhook-cache-unauthorized-ttl");
+    let position = webhook_position(reader)?;
+    let file = reader.path("authorization-webhook-config-file");
+    if file.is_none() {
+        reader.refuse("authorization-mode Webhook's authorization config file not passed");
+    }
+    let version = version(reader, "authorization-webhook-version")?;
+    Some(AccessWebhookFlags { position, file: file?, version, authorized_ttl, unauthorized_ttl })
+}
+
+fn version(reader: &mut Reader<'_>, flag: &str) -> Option<Version> {
+    let name = reader.text(flag);
+    let version = Version::named(name);
+    if version.is_none() {
+        reader.wrong(flag, name, "must be v1 or v1beta1");
+    }
+    version
+}
+
+fn proxy_client(reader: &Reader<'_>) -> Option<(std::path::PathBuf, std::path::PathBuf)> {
+    reader.path("proxy-client-cert-file").zip(reader.path("proxy-client-key-file"))
+}
+
+pub(super) fn aggregation(reader: &mut Reader<'_>) -> AggregationFlags {
+    AggregationFlags {
+        proxy_client: proxy_client(reader),
+        rejects_redirects: reader.boolean("aggregator-reject-forwarding-redirect"),
+    }
+}

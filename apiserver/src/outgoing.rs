@@ -1,0 +1,82 @@
+//! Reads the files that the connections to etcd and to aggregated API servers need.
+
+use std::path::Path;
+
+use delegation::aggregation::Aggregator;
+use http::Uri;
+use https::client::{Identity, Roots, client_config};
+use https::x509::{CaBundle, certificates};
+use storage::etcd::Settings;
+
+use crate::config::{AggregationFlags, EtcdFlags};
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("--{0} {1}: {2}")]
+    File(&'static str, String, String),
+    #[error("--etcd-servers: {0:?} is no URL such as https://192.0.2.1:2379")]
+    Server(String),
+    #[error("--etcd-certfile and --etcd-keyfile go together")]
+    HalfIdentity,
+    #[error(transparent)]
+    Tls(#[from] rustls::Error),
+}
+
+fn in_file(flag: &'static str, path: &Path, why: &impl ToString) -> Error {
+    Error::File(flag, path.display().to_string(), why.to_string())
+}
+
+fn pem(flag: &'static str, path: &Path) -> Result<String, Error> {
+    let bytes = api::text::read_bytes(path).map_err(|why| in_file(flag, path, &why))?;
+    Ok(auth::pem::text_of_file(&bytes))
+}
+
+fn identity(
+    [(flag, chain), (key_flag, key)]: [(&'static str, &Path); 2],
+) -> Result<Identity, Error> {
+    Identity::from_pem(&pem(flag, chain)?, &pem(key_flag, key)?)
+        .map_err(|why| in_file(flag, chain, &why))
+}
+
+pub(crate) fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
+    let identity = match (&flags.cert_file, &flags.key_file) {
+        (Some(chain), Some(key)) => {
+            Some(identity([("etcd-certfile", chain), ("etcd-keyfile", key)])?)
+        }
+        (None, None) => None,
+        _ => return Err(Error::HalfIdentity),
+    };
+    let roots = match &flags.ca_file {
+        None => Roots::System,
+        Some(path) => match CaBundle::of_parsable(certificates(&pem("etcd-cafile", path)?)) {
+            bundle if bundle.is_empty() => {
+                return Err(in_file("etcd-cafile", path, &"it has no certificate"));
+            }
+            bundle => Roots::Only(bundle),
+        },
+    };
+    let scheme = if identity.is_some() || flags.ca_file.is_some() { "https" } else { "http" };
+    let members =
+        flags.servers.iter().map(|server| member(server, scheme)).collect::<Result<_, _>>()?;
+    Ok(Settings { members, prefix: flags.prefix.clone(), tls: client_config(roots, identity)? })
+}
+
+/// `scheme` is for a bare `host:port`.
+fn member(server: &str, scheme: &str) -> Result<Uri, Error> {
+    let url = if server.contains("://") {
+        server.parse()
+    } else {
+        format!("{scheme}://{server}").parse()
+    };
+    let is_usable =
+        |url: &Uri| matches!(url.scheme_str(), Some("http" | "https")) && url.path() == "/";
+    url.ok().filter(is_usable).ok_or_else(|| Error::Server(server.to_owned()))
+}
+
+pub(crate) fn aggregator(flags: &AggregationFlags) -> Result<Aggregator, Error> {
+    let files = flags.proxy_client.as_ref();
+    let identity = files.map(|(chain, key)| {
+        identity([("proxy-client-cert-file", chain), ("proxy-client-key-file", key)])
+    });
+    Ok(Aggregator::new(identity.transpose()?, flags.rejects_redirects))
+}

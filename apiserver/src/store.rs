@@ -1,0 +1,105 @@
+//! Opens the store, and keeps the server's own two entries in it.
+
+use std::sync::Arc;
+
+use storage::etcd::Etcd;
+use storage::fault::Faults;
+use storage::{At, Backend, Change, Key};
+
+use crate::config::{Config, OBJECTS};
+use crate::outgoing;
+use crate::pki::{self, ClusterKeys};
+
+const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
+const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
+/// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
+const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
+/// etcd may be starting at the same time.
+const ETCD_TRIES: u32 = 5;
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error(transparent)]
+    Store(#[from] storage::Error),
+    #[error("{0}")]
+    Unavailable(String),
+    #[error(transparent)]
+    Flags(#[from] outgoing::Error),
+    #[error(transparent)]
+    Pki(#[from] pki::Error),
+    #[error("{CLUSTER_KEYS_KEY} in the store cannot be read: {0}")]
+    Keys(#[from] serde_json::Error),
+    #[error(transparent)]
+    Panicked(#[from] tokio::task::JoinError),
+}
+
+pub(crate) async fn open(config: &Config) -> Result<Arc<dyn Backend>, Error> {
+    if let Some(flags) = &config.etcd {
+        return Ok(Arc::new(Box::pin(open_etcd(&outgoing::etcd(flags)?)).await?));
+    }
+    let (kind, directory) = (config.storage_backend, config.data_dir.join(OBJECTS));
+    let options = storage::Options::default();
+    let faults = std::env::var_os(FAULTS_VARIABLE).map(|path| Faults::in_file(path.into()));
+    let opened = tokio::task::spawn_blocking(move || match faults {
+        Some(faults) => storage::open_with_faults(kind, &directory, options, &faults),
+        None => storage::open(kind, &directory, options),
+    });
+    Ok(opened.await??)
+}
+
+async fn open_etcd(settings: &storage::etcd::Settings) -> Result<Etcd, Error> {
+    let mut tries = 1;
+    loop {
+        match Etcd::open(settings).await {
+            Err(storage::Error::ReadOnly(why)) if tries == ETCD_TRIES => {
+                return Err(Error::Unavailable(why));
+            }
+            Err(storage::Error::ReadOnly(why)) => tracing::warn!(why, "waiting for etcd"),
+            opened => return Ok(opened?),
+        }
+        tries += 1;
+    }
+}
+
+/// Notes in a new store when and by whom it was made. So that no state that clients can ask for
+/// is empty: as on kube-apiserver, a watch from the very first revision is too old.
+pub(crate) async fn note_installation(backend: &dyn Backend, now: i64) -> Result<(), Error> {
+    if backend.status().keys == 0 {
+        let note = serde_json::json!({ "version": env!("CARGO_PKG_VERSION"), "unixSeconds": now });
+        first_value(backend, INSTALLATION_KEY, note.to_string().into()).await?;
+    }
+    Ok(())
+}
+
+/// The keys of a store that is or was shared. Of replicas that start together, the first sets them.
+pub(crate) async fn cluster_keys(
+    backend: &dyn Backend,
+    config: &Config,
+) -> Result<Option<ClusterKeys>, Error> {
+    let stored = match backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value {
+        Some(stored) => stored.value,
+        None if backend.is_shared() => {
+            first_value(
+                backend,
+                CLUSTER_KEYS_KEY,
+                serde_json::to_vec(&ClusterKeys::offer(config)?)?.into(),
+            )
+            .await?
+        }
+        None => return Ok(None),
+    };
+    Ok(Some(serde_json::from_slice(&stored)?))
+}
+
+/// Stores a value unless another replica has, and returns what is stored.
+async fn first_value(
+    backend: &dyn Backend,
+    key: &str,
+    value: bytes::Bytes,
+) -> Result<bytes::Bytes, Error> {
+    match backend.commit(Change::Create { key: Key::new(key), value: value.clone() }).await {
+        Ok(_) => Ok(value),
+        Err(storage::Error::KeyExists(stored)) => Ok(stored.value),
+        Err(error) => Err(error.into()),
+    }
+}

@@ -1,0 +1,215 @@
+//! Authentication and authorization webhooks, and aggregated API servers.
+
+use apiserver::TestServer;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use https::testing::{Mock, response};
+use serde_json::{Value, json};
+use tempfile::NamedTempFile;
+
+use crate::client::Client;
+use crate::{CONFIG_MAPS, wait_for_code};
+
+const WHO: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+
+fn file(content: &Value) -> NamedTempFile {
+    let file = NamedTempFile::new().unwrap();
+    std::fs::write(&file, content.to_string()).unwrap();
+    file
+}
+
+/// A webhook that gives a review's spec a status, or fails if that is null; and its kubeconfig.
+async fn webhook(status: fn(&Value) -> Value) -> (Mock, NamedTempFile) {
+    let mock = Mock::start(move |seen| {
+        match status(&serde_json::from_str::<Value>(&seen.body).unwrap()["spec"]) {
+            Value::Null => response("502 Bad Gateway", "down"),
+            status => response("200 OK", &json!({"status": status}).to_string()),
+        }
+    });
+    let mock = mock.await;
+    let cluster = json!({"server": mock.url("/review"), "certificate-authority-data": STANDARD.encode(&mock.certificate)});
+    let kubeconfig = json!({"current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": cluster}], "users": [{"name": "a", "user": {"token": "server"}}]});
+    (mock, file(&kubeconfig))
+}
+
+fn reviews(mock: &Mock) -> Vec<Value> {
+    mock.seen.lock().iter().map(|seen| serde_json::from_str(&seen.body).unwrap()).collect()
+}
+
+fn by_user(spec: &Value) -> Value {
+    match spec["user"].as_str().unwrap() {
+        "allowed" => json!({"allowed": true}),
+        "denied" => json!({"allowed": false, "denied": true, "reason": "not today"}),
+        "failing" => Value::Null,
+        _ => json!({"allowed": false}),
+    }
+}
+
+async fn list_as(server: &TestServer, user: &str, groups: &[&str]) -> (u16, Value) {
+    Client::connect(&server.kubeconfig_as(user, groups)).await.get(CONFIG_MAPS).await
+}
+
+#[tokio::test]
+async fn the_token_webhook_is_asked_last_and_once() {
+    let (mock, kubeconfig) = webhook(|spec| match spec["token"].as_str().unwrap() {
+        "good" => json!({"authenticated": true, "user": {"username": "carol", "groups": ["a"]}}),
+        "bad" => json!({"authenticated": false}),
+        _ => Value::Null,
+    })
+    .await;
+    let builder = TestServer::builder().flag("--authentication-token-webhook-config-file");
+    let server = builder.flag(kubeconfig.path()).start().await.unwrap();
+    let mut client = Client::connect(&server.kubeconfig_as("local", &[])).await;
+    assert_eq!(client.call("POST", WHO, &json!({})).await.0, 201);
+    for (token, code) in [
+        ("good", 201),
+        ("good", 201),
+        ("bad", 401),
+        ("bad", 401),
+        ("failing", 401),
+        ("failing", 401),
+    ] {
+        client.token = Some(token.to_owned());
+        assert_eq!(client.call("POST", WHO, &json!({})).await.0, code, "{token}");
+    }
+    let (mut admin, path) =
+        (Client::connect(server.kubeconfig()).await, "/apis/authentication.k8s.io/v1/tokenreviews");
+    let (_, review) = admin.call("POST", path, &json!({"spec": {"token": "good"}})).await;
+    assert_eq!(
+        review["status"]["user"],
+        json!({"username": "carol", "groups": ["a", "system:authenticated"]})
+    );
+    let reviews = reviews(&mock);
+    assert_eq!(
+        Vec::from_iter(reviews.iter().map(|it| &it["spec"]["token"])),
+        ["good", "bad", "failing", "failing"]
+    );
+    assert_eq!(reviews[0]["apiVersion"], "authentication.k8s.io/v1beta1");
+    assert_eq!(mock.seen.lock()[0].header("Authorization"), Some("Bearer server"));
+}
+
+#[tokio::test]
+async fn the_mode_webhook_decides_at_its_place_among_the_modes() {
+    let (mock, kubeconfig) = webhook(by_user).await;
+    let builder = TestServer::builder()
+        .flags(["--authorization-mode=Webhook,RBAC", "--authorization-webhook-config-file"]);
+    let server = builder.flag(kubeconfig.path()).start().await.unwrap();
+    let bound = &["apiserver:administrators"][..];
+    for (user, groups, code) in [
+        ("allowed", &[][..], 200),
+        ("allowed", &[], 200),
+        ("denied", bound, 403),
+        ("other", bound, 200),
+        ("other", &[], 403),
+        ("failing", bound, 200),
+        ("failing", &[], 500),
+        ("denied", &["system:masters"], 200),
+    ] {
+        assert_eq!(list_as(&server, user, groups).await.0, code, "{user} {groups:?}");
+    }
+    let message = list_as(&server, "denied", bound).await.1["message"].take();
+    assert!(message.as_str().unwrap().ends_with(": not today"), "{message}");
+    let reviews = reviews(&mock);
+    let spec = json!({"resourceAttributes": {"namespace": "default", "verb": "list", "version": "v1", "resource": "configmaps"},
+        "user": "allowed", "group": ["system:authenticated"]});
+    assert_eq!((reviews.len(), &reviews[0]["spec"]), (6, &spec));
+
+    let mut impersonator = Client::connect(&server.kubeconfig_as("allowed", &[])).await;
+    impersonator.headers.push(("impersonate-user", "denied"));
+    let (code, status) = impersonator.get(CONFIG_MAPS).await;
+    assert!(
+        code == 403 && status["message"].as_str().unwrap().contains("User \"denied\""),
+        "{status}"
+    );
+}
+
+#[tokio::test]
+async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
+    let (mock, kubeconfig) = webhook(by_user).await;
+    let webhook = json!({"timeout": "20s", "subjectAccessReviewVersion": "v1", "failurePolicy": "Deny",
+        "matchConditionSubjectAccessReviewVersion": "v1", "cacheAuthorizedRequests": false,
+        "matchConditions": [{"expression": "has(request.resourceAttributes) && request.resourceAttributes.group == ''"},
+            {"expression": "!('skipped' in request.groups)"}],
+        "connectionInfo": {"type": "KubeConfigFile", "kubeConfigFile": kubeconfig.path()}});
+    let config = file(
+        &json!({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration",
+        "authorizers": [{"type": "Webhook", "name": "a", "webhook": webhook}, {"type": "RBAC", "name": "b"}]}),
+    );
+    let server = TestServer::builder()
+        .flag("--authorization-config")
+        .flag(config.path())
+        .start()
+        .await
+        .unwrap();
+    for (user, groups, code) in [
+        ("failing", &["apiserver:administrators"][..], 500),
+        ("denied", &["apiserver:administrators", "skipped"], 200),
+        ("allowed", &[], 200),
+        ("allowed", &[], 200),
+    ] {
+        assert_eq!(list_as(&server, user, groups).await.0, code, "{user} {groups:?}");
+    }
+    assert_eq!(reviews(&mock).len(), 3);
+}
+
+#[tokio::test]
+async fn an_aggregated_server_is_checked_discovered_and_called() {
+    const ROOT: &str = "/apis/a.example.com/v1";
+    const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
+    let mock = Mock::start(|seen| match seen.target().strip_prefix(ROOT).unwrap() {
+        "" => {
+            response("200 OK", r#"{"resources": [{"name": "as", "kind": "A", "verbs": ["list"]}]}"#)
+        }
+        "/moved" => response("302 Found\r\nLocation: /", ""),
+        rest => response(
+            "200 OK",
+            &json!([rest, seen.header("X-Remote-User"), seen.header("Authorization"), seen.body])
+                .to_string(),
+        ),
+    })
+    .await;
+    let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "hook"}, "spec": {"type": "ExternalName", "externalName": "localhost"}});
+    let api_service = json!({"apiVersion": "apiregistration.k8s.io/v1", "kind": "APIService", "metadata": {"name": "v1.a.example.com"},
+        "spec": {"group": "a.example.com", "version": "v1", "groupPriorityMinimum": 1, "versionPriority": 1,
+            "caBundle": STANDARD.encode(&mock.certificate), "service": {"namespace": "default", "name": "hook", "port": mock.port}}});
+    let builder = TestServer::builder()
+        .enable_rehearsal()
+        .manifest_text(service.to_string())
+        .manifest_text(api_service.to_string());
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
+    user.headers.push(("x-remote-user", "root"));
+    wait_for_code(&mut user, ROOT, 200).await;
+    while admin.get(API_SERVICE).await.1["status"]["conditions"][0]["reason"] != "Passed" {}
+
+    assert_eq!(
+        user.call("POST", &format!("{ROOT}/as?b=c"), &json!(1)).await,
+        (200, json!(["/as?b=c", "a", null, "1"]))
+    );
+    assert_eq!(user.get(&format!("{ROOT}/moved")).await.0, 502);
+    assert_eq!(user.get("/apis/example.com/v1.a/as").await.0, 404);
+    assert_eq!(
+        Client::connect(&server.kubeconfig_as("b", &[])).await.get(&format!("{ROOT}/as")).await.0,
+        403
+    );
+    assert_eq!(user.get("/apis/a.example.com").await.1["preferredVersion"]["version"], "v1");
+    user.headers
+        .push(("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
+    let groups = user.get("/apis").await.1;
+    let group = groups["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|it| it["metadata"]["name"] == "a.example.com");
+    assert_eq!(group.unwrap()["versions"][0]["resources"][0]["resource"], "as");
+
+    let full = json!({"metadata": {"name": "full"}, "spec": {"occupy": {"priorityLevel": "global-default"}}});
+    let faults = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+    assert_eq!(admin.call("POST", faults, &full).await.0, 201);
+    wait_for_code(&mut user, &format!("{ROOT}/as?timeout=1s"), 429).await;
+
+    admin.call("DELETE", "/api/v1/namespaces/default/services/hook", &Value::Null).await;
+    wait_for_code(&mut admin, ROOT, 503).await;
+}

@@ -1,0 +1,188 @@
+//! Passes a request on, with its user in the headers of a front proxy.
+
+use std::net::IpAddr;
+
+use auth::User;
+use bytes::Bytes;
+use http::header::{
+    CONNECTION, CONTENT_LENGTH, EXPECT, HOST, InvalidHeaderValue, LOCATION, UPGRADE,
+};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Version};
+use https::webhook::Services;
+use hyper::body::Incoming;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+use super::Remote;
+
+const HOP_BY_HOP: [&str; 9] = [
+    "connection",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+];
+/// In the key of an extra, which becomes part of a header's name.
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// Who sent a request.
+#[derive(Debug, Clone, Copy)]
+pub struct Sender<'a> {
+    /// After impersonation.
+    pub user: &'a User,
+    /// The client's address.
+    pub peer: IpAddr,
+    /// So that both audit logs name the request alike.
+    pub audit_id: &'a str,
+}
+
+/// Why a request was not passed on, or its response is not.
+#[derive(Debug, thiserror::Error)]
+pub enum ForwardError {
+    /// The APIService is not Available.
+    #[error("service unavailable")]
+    Unavailable,
+    /// The call failed.
+    #[error("error trying to reach service: {0}")]
+    Unreachable(String),
+    /// The response is a redirect, which the client would follow with its credentials.
+    #[error("the backend attempted to redirect this request, which is not permitted")]
+    Redirect,
+    /// The request asks for WebSocket or SPDY.
+    #[error("this server does not pass upgraded connections on to aggregated API servers")]
+    Upgrade,
+    /// The user cannot be named in headers.
+    #[error("the user's name, groups or extras cannot stand in a header")]
+    Identity(#[from] InvalidHeaderValue),
+}
+
+impl Remote {
+    /// Sends a request whose credentials are removed. The body of the response is not read.
+    ///
+    /// # Errors
+    ///
+    /// [`ForwardError`]
+    pub async fn forward(
+        &self,
+        services: &dyn Services,
+        sender: Sender<'_>,
+        mut request: Request<Bytes>,
+    ) -> Result<Response<Incoming>, ForwardError> {
+        let client = self
+            .client
+            .as_ref()
+            .ok()
+            .filter(|_| self.is_available())
+            .ok_or(ForwardError::Unavailable)?;
+        if request.headers().contains_key(UPGRADE) {
+            return Err(ForwardError::Upgrade);
+        }
+        let path = request.uri().path_and_query().map_or("/", |path| path.as_str());
+        let target = self.address(services).and_then(|address| self.target(&address, path));
+        let (url, address) = target.map_err(ForwardError::Unreachable)?;
+        (*request.uri_mut(), *request.version_mut()) = (url, Version::HTTP_11);
+        rewrite(request.headers_mut(), sender)?;
+        let sent = client.stream(request, Some(&address)).await;
+        let mut response = sent.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
+        if self.rejects_redirects
+            && response.status().is_redirection()
+            && response.headers().contains_key(LOCATION)
+        {
+            return Err(ForwardError::Redirect);
+        }
+        remove_hop_by_hop(response.headers_mut());
+        Ok(response)
+    }
+}
+
+fn rewrite(
+    headers: &mut HeaderMap,
+    Sender { user, peer, audit_id }: Sender<'_>,
+) -> Result<(), InvalidHeaderValue> {
+    remove_hop_by_hop(headers);
+    let claimed: Vec<_> =
+        headers.keys().filter(|name| name.as_str().starts_with("x-remote-")).cloned().collect();
+    for name in claimed.into_iter().chain([HOST, CONTENT_LENGTH, EXPECT]) {
+        headers.remove(name);
+    }
+    let before = headers.get_all("x-forwarded-for").iter().filter_map(|value| value.to_str().ok());
+    let route: Vec<_> = before.map(str::to_owned).chain([peer.to_string()]).collect();
+    headers.insert("x-forwarded-for", route.join(", ").parse()?);
+    headers.insert("audit-id", audit_id.parse()?);
+    identify(headers, user)
+}
+
+/// Names the user, as `--requestheader-*` has it on every cluster.
+pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), InvalidHeaderValue> {
+    let value = |text: &String| HeaderValue::from_bytes(text.as_bytes());
+    headers.insert("x-remote-user", value(&user.name)?);
+    if !user.uid.is_empty() {
+        headers.insert("x-remote-uid", value(&user.uid)?);
+    }
+    for group in &user.groups {
+        headers.append("x-remote-group", value(group)?);
+    }
+    for (key, values) in &user.extra {
+        let Ok(name) =
+            HeaderName::try_from(format!("x-remote-extra-{}", utf8_percent_encode(key, ESCAPED)))
+        else {
+            continue;
+        };
+        for each in values {
+            headers.append(&name, value(each)?);
+        }
+    }
+    Ok(())
+}
+
+fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    let listed = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
+    let listed: Vec<_> =
+        listed.flat_map(|names| names.split(',')).map(|name| name.trim().to_owned()).collect();
+    for name in listed.iter().map(String::as_str).chain(HOP_BY_HOP) {
+        headers.remove(name);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_client_can_neither_add_to_its_identity_nor_remove_from_it() {
+        let sent = [
+            ("x-remote-user", "root"),
+            ("x-remote-group", "system:masters"),
+            ("x-remote-extra-scopes", "all"),
+            ("connection", "X-Remote-User, x-a"),
+            ("x-a", "a"),
+            ("accept", "*/*"),
+        ];
+        let mut headers: HeaderMap = sent
+            .into_iter()
+            .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
+            .collect();
+        let mut user = User::new("zoë").with_groups(["a", "b"]);
+        user.extra.insert("example.com/k".to_owned(), vec!["v".to_owned()]);
+        rewrite(&mut headers, Sender { user: &user, peer: [192, 0, 2, 1].into(), audit_id: "1" })
+            .unwrap();
+        let mut found: Vec<_> = headers
+            .iter()
+            .map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value.as_bytes())))
+            .collect();
+        found.sort();
+        let expected = [
+            "accept: */*",
+            "audit-id: 1",
+            "x-forwarded-for: 192.0.2.1",
+            "x-remote-extra-example.com%2fk: v",
+            "x-remote-group: a",
+            "x-remote-group: b",
+            "x-remote-user: zoë",
+        ];
+        assert_eq!(found, expected);
+    }
+}

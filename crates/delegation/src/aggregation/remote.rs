@@ -1,0 +1,145 @@
+//! One aggregated API server, and the check that it responds.
+
+use std::time::Duration;
+
+use api::json::Fields as _;
+use auth::User;
+use bytes::Bytes;
+use http::{Request, Uri};
+use https::client::{Address, Cause, Client, Identity, Roots, client_config};
+use https::webhook::{self, Services};
+use parking_lot::Mutex;
+use rustls_pki_types::ServerName;
+use serde_json::Value;
+use tokio::time::Instant;
+
+use super::forwarding::identify;
+
+const CHECK_MAX: Duration = Duration::from_secs(5);
+const AFTER_SUCCESS: Duration = Duration::from_secs(30);
+const AFTER_FAILURE: Duration = Duration::from_secs(1);
+const DISCOVERY_BYTES_MAX: usize = 8 << 20;
+
+/// The server of one group version.
+pub struct Remote {
+    /// That of its APIService.
+    pub(super) spec: Value,
+    pub(super) rejects_redirects: bool,
+    pub(super) client: Result<Client, String>,
+    checked: Mutex<Option<Checked>>,
+}
+
+struct Checked {
+    address: String,
+    due: Instant,
+    /// Its APIResourceList, or why there is none.
+    resources: Result<Value, String>,
+}
+
+impl Remote {
+    pub(super) fn new(spec: Value, identity: Option<Identity>, rejects_redirects: bool) -> Self {
+        let client = || -> Result<_, Box<dyn std::error::Error>> {
+            let roots = if spec.flag("insecureSkipTLSVerify") {
+                Roots::Unverified
+            } else {
+                webhook::roots(&spec)?
+            };
+            let name = ServerName::try_from(host(&spec))?;
+            Ok(Client::for_service(client_config(roots, identity)?, name, DISCOVERY_BYTES_MAX))
+        };
+        Self {
+            client: client().map_err(|why| why.to_string()),
+            spec,
+            rejects_redirects,
+            checked: Mutex::default(),
+        }
+    }
+
+    pub(super) fn address(&self, services: &dyn Services) -> Result<String, String> {
+        let service = self.spec.member("service");
+        services.address(service.text("namespace"), service.text("name"), self.port())
+    }
+
+    fn port(&self) -> u16 {
+        self.spec.member("service").int("port").and_then(|port| port.try_into().ok()).unwrap_or(443)
+    }
+
+    /// The URL of a path there, and the address at which its host is reached.
+    pub(super) fn target(&self, address: &str, path: &str) -> Result<(Uri, Address), String> {
+        let url = format!("https://{}:{}{path}", host(&self.spec), self.port());
+        let parsed = url.parse().and_then(|url| Ok((url, Address(address.parse()?))));
+        parsed.map_err(|why: http::uri::InvalidUri| format!("{address}: {why}"))
+    }
+
+    /// What it served at the last check; `None` if that failed.
+    pub(super) fn resources(&self) -> Option<Value> {
+        self.checked.lock().as_ref()?.resources.clone().ok()
+    }
+
+    pub(super) fn is_available(&self) -> bool {
+        self.checked.lock().as_ref().is_some_and(|checked| checked.resources.is_ok())
+    }
+
+    /// Notes that its Service leads nowhere.
+    pub fn forget(&self) {
+        *self.checked.lock() = None;
+    }
+
+    /// When [`Self::check`] will call it again.
+    #[must_use]
+    pub fn due(&self) -> Option<Instant> {
+        self.checked.lock().as_ref().map(|checked| checked.due)
+    }
+
+    /// Reads its discovery document, unless that was done lately at the same address.
+    ///
+    /// # Errors
+    ///
+    /// The message of the condition Available.
+    pub async fn check(&self, services: &dyn Services) -> Result<(), String> {
+        let address = self.address(services).inspect_err(|_| self.forget())?;
+        let is_fresh =
+            |checked: &Checked| checked.address == address && Instant::now() < checked.due;
+        if !self.checked.lock().as_ref().is_some_and(is_fresh) {
+            let path = format!("/apis/{}/{}", self.spec.text("group"), self.spec.text("version"));
+            let read =
+                tokio::time::timeout(CHECK_MAX, Box::pin(self.discover(&address, &path))).await;
+            let resources = read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()));
+            let resources = resources.map_err(|why| {
+                format!("failing or missing response from https://{address}{path}: {why}")
+            });
+            let due =
+                Instant::now() + if resources.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
+            *self.checked.lock() = Some(Checked { address, due, resources });
+        }
+        let checked = self.checked.lock();
+        checked
+            .as_ref()
+            .and_then(|checked| checked.resources.as_ref().err().cloned())
+            .map_or(Ok(()), Err)
+    }
+
+    async fn discover(&self, address: &str, path: &str) -> Result<Value, String> {
+        let (mut request, (url, target)) =
+            (Request::new(Bytes::new()), self.target(address, path)?);
+        *request.uri_mut() = url;
+        request.extensions_mut().insert(target);
+        let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
+        identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
+        let response =
+            self.client.as_ref()?.send(&request).await.map_err(|error| error.cause.to_string())?;
+        if !response.status().is_success() {
+            return Err(format!(
+                "bad status from https://{address}{path}: {}",
+                response.status().as_u16()
+            ));
+        }
+        Ok(serde_json::from_slice(response.body()).unwrap_or_default())
+    }
+}
+
+/// The name that its certificate must be for.
+fn host(spec: &Value) -> String {
+    let service = spec.member("service");
+    format!("{}.{}.svc", service.text("name"), service.text("namespace"))
+}

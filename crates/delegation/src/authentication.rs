@@ -1,0 +1,100 @@
+//! The webhook that knows bearer tokens which nothing else does.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api::json::Fields as _;
+use auth::User;
+use auth::authenticate::{Known, TokenUser};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use crate::Endpoint;
+use crate::cache::Cache;
+
+/// `--authentication-token-webhook-*`
+pub struct TokenWebhook {
+    endpoint: Endpoint,
+    /// How long a verdict is kept, for or against.
+    ttl: Duration,
+    api_audiences: Vec<String>,
+    cache: Cache<Option<Known>>,
+}
+
+/// Webhooks in Go write `null` for empty lists.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct UserInfo {
+    username: String,
+    uid: String,
+    groups: Option<Vec<String>>,
+    extra: Option<BTreeMap<String, Vec<String>>>,
+}
+
+impl TokenWebhook {
+    /// A token for which the webhook names no audiences is meant for `api_audiences`.
+    #[must_use]
+    pub fn new(endpoint: Endpoint, ttl: Duration, api_audiences: Vec<String>) -> Self {
+        Self { endpoint, ttl, api_audiences, cache: Cache::new() }
+    }
+
+    /// The user of a token that is meant for one of `audiences`, or of the server's if that is empty.
+    ///
+    /// # Errors
+    ///
+    /// Why the webhook gave no verdict, or its own `status.error`.
+    pub async fn review(&self, token: &str, audiences: &[String]) -> Result<Option<Known>, String> {
+        let asked = if audiences.is_empty() { &self.api_audiences } else { audiences };
+        let spec = json!({"token": token, "audiences": asked});
+        let call = async {
+            let status =
+                self.endpoint.review("authentication.k8s.io", "TokenReview", spec.clone()).await;
+            let status = status
+                .inspect_err(|why| tracing::error!(why, "the authentication webhook failed"))?;
+            Ok((user(&status, asked, &self.api_audiences)?, self.ttl))
+        };
+        self.cache.get(&spec, call).await
+    }
+}
+
+fn user(status: &Value, asked: &[String], implicit: &[String]) -> Result<Option<Known>, String> {
+    if !status.flag("authenticated") {
+        return if status.is_blank("error") {
+            Ok(None)
+        } else {
+            Err(status.text("error").to_owned())
+        };
+    }
+    let is_meant = |audience: &&String| match status.items("audiences") {
+        [] => implicit.contains(audience),
+        named => named.iter().any(|named| named == *audience),
+    };
+    let audiences: Vec<String> = asked.iter().filter(is_meant).cloned().collect();
+    let info =
+        Option::<UserInfo>::deserialize(status.member("user")).map_err(|why| why.to_string())?;
+    let UserInfo { username: name, uid, groups, extra } = info.unwrap_or_default();
+    let user =
+        User { name, uid, groups: groups.unwrap_or_default(), extra: extra.unwrap_or_default() };
+    Ok((!audiences.is_empty() && !user.name.is_empty())
+        .then(|| TokenUser { user, audiences }.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_token_counts_only_for_its_audiences() {
+        let good = |audiences: Value| json!({"authenticated": true, "audiences": audiences, "user": {"username": "a", "groups": null}});
+        let name = |status: &Value, asked: &str| {
+            user(status, &[asked.to_owned()], &["api".to_owned()])
+                .map(|known| known.map(|it| it.user.name.clone()))
+        };
+        assert_eq!(name(&good(Value::Null), "api"), Ok(Some("a".to_owned())));
+        assert_eq!(name(&good(Value::Null), "other"), Ok(None));
+        assert_eq!(name(&good(json!(["other"])), "api"), Ok(None));
+        assert_eq!(name(&good(json!(["other"])), "other"), Ok(Some("a".to_owned())));
+        assert_eq!(name(&json!({"user": {"username": "a"}}), "api"), Ok(None));
+        assert_eq!(name(&json!({"error": "expired"}), "api"), Err("expired".to_owned()));
+    }
+}

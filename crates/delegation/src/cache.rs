@@ -1,0 +1,84 @@
+//! What a webhook has responded lately. Equal questions at the same time share one call.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value;
+use sha2::{Digest as _, Sha256};
+use tokio::sync::OnceCell;
+use tokio::time::Instant;
+
+const ENTRIES_MAX: usize = 8192;
+
+/// An outcome and until when it holds; empty during the call.
+type Entry<T> = Arc<OnceCell<(Instant, Result<T, String>)>>;
+
+/// By the hash of the question, which may hold a token.
+pub(crate) struct Cache<T>(Mutex<BTreeMap<[u8; 32], Entry<T>>>);
+
+impl<T: Clone> Cache<T> {
+    pub(crate) fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    /// The outcome of `call`, which also says how long it may be kept. Errors are not kept.
+    pub(crate) async fn get(
+        &self,
+        question: &Value,
+        call: impl Future<Output = Result<(T, Duration), String>>,
+    ) -> Result<T, String> {
+        let entry = self.entry(Sha256::digest(question.to_string()).into());
+        let called = async || match call.await {
+            Ok((value, lasts)) => (Instant::now() + lasts, Ok(value)),
+            Err(why) => (Instant::now(), Err(why)),
+        };
+        entry.get_or_init(called).await.1.clone()
+    }
+
+    fn entry(&self, key: [u8; 32]) -> Entry<T> {
+        let (mut entries, now) = (self.0.lock(), Instant::now());
+        if let Some(entry) =
+            entries.get(&key).filter(|entry| entry.get().is_none_or(|(end, _)| now < *end))
+        {
+            return Arc::clone(entry);
+        }
+        if entries.len() >= ENTRIES_MAX {
+            // The neighbour of a hash is as good as a random entry.
+            let victim = entries.range(key..).chain(&*entries).next().map(|(key, _)| *key);
+            victim.into_iter().for_each(|victim| drop(entries.remove(&victim)));
+        }
+        let entry = Entry::default();
+        entries.insert(key, Arc::clone(&entry));
+        entry
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicU32, Ordering};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_response_is_shared_until_it_expires_and_an_error_is_not_kept() {
+        let (cache, calls) = (Cache::new(), AtomicU32::new(0));
+        let get = async || {
+            let call = async {
+                tokio::time::sleep(Duration::from_secs(1)).await;
+                match calls.fetch_add(1, Ordering::Relaxed) {
+                    0 => Err("down".to_owned()),
+                    number => Ok((number, Duration::from_secs(10))),
+                }
+            };
+            cache.get(&Value::Null, call).await
+        };
+        assert_eq!(get().await, Err("down".to_owned()));
+        assert_eq!(tokio::join!(get(), get()), (Ok(1), Ok(1)));
+        tokio::time::sleep(Duration::from_secs(9)).await;
+        assert_eq!(get().await, Ok(1));
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(get().await, Ok(2));
+    }
+}

@@ -1,0 +1,104 @@
+//! Sends a review to a webhook, and tries again as kube-apiserver does.
+
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use http::{Method, Request};
+use https::client::{self, Cause};
+use https::webhook::{decode, retry_after, successful_body};
+use serde_json::{Value, json};
+
+use crate::kubeconfig::{self, Connection, KubeconfigError};
+
+const TRIES: usize = 5;
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_FACTOR: f64 = 1.5;
+
+/// The API version of the reviews that a webhook takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Version {
+    /// `v1`
+    V1,
+    /// `v1beta1`
+    V1beta1,
+}
+
+impl Version {
+    /// The version of that name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        [Self::V1, Self::V1beta1].into_iter().find(|version| version.name() == name)
+    }
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::V1 => "v1",
+            Self::V1beta1 => "v1beta1",
+        }
+    }
+}
+
+/// A webhook for TokenReviews or SubjectAccessReviews.
+pub struct Endpoint {
+    connection: Connection,
+    pub(crate) version: Version,
+    timeout: Duration,
+}
+
+impl Endpoint {
+    /// The webhook of a kubeconfig. `timeout` covers a review with all its tries.
+    ///
+    /// # Errors
+    ///
+    /// [`KubeconfigError`]
+    pub fn read(path: &Path, version: Version, timeout: Duration) -> Result<Self, KubeconfigError> {
+        Ok(Self { connection: kubeconfig::read(path)?, version, timeout })
+    }
+
+    /// The `status` that the webhook gives to a review, or why there is none in Go's words.
+    pub(crate) async fn review(
+        &self,
+        group: &str,
+        kind: &str,
+        spec: Value,
+    ) -> Result<Value, String> {
+        let api_version = format!("{group}/{}", self.version.name());
+        let review = json!({"kind": kind, "apiVersion": api_version, "metadata": {}, "spec": spec});
+        let mut request = Request::new(Bytes::from(review.to_string()));
+        (*request.method_mut(), *request.uri_mut()) = (Method::POST, self.connection.url.clone());
+        let json = || http::HeaderValue::from_static("application/json");
+        request.headers_mut().extend([(CONTENT_TYPE, json()), (ACCEPT, json())]);
+        request
+            .headers_mut()
+            .extend(self.connection.token.header().map(|token| (AUTHORIZATION, token)));
+        let late = |_| {
+            client::Error::new(&Method::POST, &self.connection.url.to_string(), Cause::Deadline)
+                .to_string()
+        };
+        let body = tokio::time::timeout(self.timeout, Box::pin(self.send(&request)))
+            .await
+            .map_err(late)??;
+        Ok(decode(&body)?.get_mut("status").map(Value::take).unwrap_or_default())
+    }
+
+    async fn send(&self, request: &Request<Bytes>) -> Result<Bytes, String> {
+        let (mut pause, mut tries) = (FIRST_PAUSE, 1);
+        loop {
+            let sent = self.connection.client.send(request).await;
+            let is_transient = match &sent {
+                Ok(response) => {
+                    matches!(response.status().as_u16(), 429 | 500 | 504)
+                        || retry_after(response).is_some()
+                }
+                Err(error) => matches!(error.cause, Cause::Closed | Cause::BodyCutOff),
+            };
+            if !is_transient || tries == TRIES {
+                return successful_body(sent.map_err(|error| error.to_string())?);
+            }
+            tokio::time::sleep(pause).await;
+            (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The kubeconfig that says where a webhook is, and how to authenticate to it.
+
+use std::path::{Path, PathBuf};
+
+use api::json::Fields as _;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use http::{HeaderValue, Uri};
+use https::client::{Client, Identity, Roots, client_config};
+use https::x509::{CaBundle, certificates};
+use rustls_pki_types::ServerName;
+use serde_json::Value;
+
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
+/// What would change how the webhook is reached, and so is refused rather than ignored.
+const UNSUPPORTED: [&str; 6] = ["exec", "auth-provider", "as", "username", "password", "proxy-url"];
+
+/// A kubeconfig that cannot be used.
+#[derive(Debug, thiserror::Error)]
+#[error("{}: {why}", path.display())]
+pub struct KubeconfigError {
+    path: PathBuf,
+    why: Problem,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Problem {
+    #[error(transparent)]
+    Unreadable(#[from] std::io::Error),
+    #[error("{0}")]
+    Syntax(String),
+    #[error("it has no {0} named {1:?}")]
+    Missing(&'static str, String),
+    #[error("the server {0:?} is no URL of http or https")]
+    Server(String),
+    #[error("{0} is not supported for a webhook")]
+    Unsupported(&'static str),
+    #[error("{0}: {1}")]
+    Member(&'static str, String),
+    #[error("specifying a root certificates file with the insecure flag is not allowed")]
+    Contradiction,
+    #[error(transparent)]
+    Tls(#[from] rustls::Error),
+}
+
+pub(crate) struct Connection {
+    pub(crate) url: Uri,
+    pub(crate) client: Client,
+    pub(crate) token: Token,
+}
+
+pub(crate) enum Token {
+    None,
+    Given(String),
+    /// Read for each call, because it may be rotated.
+    File(PathBuf),
+}
+
+impl Token {
+    pub(crate) fn header(&self) -> Option<HeaderValue> {
+        let token = match self {
+            Self::None => return None,
+            Self::Given(token) => token.clone(),
+            Self::File(path) => api::text::read(path).ok()?,
+        };
+        format!("Bearer {}", token.trim()).parse().ok()
+    }
+}
+
+pub(crate) fn read(path: &Path) -> Result<Connection, KubeconfigError> {
+    connection(path).map_err(|why| KubeconfigError { path: path.to_owned(), why })
+}
+
+fn connection(path: &Path) -> Result<Connection, Problem> {
+    let config = codec::yaml::parse(api::text::read(path)?.as_bytes())
+        .map_err(Problem::Syntax)?
+        .into_value();
+    let named = |kind: &'static str, name: &str| {
+        let mut all = config.items(&format!("{kind}s")).iter();
+        let found = all.find(|each| each.text("name") == name).map(|each| each.member(kind));
+        found.ok_or_else(|| Problem::Missing(kind, name.to_owned()))
+    };
+    let context = named("context", config.text("current-context"))?;
+    let cluster = named("cluster", context.text("cluster"))?;
+    let user =
+        if context.is_blank("user") { &Value::Null } else { named("user", context.text("user"))? };
+    if let Some(member) =
+        UNSUPPORTED.into_iter().find(|member| !user.is_blank(member) || !cluster.is_blank(member))
+    {
+        return Err(Problem::Unsupported(member));
+    }
+    let server = cluster.text("server");
+    let url =
+        server.parse::<Uri>().ok().filter(|url| matches!(url.scheme_str(), Some("http" | "https")));
+    let url = url.ok_or_else(|| Problem::Server(server.to_owned()))?;
+    let directory = path.parent().unwrap_or(path);
+    let identity =
+        match (pem(user, "client-certificate", directory)?, pem(user, "client-key", directory)?) {
+            (None, None) => None,
+            (chain, key) => {
+                Some(Identity::from_pem(&chain.unwrap_or_default(), &key.unwrap_or_default())?)
+            }
+        };
+    let name = Some(cluster.text("tls-server-name").to_owned()).filter(|name| !name.is_empty());
+    let name = name
+        .map(ServerName::try_from)
+        .transpose()
+        .map_err(|why| Problem::Member("tls-server-name", why.to_string()))?;
+    let client = Client::for_url(
+        client_config(roots(cluster, directory)?, identity)?,
+        name,
+        RESPONSE_BYTES_MAX,
+    );
+    Ok(Connection { url, client, token: token(user, directory)? })
+}
+
+fn roots(cluster: &Value, directory: &Path) -> Result<Roots, Problem> {
+    const MEMBER: &str = "certificate-authority";
+    match (pem(cluster, MEMBER, directory)?, cluster.flag("insecure-skip-tls-verify")) {
+        (Some(_), true) => Err(Problem::Contradiction),
+        (None, true) => Ok(Roots::Unverified),
+        (None, false) => Ok(Roots::System),
+        (Some(pem), false) => {
+            let bundle =
+                Some(CaBundle::of_parsable(certificates(&pem))).filter(|bundle| !bundle.is_empty());
+            bundle
+                .map(Roots::Only)
+                .ok_or_else(|| Problem::Member(MEMBER, "it has no certificate".to_owned()))
+        }
+    }
+}
+
+fn token(user: &Value, directory: &Path) -> Result<Token, Problem> {
+    Ok(match (user.text("tokenFile"), user.text("token")) {
+        ("", "") => Token::None,
+        ("", token) => Token::Given(token.to_owned()),
+        (file, _) => {
+            let path = directory.join(file);
+            api::text::read(&path).map_err(|why| {
+                Problem::Member("tokenFile", format!("{}: {why}", path.display()))
+            })?;
+            Token::File(path)
+        }
+    })
+}
+
+/// The text of `MEMBER-data`, or of the file `MEMBER`, whose path is relative to the kubeconfig.
+fn pem(holder: &Value, member: &'static str, directory: &Path) -> Result<Option<String>, Problem> {
+    let bytes = match (holder.text(&format!("{member}-data")), directory.join(holder.text(member)))
+    {
+        ("", _) if holder.is_blank(member) => return Ok(None),
+        ("", path) => {
+            api::text::read_bytes(&path).map_err(|why| format!("{}: {why}", path.display()))
+        }
+        (data, _) => {
+            STANDARD.decode(data.replace(char::is_whitespace, "")).map_err(|why| why.to_string())
+        }
+    };
+    Ok(Some(auth::pem::text_of_file(&bytes.map_err(|why| Problem::Member(member, why))?)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_cannot_be_used_is_named() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("webhook");
+        for (cluster, user, expected) in [
+            ("{server: 'https://a'}", "{token: a}", ""),
+            ("{server: a}", "{}", "the server \"a\" is no URL"),
+            ("{server: 'https://a'}", "{exec: {command: a}}", "exec is not supported"),
+            ("{server: 'https://a', certificate-authority: ca.crt}", "{}", "/ca.crt: No such file"),
+            (
+                "{server: 'https://a', certificate-authority-data: YQ==}",
+                "{}",
+                "it has no certificate",
+            ),
+            (
+                "{server: 'https://a', certificate-authority-data: YQ==, insecure-skip-tls-verify: true}",
+                "{}",
+                "insecure flag",
+            ),
+            ("{server: 'https://a'}", "{client-key-data: YQ==}", "any PEM data in certificate"),
+        ] {
+            let text = format!(
+                "\u{feff}current-context: c\r\ncontexts: [{{name: c, context: {{cluster: s, user: u}}}}]\r\n\
+                 clusters: [{{name: s, cluster: {cluster}}}]\r\nusers: [{{name: u, user: {user}}}]"
+            );
+            std::fs::write(&path, text).unwrap();
+            let found = read(&path).err().map(|error| error.to_string()).unwrap_or_default();
+            assert!(
+                found.contains(expected) && found.is_empty() == expected.is_empty(),
+                "{expected}: {found}"
+            );
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! What the server leaves to other servers: authentication and authorization by webhook, and
+//! aggregated APIs.
+
+pub mod aggregation;
+mod authentication;
+mod authorization;
+mod cache;
+mod endpoint;
+mod kubeconfig;
+
+pub use authentication::TokenWebhook;
+pub use authorization::{AccessWebhook, Chain, Link, Policy, Resolved};
+pub use endpoint::{Endpoint, Version};
+pub use kubeconfig::KubeconfigError;

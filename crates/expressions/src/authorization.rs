@@ -1,0 +1,63 @@
+//! CEL in an `AuthorizationConfiguration`: the match conditions of a webhook.
+
+use std::sync::LazyLock;
+
+use serde_json::Value as Json;
+
+use crate::cel::{Program, Type, Value, Variable};
+use crate::declared::{list, map, object, text};
+
+const COST_MAX: u64 = 1_000_000;
+
+static REQUEST: LazyLock<Type> = LazyLock::new(|| {
+    let texts = |names: &'static [&'static str]| names.iter().map(|name| (*name, text()));
+    let resource =
+        texts(&["namespace", "verb", "group", "version", "resource", "subresource", "name"]);
+    let fields = [
+        ("resourceAttributes", object("kubernetes.ResourceAttributes", resource)),
+        (
+            "nonResourceAttributes",
+            object("kubernetes.NonResourceAttributes", texts(&["path", "verb"])),
+        ),
+        ("groups", list(text())),
+        ("extra", map(list(text()))),
+    ];
+    object("kubernetes.SubjectAccessReviewSpec", texts(&["user", "uid"]).chain(fields))
+});
+
+/// A condition on `request`, the spec of a SubjectAccessReview.
+#[derive(Debug)]
+pub struct MatchCondition {
+    text: String,
+    program: Program,
+}
+
+impl MatchCondition {
+    /// Compiles an expression.
+    ///
+    /// # Errors
+    ///
+    /// kube-apiserver's message for the compile error.
+    pub fn compile(text: &str) -> Result<Self, String> {
+        let variable = Variable { name: "request".to_owned(), value_type: REQUEST.clone() };
+        let program = Program::compile(text, &[variable]).map_err(|error| error.to_string())?;
+        if !matches!(program.result_type, Type::Bool) {
+            return Err("must evaluate to bool".to_owned());
+        }
+        Ok(Self { text: text.to_owned(), program })
+    }
+
+    /// Whether it holds for a spec, in which empty texts are present.
+    ///
+    /// # Errors
+    ///
+    /// Evaluation fails.
+    pub fn holds(&self, spec: &Json) -> Result<bool, String> {
+        let failed = |why: &dyn std::fmt::Display| {
+            format!("cel evaluation error: expression '{}' resulted in error: {why}", self.text)
+        };
+        let request = Value::of_json(spec, &REQUEST).map_err(|error| failed(&error))?;
+        let (value, _) = self.program.evaluate(vec![request], COST_MAX);
+        Ok(matches!(value.map_err(|error| failed(&error))?, Value::Bool(true)))
+    }
+}
