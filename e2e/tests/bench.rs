@@ -36,6 +36,7 @@ fn the_workload_runs_in_both_encodings() {
             names(&table, Unit::ProcessorMilliseconds),
             [
                 "create a pod",
+                "create a pod, without etcd",
                 "get a pod",
                 "list the pods of one node",
                 "list pods by label",

@@ -1,18 +1,14 @@
 //! The servers that are measured.
 
-use std::fs::File;
-use std::net::TcpListener;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use super::common::allow;
+use super::process::{self, Process};
 use super::{Baseline, Plan};
-use crate::binary::home;
 use crate::case::Call;
 use crate::clock::poll;
 use crate::error::Error;
-use crate::http::Address;
 use crate::os::{self, Signal};
 use crate::server::{Backend, Launch, Server};
 use crate::target::{TOKENS, Target};
@@ -28,7 +24,8 @@ const READY_POLL: Duration = Duration::from_millis(1);
 /// Priority and Fairness limits and to whom RBAC allows what it does.
 pub(crate) enum Program {
     Ours(PathBuf),
-    Reference(Baseline),
+    OursOnEtcd { binary: PathBuf, etcd: PathBuf, replicas: usize },
+    Reference { baseline: Baseline, replicas: usize },
 }
 
 impl Program {
@@ -38,13 +35,16 @@ impl Program {
 
     /// Ours, and kube-apiserver if the plan has one.
     pub(super) fn all(plan: &Plan) -> impl Iterator<Item = Self> {
-        std::iter::once(Self::ours(plan)).chain(plan.baseline.clone().map(Self::Reference))
+        let reference =
+            plan.baseline.clone().map(|baseline| Self::Reference { baseline, replicas: 1 });
+        std::iter::once(Self::ours(plan)).chain(reference)
     }
 
     pub(super) fn name(&self) -> &'static str {
         match self {
             Self::Ours(_) => "apiserver, sled on disk",
-            Self::Reference(_) => "kube-apiserver and etcd",
+            Self::OursOnEtcd { .. } => "apiserver and etcd",
+            Self::Reference { .. } => "kube-apiserver and etcd",
         }
     }
 
@@ -57,35 +57,69 @@ impl Program {
     pub(crate) fn start_with(&self, folder: &Path, flags: &[String]) -> Result<Running, Error> {
         match self {
             Self::Ours(binary) => {
-                let launch = Launch::new(binary, folder, Backend::Sled);
-                Ok(Running::Ours(flags.iter().fold(launch, Launch::flag).start()?))
+                Ok(Running { replicas: vec![ours(binary, folder, flags)?], etcd: None })
             }
-            Self::Reference(baseline) => reference(baseline, folder, flags),
+            Self::OursOnEtcd { binary, etcd, replicas } => {
+                let flags = [flags, &["--storage-backend=etcd".to_owned()]].concat();
+                on_etcd(etcd, folder, *replicas, &flags, |folder, flags| {
+                    ours(binary, folder, flags)
+                })
+            }
+            Self::Reference { baseline, replicas } => {
+                let start =
+                    |folder: &Path, flags: &[String]| reference(&baseline.apiserver, folder, flags);
+                on_etcd(&baseline.etcd, folder, *replicas, flags, start)
+            }
         }
     }
 }
 
 /// A program that was started. Dropping it kills its processes.
-pub(crate) enum Running {
+pub(crate) struct Running {
+    /// At least one.
+    replicas: Vec<Replica>,
+    etcd: Option<Process>,
+}
+
+enum Replica {
     Ours(Server),
-    Reference { processes: Vec<Process>, target: Target },
+    Reference(Process, Target),
+}
+
+impl Replica {
+    fn target(&self) -> &Target {
+        match self {
+            Self::Ours(server) => server.target(),
+            Self::Reference(_, target) => target,
+        }
+    }
+
+    fn pid(&self) -> u32 {
+        match self {
+            Self::Ours(server) => server.pid(),
+            Self::Reference(process, _) => process.id(),
+        }
+    }
 }
 
 impl Running {
+    /// The first replica.
     pub(crate) fn target(&self) -> &Target {
-        match self {
-            Self::Ours(server) => server.target(),
-            Self::Reference { target, .. } => target,
-        }
+        self.replicas[0].target()
+    }
+
+    /// All replicas.
+    pub(super) fn targets(&self) -> impl Iterator<Item = &Target> + Clone {
+        self.replicas.iter().map(Replica::target)
     }
 
     /// Asks until `/readyz` says yes.
     pub(crate) fn wait_until_ready(&self) -> Result<(), Error> {
         let ask = Call::of("GET", "/readyz");
-        let ready = poll(READY_WAIT, READY_POLL, || {
-            self.target().call(&ask).ok().filter(|answer| answer.head.status == 200)
-        });
-        ready.map(|_| ()).ok_or_else(|| Error::program("the server", "it does not get ready"))
+        let is_ready =
+            |target: &Target| target.call(&ask).is_ok_and(|answer| answer.head.status == 200);
+        let ready = poll(READY_WAIT, READY_POLL, || self.targets().all(is_ready).then_some(()));
+        ready.ok_or_else(|| Error::program("the server", "it does not get ready"))
     }
 
     /// Asks until `/readyz` says yes, and lets the load's user do everything.
@@ -108,6 +142,16 @@ impl Running {
     pub(super) fn processor_time(&self) -> Result<Duration, Error> {
         let times = self.pids().into_iter().map(os::processor_time);
         times.sum::<Option<_>>().ok_or_else(|| Error::program("the server", "it has ended"))
+    }
+
+    /// The part of [`Self::processor_time`] that is etcd's.
+    pub(super) fn etcd_time(&self) -> Duration {
+        self.etcd.as_ref().and_then(|etcd| os::processor_time(etcd.id())).unwrap_or_default()
+    }
+
+    /// The part of [`Self::resident_kilobytes`] that is etcd's.
+    pub(super) fn etcd_kilobytes(&self) -> u64 {
+        self.etcd.as_ref().and_then(|etcd| usage::kilobytes(etcd.id(), "VmRSS")).unwrap_or_default()
     }
 
     /// Has its processes stand still.
@@ -142,94 +186,37 @@ impl Running {
     }
 
     fn pids(&self) -> Vec<u32> {
-        match self {
-            Self::Ours(server) => vec![server.pid()],
-            Self::Reference { processes, .. } => processes.iter().map(|p| p.0.id()).collect(),
-        }
+        self.replicas.iter().map(Replica::pid).chain(self.etcd.as_ref().map(Process::id)).collect()
     }
 }
 
-/// A process that does not outlive its owner.
-pub(crate) struct Process(Child);
-
-impl Process {
-    fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {
-        let log = File::create(log).map_err(Error::file(log))?;
-        let child = Command::new(program)
-            .args(flags)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .map_err(Error::file(program))?;
-        Ok(Self(child))
-    }
+/// Starts a new etcd, and on it replicas that each have a folder.
+fn on_etcd(
+    etcd: &Path,
+    folder: &Path,
+    replicas: usize,
+    flags: &[String],
+    start: impl Fn(&Path, &[String]) -> Result<Replica, Error>,
+) -> Result<Running, Error> {
+    let (etcd, url) = process::etcd(etcd, folder)?;
+    let flags = [flags, &[format!("--etcd-servers={url}")]].concat();
+    let replica = |number| {
+        let folder = folder.join(format!("replica-{number}"));
+        std::fs::create_dir_all(&folder).map_err(Error::file(&folder))?;
+        start(&folder, &flags)
+    };
+    Ok(Running {
+        replicas: (0..replicas).map(replica).collect::<Result<_, _>>()?,
+        etcd: Some(etcd),
+    })
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        // Both fail where it has ended and was waited for.
-        let _killed = self.0.kill();
-        let _reaped = self.0.wait();
-    }
+fn ours(binary: &Path, folder: &Path, flags: &[String]) -> Result<Replica, Error> {
+    let launch = Launch::new(binary, folder, Backend::Sled);
+    flags.iter().fold(launch, Launch::flag).start().map(Replica::Ours)
 }
 
-/// A port that was free a moment ago.
-fn free_port() -> Result<u16, Error> {
-    let failed = Error::io("looking for a free port");
-    let listener = TcpListener::bind("127.0.0.1:0").map_err(&failed)?;
-    Ok(listener.local_addr().map_err(&failed)?.port())
-}
-
-fn reference(baseline: &Baseline, folder: &Path, flags: &[String]) -> Result<Running, Error> {
-    let (client, peer, secure) = (free_port()?, free_port()?, free_port()?);
-    let at = |name: &str| folder.join(name).display().to_string();
-    let key = folder.join("sa.key");
-    if !key.exists() {
-        make_key(&key)?;
-    }
-    let etcd = [
-        format!("--data-dir={}", at("etcd")),
-        format!("--listen-client-urls=http://127.0.0.1:{client}"),
-        format!("--advertise-client-urls=http://127.0.0.1:{client}"),
-        format!("--listen-peer-urls=http://127.0.0.1:{peer}"),
-        format!("--initial-advertise-peer-urls=http://127.0.0.1:{peer}"),
-        format!("--initial-cluster=default=http://127.0.0.1:{peer}"),
-    ];
-    let apiserver = [
-        format!("--etcd-servers=http://127.0.0.1:{client}"),
-        format!("--secure-port={secure}"),
-        "--bind-address=127.0.0.1".to_owned(),
-        format!("--cert-dir={}", at("certificates")),
-        "--authorization-mode=RBAC".to_owned(),
-        format!("--token-auth-file={}", home().join("data/tokens.csv").display()),
-        "--service-cluster-ip-range=10.0.0.0/24".to_owned(),
-        "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
-        format!("--service-account-key-file={}", key.display()),
-        format!("--service-account-signing-key-file={}", key.display()),
-    ];
-    let processes = vec![
-        Process::start(&baseline.etcd, &folder.join("etcd.log"), &etcd)?,
-        Process::start(
-            &baseline.apiserver,
-            &folder.join("apiserver.log"),
-            &[&apiserver, flags].concat(),
-        )?,
-    ];
-    let address = Address::parse(&format!("https://127.0.0.1:{secure}"))?;
-    Ok(Running::Reference { processes, target: Target::new(address, TOKENS) })
-}
-
-/// kube-apiserver wants a key of its user's; OpenSSL makes one.
-fn make_key(path: &Path) -> Result<(), Error> {
-    let output = Command::new("openssl")
-        .args(["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out"])
-        .arg(path)
-        .output()
-        .map_err(Error::io("starting openssl"))?;
-    if output.status.success() {
-        Ok(())
-    } else {
-        Err(Error::program("openssl", String::from_utf8_lossy(&output.stderr)))
-    }
+fn reference(binary: &Path, folder: &Path, flags: &[String]) -> Result<Replica, Error> {
+    let (process, address) = process::kube_apiserver(binary, folder, flags)?;
+    Ok(Replica::Reference(process, Target::new(address, TOKENS)))
 }

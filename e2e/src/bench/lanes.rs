@@ -71,7 +71,7 @@ pub(super) fn run(
 }
 
 impl Lane {
-    fn open(target: &Target) -> Result<Self, Error> {
+    pub(super) fn open(target: &Target) -> Result<Self, Error> {
         let each = Duration::from_secs(PATIENCE_SECONDS);
         let mut connection = target.address.connect(Timeouts { each, whole: None })?;
         // The handshake is made here.

@@ -9,6 +9,7 @@ mod jail;
 mod lanes;
 mod lists;
 mod load;
+mod process;
 mod report;
 mod turns;
 

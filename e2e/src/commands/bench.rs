@@ -1,5 +1,6 @@
 //! `e2e bench`
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -50,7 +51,7 @@ pub(crate) struct Bench {
     only: Vec<Part>,
 }
 
-/// The flags of the parts `cluster` and `scale`.
+/// The flags of the parts `cluster`, `scale` and `etcd`.
 #[derive(Debug, clap::Args)]
 struct Cluster {
     /// Pods of the cluster, and the size that `scale` compares with.
@@ -71,6 +72,9 @@ struct Cluster {
     /// What the cluster's clients send and accept; each is a run of its own.
     #[arg(long, value_enum, value_delimiter = ',', default_value = "json,protobuf")]
     encodings: Vec<Encoding>,
+    /// How many replicas `etcd` starts; each number is a run of its own.
+    #[arg(long, value_delimiter = ',', default_value = "1,3")]
+    replicas: Vec<NonZeroUsize>,
 }
 
 /// What can be measured by itself.
@@ -88,6 +92,8 @@ enum Part {
     Cluster,
     /// Memory and the cost of a write in a large cluster.
     Scale,
+    /// The work of a cluster, on replicas that share an etcd.
+    Etcd,
 }
 
 impl Bench {
@@ -115,6 +121,7 @@ impl Bench {
 
 impl Part {
     fn measure(self, plan: &Plan, flags: &Cluster) -> Result<(), Error> {
+        let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
         match self {
             Self::Load => {
                 let reports = bench::run(plan)?;
@@ -133,10 +140,16 @@ impl Part {
                 }
             }
             Self::Cluster => {
-                let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
                 let rest = Duration::from_secs(flags.rest_seconds);
                 for &encoding in &flags.encodings {
                     say(&cluster::workload(plan, small, encoding, rest)?.to_string());
+                }
+            }
+            Self::Etcd => {
+                for &encoding in &flags.encodings {
+                    for &replicas in &flags.replicas {
+                        say(&cluster::on_etcd(plan, small, encoding, replicas)?.to_string());
+                    }
                 }
             }
             Self::Scale => {

@@ -50,7 +50,8 @@ impl KubeApiserver {
             "--advertise-address=127.0.0.1",
             "--endpoint-reconciler-type=none",
         ];
-        let running = Program::Reference(programs).start_with(folder, &flags.map(str::to_owned))?;
+        let running = Program::Reference { baseline: programs, replicas: 1 }
+            .start_with(folder, &flags.map(str::to_owned))?;
         running.wait_until_ready()?;
         Ok(Self(running))
     }

@@ -8,6 +8,7 @@ mod table;
 mod watchers;
 mod workload;
 
+use std::num::NonZeroUsize;
 use std::time::Duration;
 
 use super::Plan;
@@ -63,11 +64,44 @@ pub fn workload(
     encoding: Encoding,
     rest: Duration,
 ) -> Result<Table, Error> {
+    side_by_side(Program::all(plan), size, encoding, rest)
+}
+
+/// The same with so many replicas of each server on a new etcd. Connections are spread over them.
+///
+/// # Errors
+///
+/// As those of [`workload`], and if the plan has no baseline.
+pub fn on_etcd(
+    plan: &Plan,
+    size: Size,
+    encoding: Encoding,
+    replicas: NonZeroUsize,
+) -> Result<Table, Error> {
+    let missing = || Error::program("the part etcd", "it needs --kube-apiserver and --etcd");
+    let (baseline, replicas) = (plan.baseline.clone().ok_or_else(missing)?, replicas.get());
+    let ours =
+        Program::OursOnEtcd { binary: plan.server.clone(), etcd: baseline.etcd.clone(), replicas };
+    let table = side_by_side(
+        [ours, Program::Reference { baseline, replicas }],
+        size,
+        encoding,
+        Duration::ZERO,
+    )?;
+    Ok(Table { title: format!("{}, replicas: {replicas}", table.title), ..table })
+}
+
+fn side_by_side(
+    programs: impl IntoIterator<Item = Program>,
+    size: Size,
+    encoding: Encoding,
+    rest: Duration,
+) -> Result<Table, Error> {
     raise_descriptor_limit()?;
     // One server rests while the next one works.
     let columns = std::thread::scope(|scope| {
         let mut resting = Vec::new();
-        for program in Program::all(plan) {
+        for program in programs {
             let emptied = workload::run(&program, size, encoding)?;
             resting.push(scope.spawn(move || (program.name(), emptied.rest(rest))));
         }

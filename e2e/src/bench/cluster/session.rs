@@ -11,7 +11,7 @@ use super::watchers::{Watcher, receive_during};
 use super::{Encoding, Size};
 use crate::bench::common::{call, version};
 use crate::bench::contender::{Program, Running};
-use crate::bench::lanes::{self, Source};
+use crate::bench::lanes::{self, Lane, Source};
 use crate::case::{Body, Call};
 use crate::error::Error;
 use crate::target::Target;
@@ -28,7 +28,7 @@ const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 /// Starts a server for the workload; it may not respond yet.
 pub(super) fn start(program: &Program, folder: &Path, size: Size) -> Result<Running, Error> {
     let mut flags = FLAGS.map(str::to_owned).to_vec();
-    if let Program::Ours(_) = program {
+    if !matches!(program, Program::Reference { .. }) {
         // All nodes connect from one address.
         let connections = size.nodes + 1_000;
         flags.push(format!("--max-connections={}", 2 * connections));
@@ -84,7 +84,7 @@ impl Session {
 
     /// Measures GETs of the paths for `0..count`.
     pub(super) fn read(&self, count: usize, path: impl Fn(usize) -> String) -> Result<f64, Error> {
-        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let mut lanes = self.lanes()?;
         let request = |number| self.request("GET", path(number));
         let before = self.running.processor_time()?;
         let mut sent = 0;
@@ -120,7 +120,7 @@ impl Session {
                 .with_header("Content-Type", "application/strategic-merge-patch+json")
                 .with_body(Body::Json(objects::status_patch(&message)))
         });
-        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let mut lanes = self.lanes()?;
         let mut requests = Requests { target: self.target(), calls };
         let before = self.running.processor_time()?;
         receive_during(watchers, &message, || {
@@ -143,11 +143,11 @@ impl Session {
     ) -> Result<Vec<Watcher>, Error> {
         let list = call(self.target(), &Call::of("GET", "/api/v1/pods?limit=1"))?;
         let now = version(&list).unwrap_or_default();
-        let open = |(path, events)| {
+        let open = |((path, events), target)| {
             let path = format!("{path}&watch=1&resourceVersion={now}");
-            Watcher::open(self.target(), &path, self.encoding, events)
+            Watcher::open(target, &path, self.encoding, events)
         };
-        watches.map(open).collect()
+        watches.zip(self.running.targets().cycle()).map(open).collect()
     }
 
     /// Fails unless a list has so many pods.
@@ -164,13 +164,18 @@ impl Session {
         call(self.target(), &Call::of("GET", self.pod(0).path()))
     }
 
+    /// Connections, spread over the replicas.
+    fn lanes(&self) -> Result<Vec<Lane>, Error> {
+        self.running.targets().cycle().take(CONNECTIONS).map(Lane::open).collect()
+    }
+
     fn send(
         &self,
         numbers: Range<usize>,
         status: u16,
         request: impl Fn(usize) -> Call,
     ) -> Result<Duration, Error> {
-        let mut lanes = lanes::open(self.target(), CONNECTIONS)?;
+        let mut lanes = self.lanes()?;
         let mut requests = Requests { target: self.target(), calls: numbers.map(request) };
         let before = self.running.processor_time()?;
         lanes::run(&mut lanes, status, &mut requests)?;
@@ -188,7 +193,7 @@ pub(super) fn count_pods(target: &Target, list: &Call) -> Result<usize, Error> {
     }
 }
 
-fn each(time: Duration, requests: usize) -> f64 {
+pub(super) fn each(time: Duration, requests: usize) -> f64 {
     time.as_secs_f64() * 1_000.0 / requests.max(1) as f64
 }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 use super::objects::{self, Pod, pods_of_app, pods_of_node};
-use super::session::{self, Session, count_pods};
+use super::session::{self, Session, count_pods, each};
 use super::table::{Figure, Unit};
 use super::{Encoding, Size};
 use crate::bench::common::{SETTLED_WAIT, call, folder};
@@ -53,13 +53,14 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
     let folder = folder()?;
     let mut session = Session::new(session::start(program, folder.path(), size)?, size, encoding)?;
     let idle = session.running.resident_kilobytes();
-    let mut figures = vec![time("create a pod", session.create_pods(0..size.pods)?)];
+    let mut figures = creates(&session)?;
     let with_pods = session.running.resident_kilobytes();
     check_first_pod(&session)?;
     figures.extend(reads(&session)?);
     figures.extend(patches(&mut session)?);
     figures.push(time("apply a custom resource", applies(&session)?));
     let at_the_end = session.running.resident_kilobytes();
+    let of_etcd = session.running.etcd_kilobytes();
     let restart = restart(program, &session, folder.path())?;
     figures.push(time("delete a pod", deletions(&session)?));
     let for_a_pod = with_pods.saturating_sub(idle) as f64 / size.pods as f64;
@@ -68,6 +69,7 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
         Figure::memory("memory with the pods", with_pods),
         Figure::new("memory for a pod", for_a_pod, Unit::Kilobytes),
         Figure::memory("memory at the end", at_the_end),
+        Figure::memory("memory at the end, without etcd", at_the_end.saturating_sub(of_etcd)),
     ]);
     figures.extend(restart);
     Ok(Emptied { session, figures, _folder: folder })
@@ -75,6 +77,13 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
 
 fn time(name: impl Into<String>, milliseconds: f64) -> Figure {
     Figure::new(name, milliseconds, Unit::ProcessorMilliseconds)
+}
+
+fn creates(session: &Session) -> Result<Vec<Figure>, Error> {
+    let (pods, before) = (session.size.pods, session.running.etcd_time());
+    let whole = session.create_pods(0..pods)?;
+    let of_etcd = each(session.running.etcd_time().saturating_sub(before), pods);
+    Ok(vec![time("create a pod", whole), time("create a pod, without etcd", whole - of_etcd)])
 }
 
 /// Fails unless the stored pod is the one that JSON describes, whatever encoding created it.
@@ -132,7 +141,8 @@ fn applies(session: &Session) -> Result<f64, Error> {
     let target = session.target();
     call(target, &Call::of("POST", CRDS).with_body(Body::Json(objects::crd())))?;
     let list = Call::of("GET", "/apis/example.test/v1/sites");
-    poll(SETTLED_WAIT, Duration::from_millis(50), || call(target, &list).ok())
+    let is_served = || session.running.targets().all(|target| call(target, &list).is_ok());
+    poll(SETTLED_WAIT, Duration::from_millis(50), || is_served().then_some(()))
         .ok_or_else(|| Error::Http("the CRD is not served".to_owned()))?;
     let apply = |max_replicas| {
         move |number| {

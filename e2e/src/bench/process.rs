@@ -1,0 +1,100 @@
+//! Starts etcd and kube-apiserver.
+
+use std::fs::File;
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+
+use crate::binary::home;
+use crate::error::Error;
+use crate::http::Address;
+
+/// A process that does not outlive its owner.
+pub(super) struct Process(Child);
+
+impl Process {
+    fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {
+        let log = File::create(log).map_err(Error::file(log))?;
+        let child = Command::new(program)
+            .args(flags)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log)
+            .spawn()
+            .map_err(Error::file(program))?;
+        Ok(Self(child))
+    }
+
+    pub(super) fn id(&self) -> u32 {
+        self.0.id()
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        // Both fail where it has ended and was waited for.
+        let _killed = self.0.kill();
+        let _reaped = self.0.wait();
+    }
+}
+
+/// A port that was free a moment ago.
+fn free_port() -> Result<u16, Error> {
+    let failed = Error::io("looking for a free port");
+    let listener = TcpListener::bind("127.0.0.1:0").map_err(&failed)?;
+    Ok(listener.local_addr().map_err(&failed)?.port())
+}
+
+/// An etcd of one member, and its URL.
+pub(super) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Error> {
+    let url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
+    let (client, peer) = (url()?, url()?);
+    let flags = [
+        format!("--data-dir={}", folder.join("etcd").display()),
+        format!("--listen-client-urls={client}"),
+        format!("--advertise-client-urls={client}"),
+        format!("--listen-peer-urls={peer}"),
+        format!("--initial-advertise-peer-urls={peer}"),
+        format!("--initial-cluster=default={peer}"),
+    ];
+    Ok((Process::start(binary, &folder.join("etcd.log"), &flags)?, client))
+}
+
+/// `flags` must name its etcd.
+pub(super) fn kube_apiserver(
+    binary: &Path,
+    folder: &Path,
+    flags: &[String],
+) -> Result<(Process, Address), Error> {
+    let (port, key) = (free_port()?, folder.join("sa.key"));
+    if !key.exists() {
+        make_key(&key)?;
+    }
+    let usual = [
+        format!("--secure-port={port}"),
+        "--bind-address=127.0.0.1".to_owned(),
+        format!("--cert-dir={}", folder.join("certificates").display()),
+        "--authorization-mode=RBAC".to_owned(),
+        format!("--token-auth-file={}", home().join("data/tokens.csv").display()),
+        "--service-cluster-ip-range=10.0.0.0/24".to_owned(),
+        "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
+        format!("--service-account-key-file={}", key.display()),
+        format!("--service-account-signing-key-file={}", key.display()),
+    ];
+    let process = Process::start(binary, &folder.join("apiserver.log"), &[&usual, flags].concat())?;
+    Ok((process, Address::parse(&format!("https://127.0.0.1:{port}"))?))
+}
+
+/// kube-apiserver wants a key of its user's; OpenSSL makes one.
+fn make_key(path: &Path) -> Result<(), Error> {
+    let output = Command::new("openssl")
+        .args(["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out"])
+        .arg(path)
+        .output()
+        .map_err(Error::io("starting openssl"))?;
+    if output.status.success() {
+        Ok(())
+    } else {
+        Err(Error::program("openssl", String::from_utf8_lossy(&output.stderr)))
+    }
+}
