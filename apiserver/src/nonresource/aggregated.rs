@@ -1,4 +1,4 @@
-//! Paths below `/apis` that are not served here, and may be an aggregated API server's.
+//! Paths below `/apis` and `/openapi/v3` that are not served here, and may be an aggregated API server's.
 
 use api::json::Fields as _;
 use api::status::Status;
@@ -40,7 +40,20 @@ pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
 
 /// The name of the APIService that hands this path to another server.
 pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
-    let mut segments = path.strip_prefix("/apis/")?.split('/');
+    match path.strip_prefix("/openapi/v3/") {
+        Some(key)
+            if key.split('/').count() == 3
+                && server.served().documents.openapi.find_v3(key).is_none() =>
+        {
+            owner(server, key)
+        }
+        _ => owner(server, path.strip_prefix('/')?),
+    }
+}
+
+/// The APIService with a Service whose `apis/GROUP/VERSION` this path begins with.
+fn owner(server: &Server, path: &str) -> Option<String> {
+    let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
     let name = format!("{version}.{group}");
     let stored = server.served().object("apiregistration.k8s.io", "apiservices", "", &name)?;

@@ -3,7 +3,8 @@
 use api::time::Timestamp;
 use axum::body::Body;
 use bytes::Bytes;
-use codec::accept;
+use codec::{accept, json};
+use delegation::aggregation::Listing;
 use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
 use registry::documents::{Encoding, OpenApi, Rendered};
@@ -49,10 +50,13 @@ pub(super) async fn v2(
 /// `/openapi/v3`
 pub(super) async fn v3_index(
     openapi: &OpenApi,
+    aggregated: &Listing,
     request: &Authorized,
     now: Timestamp,
 ) -> Result<Reply, Failure> {
-    let index = File::new(openapi.v3_index(now).await?.into(), String::new(), now);
+    let mut index = openapi.v3_index(now).await?;
+    aggregated.add_to_openapi(&mut index);
+    let index = File::new(json::to_vec(&index).into(), String::new(), now);
     Ok(Reply::Raw(Box::new(index.answer(&request.parts.headers, "text/plain; charset=utf-8"))))
 }
 

@@ -157,7 +157,8 @@ async fn a_configured_webhook_has_conditions_and_a_failure_policy() {
 async fn an_aggregated_server_is_checked_discovered_and_called() {
     const ROOT: &str = "/apis/a.example.com/v1";
     const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
-    let mock = Mock::start(|seen| match seen.target().strip_prefix(ROOT).unwrap() {
+    let mock = Mock::start(|seen| match seen.target().trim_start_matches(ROOT) {
+        "/openapi/v3" => response("200 OK", r#"{"paths": {"apis/a.example.com/v1": {}}}"#),
         "" => {
             response("200 OK", r#"{"resources": [{"name": "as", "kind": "A", "verbs": ["list"]}]}"#)
         }
@@ -194,6 +195,9 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
         Client::connect(&server.kubeconfig_as("b", &[])).await.get(&format!("{ROOT}/as")).await.0,
         403
     );
+    let index = user.get("/openapi/v3").await.1;
+    let document = index["paths"]["apis/a.example.com/v1"]["serverRelativeURL"].as_str().unwrap();
+    assert_eq!(user.get(document).await.1[0], format!("/openapi/v3{ROOT}"));
     assert_eq!(user.get("/apis/a.example.com").await.1["preferredVersion"]["version"], "v1");
     user.headers
         .push(("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));

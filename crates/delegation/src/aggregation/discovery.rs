@@ -1,4 +1,4 @@
-//! Adds aggregated group versions to the server's own discovery documents.
+//! Adds aggregated group versions to the server's own discovery documents and OpenAPI index.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -64,6 +64,17 @@ impl Listing {
             |name| json!({"metadata": {"name": name}, "versions": []}),
             version,
         );
+    }
+
+    /// Completes `/openapi/v3`. Without a hash, clients revalidate a document instead of keeping it.
+    pub fn add_to_openapi(&self, index: &mut Value) {
+        for key in
+            self.remotes.values().filter(|remote| remote.has_openapi()).map(|remote| remote.root())
+        {
+            if !index["paths"].has(&key) {
+                index["paths"][&key] = json!({"serverRelativeURL": format!("/openapi/v3/{key}")});
+            }
+        }
     }
 
     /// Groups are ordered by priority and name. A version that is served here stays as it is.

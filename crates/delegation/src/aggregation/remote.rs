@@ -34,6 +34,7 @@ struct Checked {
     due: Instant,
     /// Its APIResourceList, or why there is none.
     resources: Result<Value, String>,
+    has_openapi: bool,
 }
 
 impl Remote {
@@ -80,6 +81,17 @@ impl Remote {
         self.checked.lock().as_ref().is_some_and(|checked| checked.resources.is_ok())
     }
 
+    /// Whether it had an OpenAPI v3 document of its group version at the last check.
+    #[must_use]
+    pub fn has_openapi(&self) -> bool {
+        self.checked.lock().as_ref().is_some_and(|checked| checked.has_openapi)
+    }
+
+    /// `apis/GROUP/VERSION`
+    pub(super) fn root(&self) -> String {
+        format!("apis/{}/{}", self.spec.text("group"), self.spec.text("version"))
+    }
+
     /// Notes that its Service leads nowhere.
     pub fn forget(&self) {
         *self.checked.lock() = None;
@@ -91,7 +103,7 @@ impl Remote {
         self.checked.lock().as_ref().map(|checked| checked.due)
     }
 
-    /// Reads its discovery document, unless that was done lately at the same address.
+    /// Reads its discovery document and OpenAPI index, unless that was done lately at the same address.
     ///
     /// # Errors
     ///
@@ -101,16 +113,16 @@ impl Remote {
         let is_fresh =
             |checked: &Checked| checked.address == address && Instant::now() < checked.due;
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
-            let path = format!("/apis/{}/{}", self.spec.text("group"), self.spec.text("version"));
-            let read =
-                tokio::time::timeout(CHECK_MAX, Box::pin(self.discover(&address, &path))).await;
-            let resources = read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()));
+            let path = format!("/{}", self.root());
+            let (resources, index) =
+                tokio::join!(self.read(&address, &path), self.read(&address, "/openapi/v3"));
+            let has_openapi = index.is_ok_and(|index| index.member("paths").has(&self.root()));
             let resources = resources.map_err(|why| {
                 format!("failing or missing response from https://{address}{path}: {why}")
             });
             let due =
                 Instant::now() + if resources.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
-            *self.checked.lock() = Some(Checked { address, due, resources });
+            *self.checked.lock() = Some(Checked { address, due, resources, has_openapi });
         }
         let checked = self.checked.lock();
         checked
@@ -119,7 +131,12 @@ impl Remote {
             .map_or(Ok(()), Err)
     }
 
-    async fn discover(&self, address: &str, path: &str) -> Result<Value, String> {
+    async fn read(&self, address: &str, path: &str) -> Result<Value, String> {
+        let read = tokio::time::timeout(CHECK_MAX, Box::pin(self.get(address, path))).await;
+        read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()))
+    }
+
+    async fn get(&self, address: &str, path: &str) -> Result<Value, String> {
         let (mut request, (url, target)) =
             (Request::new(Bytes::new()), self.target(address, path)?);
         *request.uri_mut() = url;

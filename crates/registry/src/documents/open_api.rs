@@ -92,13 +92,13 @@ impl OpenApi {
         self.v2[encoding as usize].get_or_try_init(|| self.render(write, now)).await
     }
 
-    /// `/openapi/v3`: the documents with their hashes, as JSON.
-    pub async fn v3_index(&self, now: Timestamp) -> Result<Vec<u8>, Status> {
+    /// `/openapi/v3`: the documents with their hashes.
+    pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
             hashes.push((&document.key, self.v3_hash(document, now).await?));
         }
-        Ok(json::to_vec(&v3::index(hashes)))
+        Ok(v3::index(hashes))
     }
 
     /// The document at `/openapi/v3/KEY`.
