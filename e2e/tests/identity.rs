@@ -131,7 +131,7 @@ fn what_is_wrong_with_a_configuration_is_one_line() {
             "--authorization-config",
             "AuthorizationConfiguration",
             "authorizers: [{ type: Webhook, name: w, webhook: {} }]",
-            "authorizers[0].type: Invalid value: \"Webhook\": not supported by this server",
+            "authorizers[0].timeout: Required value",
         ),
     ] {
         let text = format!("apiVersion: apiserver.config.k8s.io/v1\nkind: {kind}\n{rest}\n");

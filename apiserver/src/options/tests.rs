@@ -213,7 +213,7 @@ fn what_is_wrong_is_said_in_kube_apiservers_words() {
         ("--tls-cert-file=a", "--tls-cert-file and --tls-private-key-file go together"),
         (
             "--storage-backend=etcd2",
-            "invalid argument \"etcd2\" for \"--storage-backend\" flag: must be sled or memory",
+            "invalid argument \"etcd2\" for \"--storage-backend\" flag: must be sled, memory or etcd",
         ),
         (
             "--service-cluster-ip-range=10.0.0.0",

@@ -80,7 +80,7 @@ impl Leadership {
         let leads = !self.leases.store.is_shared() || self.hold().await;
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);
-        if !leads || live_holder(&self.peek(THEIRS), self.now()).is_some() {
+        if !leads || self.has_controller_manager() {
             self.running = None;
         } else if self.running.is_none() {
             let (client, Needs { enabled, root_ca, quota_locks }) = (client.child(), &self.needs);
@@ -89,6 +89,11 @@ impl Leadership {
             self.running = Some(running);
         }
         Ok(())
+    }
+
+    fn has_controller_manager(&self) -> bool {
+        let lease = self.peek(THEIRS);
+        !lease.is_null() && live_holder(&lease, self.now()).is_some()
     }
 
     fn now(&self) -> i64 {
