@@ -8,8 +8,9 @@ use futures::StreamExt as _;
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{DeleteParams, ListParams, ObjectMeta, Patch, PatchParams, PostParams};
+use kube::config::Kubeconfig;
 use kube::runtime::watcher::{self, Event};
-use kube::{Api, Client, Error};
+use kube::{Api, Client, Config, Error};
 use kube_rs_client::PATIENCE;
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -20,6 +21,8 @@ struct Rehearsal {
     recipe: &'static str,
     admin: Client,
     developer: Client,
+    /// The same without kube-rs's own retries.
+    impatient: Client,
     /// For this round's objects.
     name: String,
 }
@@ -27,11 +30,15 @@ struct Rehearsal {
 async fn rehearse(recipe: &'static str, test: impl AsyncFn(&Rehearsal)) {
     let server = TestServer::builder().enable_rehearsal().start().await.unwrap();
     for round in 0..std::env::var("REHEARSAL_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap()) {
-        let developer = server.client_as("developer", &["apiserver:administrators"]).unwrap();
+        let kubeconfig = server.kubeconfig_as("developer", &["apiserver:administrators"]);
+        let config = Config::try_from(Kubeconfig::from_yaml(&kubeconfig).unwrap()).unwrap();
+        let mut impatient = config.clone();
+        impatient.default_retry = false;
         let rehearsal = Rehearsal {
             recipe,
             admin: server.client().unwrap(),
-            developer,
+            developer: config.try_into().unwrap(),
+            impatient: impatient.try_into().unwrap(),
             name: format!("round-{round}"),
         };
         timeout(PATIENCE * 5, test(&rehearsal)).await.unwrap();
@@ -77,8 +84,11 @@ fn has_code<T>(result: &Result<T, Error>, code: u16) -> bool {
 async fn too_many_requests() {
     rehearse("too-many-requests", async |rehearsal| {
         rehearsal.begin().await;
-        assert!(has_code(&rehearsal.create(&rehearsal.developer).await, 429));
-        while has_code(&rehearsal.create(&rehearsal.developer).await, 429) {}
+        // Fifteen retries would take minutes, so only the last three 429s are left to them.
+        for _ in 0..17 {
+            assert!(has_code(&rehearsal.create(&rehearsal.impatient).await, 429));
+        }
+        rehearsal.create(&rehearsal.developer).await.unwrap();
         assert_eq!((rehearsal.status("matched").await, rehearsal.status("fired").await), (21, 20));
         assert!(has_code(&rehearsal.create(&rehearsal.admin).await, 409));
     })
