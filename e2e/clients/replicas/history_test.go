@@ -264,6 +264,9 @@ func checkAllocations(t *testing.T, events []event) {
 	for _, event := range events {
 		name := at(event.Object, "metadata.name")
 		for _, held := range []string{at(event.Object, "spec.clusterIP"), at(event.Object, "spec.ports.nodePort")} {
+			if held == "" {
+				continue
+			}
 			if holder, isHeld := holders[held]; isHeld && holder != name {
 				t.Fatalf("%s and %s both have %s at %d", holder, name, held, revision(event.Object))
 			}
