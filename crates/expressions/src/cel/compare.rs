@@ -23,7 +23,7 @@ impl Value<'_> {
             (Value::Text(left), Value::Text(right)) => left == right,
             (Value::Bytes(left), Value::Bytes(right)) => left == right,
             (Value::Duration(left), Value::Duration(right)) => left == right,
-            (Value::Timestamp(left), Value::Timestamp(right)) => left == right,
+            (Value::Timestamp(left), Value::Timestamp(right)) => left.utc == right.utc,
             (Value::Type(left), Value::Type(right)) => left == right,
             (Value::Optional(left), Value::Optional(right)) => match (left, right) {
                 (None, None) => true,
@@ -112,7 +112,7 @@ impl Value<'_> {
             (Value::Text(left), Value::Text(right)) => Some(left.cmp(right)),
             (Value::Bytes(left), Value::Bytes(right)) => Some(left.cmp(right)),
             (Value::Duration(left), Value::Duration(right)) => Some(left.cmp(right)),
-            (Value::Timestamp(left), Value::Timestamp(right)) => Some(left.cmp(right)),
+            (Value::Timestamp(left), Value::Timestamp(right)) => Some(left.utc.cmp(&right.utc)),
             (Value::Quantity(left), Value::Quantity(right)) => left.partial_cmp(right),
             _ => None,
         }

@@ -233,6 +233,20 @@ fn amounts_addresses_and_times_have_functions() {
 }
 
 #[test]
+fn a_timestamp_keeps_its_offset_only_in_its_text() {
+    check(&[
+        ("string(timestamp('2020-01-02T03:04:05.50+02:00'))", "2020-01-02T03:04:05.5+02:00"),
+        (
+            "string(timestamp('2020-01-02T23:04:05-00:30') + duration('1h'))",
+            "2020-01-03T00:04:05-00:30",
+        ),
+        ("string(timestamp('2020-01-02T03:04:05+00:00'))", "2020-01-02T03:04:05Z"),
+        ("timestamp('2020-01-02T03:00:00+02:00') == timestamp('2020-01-02T01:00:00Z')", "true"),
+        ("timestamp('2020-01-02T03:00:00+02:00').getHours()", "1"),
+    ]);
+}
+
+#[test]
 fn problems_are_named_with_their_place() {
     for (text, problem) in [
         ("self.z", "ERROR: <input>:1:5: undefined field 'z'\n | self.z\n | ....^"),

@@ -16,6 +16,7 @@ use super::effort;
 use super::eval::EvalError;
 use super::functions::Semver;
 use super::made::Made;
+use super::moment::Moment;
 use super::types::{ListType, MapType, ObjectType, Type};
 use crate::format::parse_duration;
 use crate::pattern::Pattern;
@@ -40,7 +41,7 @@ pub enum Value<'v> {
     /// A duration in nanoseconds.
     Duration(i64),
     /// A timestamp.
-    Timestamp(UtcTime),
+    Timestamp(Moment),
     /// A type, by its name.
     Type(&'static str),
     /// A list that was computed.
@@ -291,10 +292,10 @@ impl<'v> Value<'v> {
     }
 }
 
-fn moment(text: &str) -> Option<UtcTime> {
-    if let Ok(moment) = text.replacen(',', ".", 1).parse() {
+fn moment(text: &str) -> Option<Moment> {
+    if let Some(moment) = Moment::parse(&text.replacen(',', ".", 1)) {
         return Some(moment);
     }
     let date: Date = text.parse().ok()?;
-    UtcTime::from_civil(date.at(0, 0, 0, 0), 0)
+    UtcTime::from_civil(date.at(0, 0, 0, 0), 0).map(Moment::from)
 }

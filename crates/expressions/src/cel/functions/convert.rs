@@ -39,7 +39,7 @@ pub(super) fn int<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         [Value::Double(number)] if number.abs() < i64::MAX as f64 => Ok(Value::Int(*number as i64)),
         [Value::Double(_)] => Err(out_of_range()),
         [Value::Text(text)] => text.parse().map(Value::Int).map_err(|_| unreadable("int")),
-        [Value::Timestamp(moment)] => Ok(Value::Int(moment.unix_seconds())),
+        [Value::Timestamp(moment)] => Ok(Value::Int(moment.utc.unix_seconds())),
         [Value::Duration(nanos)] => Ok(Value::Int(*nanos)),
         _ => mismatch(),
     }

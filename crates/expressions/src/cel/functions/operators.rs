@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::{Evaluated, mismatch};
 use crate::cel::eval::{EvalError, bounded};
 use crate::cel::list;
+use crate::cel::moment::Moment;
 use crate::cel::value::Value;
 
 /// A placeholder for short-circuiting operators; see `Expr::And`, `Expr::Or` and
@@ -92,9 +93,10 @@ pub(super) fn negate<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     }
 }
 
-fn moved<'v>(moment: api::time::UtcTime, nanos: i64) -> Evaluated<'v> {
-    let moment = moment.checked_add(jiff::SignedDuration::from_nanos(nanos));
-    moment.map(Value::Timestamp).ok_or_else(|| EvalError::message("timestamp overflow"))
+fn moved<'v>(moment: Moment, nanos: i64) -> Evaluated<'v> {
+    let utc = moment.utc.checked_add(jiff::SignedDuration::from_nanos(nanos));
+    let utc = utc.ok_or_else(|| EvalError::message("timestamp overflow"))?;
+    Ok(Value::Timestamp(Moment { utc, ..moment }))
 }
 
 pub(super) fn add<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -141,7 +143,7 @@ pub(super) fn subtract<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
         }
         (Value::Double(left), Value::Double(right)) => Ok(Value::Double(left - right)),
         (Value::Timestamp(left), Value::Timestamp(right)) => {
-            let nanos = left.duration_since(*right).as_nanos();
+            let nanos = left.utc.duration_since(right.utc).as_nanos();
             i64::try_from(nanos).map(Value::Duration).map_err(|_| overflow())
         }
         (Value::Timestamp(moment), Value::Duration(nanos)) => {

@@ -8,6 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::convert::unreadable;
 use super::{Evaluated, mismatch};
 use crate::cel::eval::EvalError;
+use crate::cel::moment::Moment;
 use crate::cel::value::Value;
 
 const SECOND: i64 = 1_000_000_000;
@@ -28,11 +29,11 @@ pub(in crate::cel) fn timestamp<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Timestamp(moment)] => Ok(Value::Timestamp(*moment)),
         [Value::Text(text)] => {
-            in_range(text.parse().map_err(|_| unreadable("google.protobuf.Timestamp"))?)
+            in_range(Moment::parse(text).ok_or_else(|| unreadable("google.protobuf.Timestamp"))?)
         }
-        [Value::Int(seconds)] => {
-            in_range(UtcTime::from_unix(SignedDuration::from_secs(*seconds)).ok_or_else(overflow)?)
-        }
+        [Value::Int(seconds)] => in_range(
+            UtcTime::from_unix(SignedDuration::from_secs(*seconds)).ok_or_else(overflow)?.into(),
+        ),
         _ => mismatch(),
     }
 }
@@ -42,20 +43,20 @@ fn overflow() -> EvalError {
 }
 
 /// Rejects timestamps before the year 1.
-fn in_range<'v>(moment: UtcTime) -> Evaluated<'v> {
-    let is_known = moment.unix_seconds() >= SECOND_MIN;
+fn in_range<'v>(moment: Moment) -> Evaluated<'v> {
+    let is_known = moment.utc.unix_seconds() >= SECOND_MIN;
     if is_known { Ok(Value::Timestamp(moment)) } else { Err(overflow()) }
 }
 
 /// The civil time of a timestamp, in UTC or in the given time zone.
 fn shown(args: &[Value<'_>]) -> Result<DateTime, EvalError> {
     match args {
-        [Value::Timestamp(moment)] => Ok(moment.civil()),
+        [Value::Timestamp(moment)] => Ok(moment.utc.civil()),
         [Value::Timestamp(moment), Value::Text(zone)] => {
             // jiff's timestamps end shortly before the year 9999 does; use the last known offset.
-            let known = Timestamp::from_second(moment.unix_seconds()).unwrap_or(Timestamp::MAX);
+            let known = Timestamp::from_second(moment.utc.unix_seconds()).unwrap_or(Timestamp::MAX);
             let offset = time_zone(zone)?.to_offset(known).seconds();
-            let local = moment.checked_add(SignedDuration::from_secs(offset.into()));
+            let local = moment.utc.checked_add(SignedDuration::from_secs(offset.into()));
             local.map(UtcTime::civil).ok_or_else(overflow)
         }
         _ => Err(EvalError::NoSuchOverload),
