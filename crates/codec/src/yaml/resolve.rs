@@ -63,8 +63,17 @@ impl Scalar {
     }
 }
 
+/// Whether a plain scalar with this text is a string.
+pub(super) fn is_text(text: &str) -> bool {
+    other_than_text(text).is_none()
+}
+
 fn plain(text: &str) -> Typed {
-    match text {
+    other_than_text(text).unwrap_or_else(|| Typed::Text(text.to_owned()))
+}
+
+fn other_than_text(text: &str) -> Option<Typed> {
+    Some(match text {
         "" | "~" | "null" | "Null" | "NULL" => Typed::Null,
         "y" | "Y" | "yes" | "Yes" | "YES" | "true" | "True" | "TRUE" | "on" | "On" | "ON" => {
             Typed::Bool(true)
@@ -75,8 +84,8 @@ fn plain(text: &str) -> Typed {
         ".nan" | ".NaN" | ".NAN" => Typed::Float(f64::NAN),
         ".inf" | ".Inf" | ".INF" | "+.inf" | "+.Inf" | "+.INF" => Typed::Float(f64::INFINITY),
         "-.inf" | "-.Inf" | "-.INF" => Typed::Float(f64::NEG_INFINITY),
-        _ => number(text).unwrap_or_else(|| Typed::Text(text.to_owned())),
-    }
+        _ => number(text)?,
+    })
 }
 
 /// Underscores are ignored; after a leading point they must be between digits.

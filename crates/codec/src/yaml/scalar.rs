@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use super::resolve;
+
 /// The column after which the next space becomes a line break.
 const WIDTH: usize = 80;
 
@@ -47,30 +49,8 @@ pub(super) fn write(out: &mut String, text: &str, position: Position) {
 
 /// Whether the unquoted text would be read as text, and not as a number, boolean, time or null.
 fn resolves_to_text(text: &str) -> bool {
-    const WORDS: [&str; 41] = [
-        "", "~", "null", "Null", "NULL", "y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE",
-        "on", "On", "ON", "n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off",
-        "OFF", ".nan", ".NaN", ".NAN", ".inf", ".Inf", ".INF", "+.inf", "+.Inf", "+.INF", "-.inf",
-        "-.Inf", "-.INF", "<<", "=",
-    ];
-    !WORDS.contains(&text) && !is_number(text) && !is_time(text) && !is_base_sixty(text)
-}
-
-fn is_number(text: &str) -> bool {
-    let digits = text.replace('_', "");
-    let unsigned = digits.strip_prefix(['+', '-']).unwrap_or(&digits);
-    if let Some(hex) = unsigned.strip_prefix("0x") {
-        return u64::from_str_radix(hex, 16).is_ok();
-    }
-    if let Some(octal) = unsigned.strip_prefix("0o") {
-        return u64::from_str_radix(octal, 8).is_ok();
-    }
-    if let Some(binary) = unsigned.strip_prefix("0b") {
-        return u64::from_str_radix(binary, 2).is_ok();
-    }
-    let looks_decimal = unsigned.starts_with(|c: char| c.is_ascii_digit() || c == '.')
-        && unsigned.chars().all(|c| c.is_ascii_digit() || matches!(c, '.' | 'e' | 'E' | '+' | '-'));
-    looks_decimal && unsigned.parse::<f64>().is_ok()
+    // kube-apiserver leaves `<<` plain, but as a key that would be read as a merge.
+    resolve::is_text(text) && text != "<<" && !is_time(text) && !is_base_sixty(text)
 }
 
 /// Whether the text is `2006-01-02`, optionally followed by a time.
@@ -260,6 +240,16 @@ mod tests {
         for text in ["true", "yes", "12", "1.5", "0x1f", "null", "", "2026-11-30T00:00:00Z", "1:20"]
         {
             assert_eq!(scalar(text), format!("\"{text}\""), "{text}");
+        }
+    }
+
+    #[test]
+    fn strings_are_quoted_exactly_where_the_reader_would_take_a_number() {
+        for text in ["0O2", "0X1F", "0B1", "0b-1", "+0X1", ".5_0"] {
+            assert_eq!(scalar(text), format!("\"{text}\""));
+        }
+        for text in ["123e4567", "_1", "._5", "0x+1", "-0xFFFFFFFFFFFFFFFF", "="] {
+            assert_eq!(scalar(text), text);
         }
     }
 
