@@ -1,6 +1,7 @@
 //! Tokens: `MODE HEADER \0 CLAIMS`. The first byte says whether header and claims are JSON to be
 //! signed with a key that is known, or the parts of a token as they are.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use auth::authenticate::jwt::{
@@ -13,6 +14,8 @@ use auth::authenticate::{TokenAuthenticator, TokenUser};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jsonwebtoken::{Algorithm, EncodingKey};
+use serde_json::Value;
+use serde_json::value::RawValue;
 
 use crate::seeds::jwt::{AUDIENCE, ISSUER, NOW_UNIX_SECONDS};
 use crate::{bounded, choice_and_texts, json};
@@ -95,7 +98,9 @@ pub(super) fn run(data: &[u8]) {
 /// Who comes in holds a token that was signed here, for this server, by the issuer, for now.
 fn check(mode: u8, header: &str, claims: &str, user: &TokenUser) {
     assert_eq!(mode % 4, 0, "nobody signed {header} {claims}");
-    let claims = json(claims).expect("they were read");
+    // As in Go, a claim that nobody reads may hold a number that is out of range.
+    let claims: BTreeMap<String, &RawValue> = serde_json::from_str(claims).expect("they were read");
+    let claims: Value = claims.into_iter().map(|(name, raw)| (name, json(raw.get()))).collect();
     assert_eq!(claims["iss"], ISSUER);
     let name = &user.user.name;
     assert!(name.starts_with("ext:") || name.starts_with("system:serviceaccount:"), "{name}");
