@@ -67,9 +67,6 @@ pub enum Error {
         /// Everything that the server wrote.
         folder: PathBuf,
     },
-    /// `--kinds` names something that the server does not have.
-    #[error("the server has no kind, resource or group named {0}")]
-    UnknownKind(String),
     /// A line of the ratchet file cannot be read.
     #[error("not-yet-passing.txt:{line}: {why}")]
     Ratchet {

@@ -2,7 +2,6 @@
 
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
-use e2e::Error;
 use e2e::diff::{self, Class, Plan};
 use e2e::replay::{self, Options};
 use e2e::server::Server;
@@ -37,7 +36,8 @@ fn the_server_does_not_differ_from_itself() {
     assert!(report.total().fields > 50, "{report}");
     assert_eq!(report.total().reached, report.total().fields);
 
-    assert!(matches!(run(plan(&["Pood"], None)), Err(Error::UnknownKind(name)) if name == "Pood"));
+    let error = run(plan(&["Pood"], None)).err().unwrap();
+    assert_eq!(error.to_string(), "apiserver: no kind, resource or group is named Pood");
 }
 
 #[test]

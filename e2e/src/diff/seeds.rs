@@ -52,7 +52,8 @@ pub(super) fn gather(
     let is_named = |r: &Resource, name: &String| names_match(name, [&r.kind, &r.plural, r.group()]);
     if let Some(name) = plan.kinds.iter().find(|name| !resources.iter().any(|r| is_named(r, name)))
     {
-        return Err(Error::UnknownKind(name.clone()));
+        let why = format!("no kind, resource or group is named {name}");
+        return Err(Error::program("apiserver", why));
     }
     resources.retain(|r| plan.kinds.is_empty() || plan.kinds.iter().any(|name| is_named(r, name)));
     let (mut subjects, mut documents) = (Vec::new(), BTreeMap::new());
