@@ -9,6 +9,8 @@
 mod authorization;
 mod check;
 mod compare;
+#[doc(hidden)]
+pub mod compat;
 mod cost;
 mod depth;
 mod effort;
