@@ -30,13 +30,10 @@ pub(crate) fn create(object: &Value, errors: &mut ErrorList) {
         let detail = "must be greater than or equal to `minReplicas`";
         errors.push(Error::invalid(&path.child("maxReplicas"), max, detail));
     }
-    let (target, target_path) = (spec.member("scaleTargetRef"), path.child("scaleTargetRef"));
-    for member in ["kind", "name"] {
-        if checks::required(errors, target, &target_path, member) {
-            path_segment(errors, target, &target_path, member);
-        }
-    }
-    validate_version(errors, target, &target_path);
+    let target = spec.member("scaleTargetRef");
+    // The one scalable kind of the core group.
+    let needs_group = target.text("kind") != "ReplicationController";
+    validate_reference(errors, target, needs_group, &path.child("scaleTargetRef"));
     for (index, metric) in spec.items("metrics").iter().enumerate() {
         validate_metric(errors, metric, &path.child("metrics").index(index));
     }
@@ -68,14 +65,19 @@ fn path_segment(errors: &mut ErrorList, holder: &Value, path: &Path, member: &st
     checks::each_message(errors, &path.child(member), text, format::path_segment(text));
 }
 
-/// What is scaled is of a group, which its version tells.
-fn validate_version(errors: &mut ErrorList, target: &Value, path: &Path) {
-    let version = target.text("apiVersion");
-    let detail = match version.matches('/').count() {
-        0 => "apiVersion must specify API group".to_owned(),
-        1 if version.starts_with('/') => "apiVersion must specify API group".to_owned(),
-        1 => return,
-        _ => format!("unexpected GroupVersion string: {version}"),
+fn validate_reference(errors: &mut ErrorList, object: &Value, needs_group: bool, path: &Path) {
+    for member in ["kind", "name"] {
+        if checks::required(errors, object, path, member) {
+            path_segment(errors, object, path, member);
+        }
+    }
+    let version = object.text("apiVersion");
+    let detail = if version.matches('/').count() > 1 {
+        format!("unexpected GroupVersion string: {version}")
+    } else if needs_group && version.split_once('/').is_none_or(|(group, _)| group.is_empty()) {
+        "apiVersion must specify API group".to_owned()
+    } else {
+        return;
     };
     errors.push(Error::invalid(&path.child("apiVersion"), version, detail));
 }
@@ -110,12 +112,8 @@ fn validate_metric(errors: &mut ErrorList, metric: &Value, path: &Path) {
 fn validate_source(errors: &mut ErrorList, kind: &str, source: &Value, path: &Path) {
     let (target, target_path) = (source.member("target"), path.child("target"));
     if kind == "object" {
-        let (object, path) = (source.member("describedObject"), path.child("describedObject"));
-        for member in ["kind", "name"] {
-            if checks::required(errors, object, &path, member) {
-                path_segment(errors, object, &path, member);
-            }
-        }
+        let object = source.member("describedObject");
+        validate_reference(errors, object, false, &path.child("describedObject"));
     }
     if matches!(kind, "object" | "external" | "pods") {
         let (metric, path) = (source.member("metric"), path.child("metric"));
@@ -273,6 +271,23 @@ mod tests {
                 "spec.scaleTargetRef.name: Required value",
             ]
         );
+    }
+
+    #[test]
+    fn replication_controllers_and_described_objects_need_no_group() {
+        let of = |version: &str| {
+            let object =
+                json!({"apiVersion": version, "kind": "ReplicationController", "name": "a"});
+            let source = json!({"describedObject": object, "metric": {"name": "m"},
+                "target": {"type": "Value", "value": "1"}});
+            texts(
+                json!({"scaleTargetRef": object, "metrics": [{"type": "Object", "object": source}]}),
+            )
+        };
+        assert!(of("v1").is_empty() && of("").is_empty());
+        let why = "apiVersion: Invalid value: \"a/b/c\": unexpected GroupVersion string: a/b/c";
+        let places = ["spec.scaleTargetRef", "spec.metrics[0].object.describedObject"];
+        assert_eq!(of("a/b/c"), places.map(|place| format!("{place}.{why}")));
     }
 
     #[test]
