@@ -112,6 +112,9 @@ pub(crate) async fn start_with(
     for flag in &config.without_effect {
         tracing::warn!("--{flag} is accepted for compatibility and does nothing");
     }
+    for plugin in admission::without_effect(&config.admission) {
+        tracing::warn!("the admission plugin {plugin} is not implemented and does nothing");
+    }
     // First, so that a file that cannot be parsed leaves the data directory as it is.
     let plan = Plan::read(&config.load)?;
     let now = clock.timestamp().unix_seconds();

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use validation::text::go_quote;
 
 /// kube-apiserver's plugins, and whether each is enabled by default.
-const KNOWN: [(&str, bool); 37] = [
+const KNOWN: [(&str, bool); 39] = [
     ("AlwaysAdmit", false),
     ("AlwaysDeny", false),
     ("AlwaysPullImages", false),
@@ -33,7 +33,9 @@ const KNOWN: [(&str, bool); 37] = [
     ("NodeRestriction", false),
     ("OwnerReferencesPermissionEnforcement", false),
     ("PersistentVolumeClaimResize", true),
+    ("PodGroupProtection", true),
     ("PodNodeSelector", false),
+    ("PodResizeValidator", true),
     ("PodSecurity", true),
     ("PodTolerationRestriction", false),
     ("PodTopologyLabels", true),
@@ -96,6 +98,11 @@ impl AdmissionPlugins {
         } else {
             self.0.remove(name)
         };
+    }
+
+    /// The enabled plugins that are off by default.
+    pub(crate) fn beyond_default(&self) -> impl Iterator<Item = &'static str> {
+        KNOWN.iter().filter(|(name, on)| !on && self.has(name)).map(|(name, _)| *name)
     }
 
     /// Whether a plugin is enabled.

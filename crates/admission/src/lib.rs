@@ -17,8 +17,8 @@ use self::dynamic::DynamicAdmission;
 pub use self::enabled::AdmissionPlugins;
 pub use self::plugins::resource_quota::QuotaLocks;
 use self::plugins::{
-    certificates, defaults, namespace_lifecycle, node_restriction, pod_security, resource_quota,
-    service_account,
+    certificates, claim_resize, defaults, namespace_lifecycle, node_restriction, pod_security,
+    resource_quota, service_account, topology_labels,
 };
 
 /// The admission settings from flags and `--admission-control-config-file`.
@@ -42,7 +42,7 @@ struct Inputs<'a> {
 type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 21] = [
+const PLUGINS: [(&str, Build); 23] = [
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("LimitRanger", |_| defaults::limit_ranger()),
     ("ServiceAccount", |_| Box::new(service_account::ServiceAccount)),
@@ -53,12 +53,14 @@ const PLUGINS: [(&str, Build); 21] = [
     ("DefaultTolerationSeconds", |inputs| defaults::tolerations(inputs.config.tolerations)),
     ("DefaultStorageClass", |_| defaults::storage_class()),
     ("StorageObjectInUseProtection", |_| defaults::storage_protection()),
+    ("PersistentVolumeClaimResize", |_| Box::new(claim_resize::ClaimResize)),
     ("RuntimeClass", |_| defaults::runtime_class()),
     ("CertificateApproval", |_| certificates::approval()),
     ("CertificateSigning", |_| certificates::signing()),
     ("ClusterTrustBundleAttest", |_| certificates::attestation()),
     ("CertificateSubjectRestriction", |_| certificates::subject_restriction()),
     ("DefaultIngressClass", |_| defaults::ingress_class()),
+    ("PodTopologyLabels", |_| Box::new(topology_labels::TopologyLabels)),
     ("MutatingAdmissionPolicy", |inputs| Box::new(dynamic::MutatingPolicy(inputs.dynamic.clone()))),
     ("MutatingAdmissionWebhook", |inputs| {
         Box::new(dynamic::MutatingWebhook(inputs.dynamic.clone()))
@@ -71,6 +73,11 @@ const PLUGINS: [(&str, Build); 21] = [
     }),
     ("ResourceQuota", |inputs| Box::new(resource_quota::ResourceQuota(inputs.quota_locks.clone()))),
 ];
+
+/// The plugins that a flag enabled, but that are not implemented.
+pub fn without_effect(config: &Config) -> impl Iterator<Item = &'static str> {
+    config.plugins.beyond_default().filter(|name| PLUGINS.iter().all(|(built, _)| built != name))
+}
 
 /// The chain of the enabled plugins. Controllers share `dynamic` and `quota_locks` with it.
 #[must_use]

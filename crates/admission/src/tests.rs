@@ -7,6 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, KeyPair};
 use registry::Subresource;
+use registry::admission::{Attributes, Operation};
 use registry::testing::TestCluster;
 use serde_json::{Value, json};
 
@@ -131,6 +132,16 @@ fn scenario(plugin: &str) -> (Vec<Value>, Value, &'static str) {
             (vec![class], claim(), "storageClassName")
         }
         "StorageObjectInUseProtection" => (vec![], claim(), "kubernetes.io/pvc-protection"),
+        "PersistentVolumeClaimResize" => {
+            let bound = with(claim(), "status", "phase", "Bound");
+            let more = json!({ "requests": { "storage": "2Gi" } });
+            (vec![bound], with(claim(), "spec", "resources", more), "must support resize")
+        }
+        "PodTopologyLabels" => {
+            let labels = json!({ "topology.kubernetes.io/zone": "north" });
+            let node = with(object("v1", "Node", json!({})), "metadata", "labels", labels);
+            (vec![node], with(pod(), "spec", "nodeName", "a"), "north")
+        }
         "RuntimeClass" => (
             vec![],
             with(pod(), "spec", "runtimeClassName", "missing"),
@@ -207,6 +218,7 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
     let result = match plugin {
         "CertificateApproval" => cluster.update(&written, Subresource::APPROVAL).await,
         "CertificateSigning" => cluster.update(&written, Subresource::STATUS).await,
+        "PersistentVolumeClaimResize" => cluster.update(&written, Subresource::NONE).await,
         _ => cluster.create(&written).await,
     };
     result.map(|object| object.to_string()).map_err(|error| error.message)
@@ -238,4 +250,35 @@ async fn the_error_of_the_earlier_plugin_wins() {
         let found = outcome(scenario_of, &[scenario_of, earlier]).await.unwrap_err();
         assert!(found.contains(error), "{scenario_of}: {found}");
     }
+}
+
+#[test]
+fn only_unimplemented_plugins_that_a_flag_enabled_are_named() {
+    let plugins = AdmissionPlugins::parse(&["AlwaysPullImages", "NodeRestriction"], &[]).unwrap();
+    let config = Config { plugins, ..Config::default() };
+    assert_eq!(without_effect(&config).collect::<Vec<_>>(), ["AlwaysPullImages"]);
+}
+
+#[tokio::test]
+async fn a_binding_takes_the_topology_of_its_node() {
+    let cluster = TestCluster::start().await;
+    let labels = json!({ "topology.kubernetes.io/zone": "north", "other": "x" });
+    let node = with(object("v1", "Node", json!({})), "metadata", "labels", labels);
+    cluster.create(&node).await.unwrap();
+    cluster.create(&object("v1", "Namespace", json!({}))).await.unwrap();
+    let served = cluster.registry.served();
+    let pods = &served.stores.find("", "pods").unwrap().resource;
+    let kind = api::meta::GroupVersionKind::new("", "v1", "Binding");
+    let request = Attributes::new(&cluster.registry, pods, Operation::Create, "a", "a");
+    let request = Attributes { subresource: "binding", kind: &kind, ..request };
+    let binding = object("v1", "Binding", json!({ "target": { "kind": "Node", "name": "a" } }));
+    let own = json!({ "a": "b", "topology.kubernetes.io/zone": "own" });
+
+    let chain = chain(&Config::default(), &DynamicAdmission::default(), &QuotaLocks::default());
+    let binding = with(binding, "metadata", "labels", own);
+    let admitted = chain.admit_unstored(&request, &binding).await.unwrap().unwrap();
+    assert_eq!(
+        admitted["metadata"]["labels"],
+        json!({ "a": "b", "topology.kubernetes.io/zone": "north" })
+    );
 }

@@ -18,7 +18,7 @@ mod usage;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-pub use classes::{default_class, set_ingress_class, set_storage_class};
+pub use classes::{check_expansion, default_class, set_ingress_class, set_storage_class};
 pub use limits::{check_limits, fill_limits, is_limited};
 pub use priority::{keep_priority, second_default, set_priority};
 pub use runtime_class::{check_overhead, set_runtime_class};

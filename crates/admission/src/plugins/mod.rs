@@ -1,9 +1,11 @@
 //! The plugins that are compiled in. Webhooks and policies are in [`crate::dynamic`].
 
 pub(crate) mod certificates;
+pub(crate) mod claim_resize;
 pub(crate) mod defaults;
 pub(crate) mod namespace_lifecycle;
 pub(crate) mod node_restriction;
 pub(crate) mod pod_security;
 pub(crate) mod resource_quota;
 pub(crate) mod service_account;
+pub(crate) mod topology_labels;

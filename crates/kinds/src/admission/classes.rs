@@ -1,7 +1,10 @@
-//! DefaultStorageClass and DefaultIngressClass: the class of objects that name none.
+//! StorageClasses and IngressClasses: the class of objects that name none, and what a class allows.
 
 use api::json::Fields;
+use api::quantity::Quantity;
 use serde_json::Value;
+
+use super::Refusal;
 
 const IS_DEFAULT: [&str; 3] = [
     "storageclass.kubernetes.io/is-default-class",
@@ -36,6 +39,36 @@ pub fn set_storage_class(claim: &mut Value, default: impl Fn() -> Option<String>
 /// Gives a new Ingress the default class if it names none.
 pub fn set_ingress_class(ingress: &mut Value, default: impl Fn() -> Option<String>) {
     set_class(ingress, "ingressClassName", OLD_INGRESS_CLASS, default);
+}
+
+/// Checks the update of a claim that may ask for more storage. `find` gives a StorageClass by name.
+///
+/// # Errors
+///
+/// If it grows, and has no class that allows that.
+pub fn check_expansion(
+    claim: &Value,
+    old: &Value,
+    find: impl Fn(&str) -> Option<Value>,
+) -> Result<(), Refusal> {
+    let size = |claim: &Value| {
+        Quantity::of(claim.member("spec").member("resources").member("requests").member("storage"))
+    };
+    let class = storage_class(claim);
+    let expands = |class: Value| class.flag("allowVolumeExpansion");
+    if size(claim) <= size(old) || (class == storage_class(old) && find(class).is_some_and(expands))
+    {
+        return Ok(());
+    }
+    let why = "only dynamically provisioned pvc can be resized and the storageclass that \
+        provisions the pvc must support resize";
+    Err(Refusal(why.to_owned()))
+}
+
+/// The old annotation wins over the field.
+fn storage_class(claim: &Value) -> &str {
+    let annotation = claim.member("metadata").member("annotations").member(OLD_STORAGE_CLASS);
+    annotation.as_str().unwrap_or_else(|| claim.member("spec").text("storageClassName"))
 }
 
 fn set_class(
@@ -75,6 +108,28 @@ mod tests {
         ];
         assert_eq!(default_class(&classes).as_deref(), Some("a"));
         assert_eq!(default_class(&classes[3..]), None);
+    }
+
+    #[test]
+    fn a_claim_grows_only_in_a_class_that_allows_it() {
+        let find = |name: &str| {
+            ["yes", "no"].contains(&name).then(|| json!({"allowVolumeExpansion": name == "yes"}))
+        };
+        for (class, annotation, size, is_allowed) in [
+            (Some("yes"), None, "2Gi", true),
+            (Some("no"), None, "2Gi", false),
+            (Some("no"), None, "1024Mi", true),
+            (Some("no"), Some("yes"), "2Gi", true),
+            (Some("missing"), None, "2Gi", false),
+            (None, None, "2Gi", false),
+        ] {
+            let claim = |size| {
+                json!({"metadata": {"annotations": {OLD_STORAGE_CLASS: annotation}},
+                    "spec": {"storageClassName": class, "resources": {"requests": {"storage": size}}}})
+            };
+            let checked = check_expansion(&claim(size), &claim("1Gi"), find);
+            assert_eq!(checked.is_ok(), is_allowed, "{}", claim(size));
+        }
     }
 
     #[test]

@@ -106,7 +106,7 @@ impl Chain {
         let changed = match run_pass(&mut self.first_passes(request), request, &mut changed).await?
         {
             Mutated::Changed => Some(decode_as(request.kind, changed)?),
-            Mutated::Unchanged => None,
+            Mutated::Unchanged => Some(changed).filter(|changed| changed != object),
         };
         self.validate(request, changed.as_ref().unwrap_or(object)).await?;
         Ok(changed)

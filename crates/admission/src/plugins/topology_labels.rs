@@ -1,0 +1,51 @@
+//! PodTopologyLabels: a pod gets the zone and region of its node when it is assigned to one.
+
+use api::json::Fields;
+use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
+use registry::objects::metadata;
+use serde_json::Value;
+
+const LABELS: [&str; 2] = ["topology.kubernetes.io/region", "topology.kubernetes.io/zone"];
+
+pub(crate) struct TopologyLabels;
+
+impl Plugin for TopologyLabels {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        (phase, request.operation) == (Phase::Mutate, Operation::Create)
+            && request.group_kind() == ("", "Pod")
+            && matches!(request.subresource, "" | "binding")
+    }
+
+    /// The object is a pod or a Binding, whose labels the pod then takes.
+    fn mutate<'a>(
+        &'a self,
+        request: &'a Attributes<'a>,
+        object: &'a mut Value,
+        _: &'a mut Pass,
+    ) -> Admitting<'a, Mutated> {
+        let target = object.member("target");
+        let node = match target.text("kind") {
+            "Node" => target.text("name"),
+            _ => object.member("spec").text("nodeName"),
+        };
+        let topology = topology_of(request, node);
+        if !topology.is_empty() {
+            let mut labels = object["metadata"]["labels"].as_object().cloned().unwrap_or_default();
+            labels.extend(topology);
+            labels.sort_keys();
+            metadata::set(object, "labels", labels.into());
+        }
+        Box::pin(std::future::ready(Ok(Mutated::Unchanged)))
+    }
+}
+
+/// Reads only the cached labels, because a node is large and every binding asks.
+fn topology_of(request: &Attributes<'_>, node: &str) -> Vec<(String, Value)> {
+    let served = request.registry.served();
+    let nodes = served.stores.find("", "nodes").filter(|_| !node.is_empty());
+    let Some(node) = nodes.and_then(|nodes| nodes.cache.peek(&nodes.resource.key("", node))) else {
+        return Vec::new();
+    };
+    let labels = LABELS.iter().filter_map(|key| node.object.metadata.labels.get_key_value(*key));
+    labels.map(|(key, value)| (key.clone(), value.as_str().into())).collect()
+}
