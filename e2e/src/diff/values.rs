@@ -29,7 +29,8 @@ const ANNOTATIONS: &str = "kubernetes.io/config.mirror|kubernetes.io/ingress.cla
     container.apparmor.security.beta.kubernetes.io/main|service.kubernetes.io/topology-mode|\
     service.kubernetes.io/topology-aware-hints|volume.beta.kubernetes.io/storage-class|\
     service.beta.kubernetes.io/load-balancer-source-ranges|kubernetes.io/service-account.name|\
-    deprecated.daemonset.template.generation|kubernetes.io/enforce-mountable-secrets";
+    deprecated.daemonset.template.generation|kubernetes.io/enforce-mountable-secrets|\
+    scheduler.alpha.kubernetes.io/taints|volume.beta.kubernetes.io/mount-options";
 
 const NUMBERS: [i64; 22] = [
     0,

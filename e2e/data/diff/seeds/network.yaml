@@ -75,3 +75,14 @@ items:
   metadata: {name: 192.0.2.1}
   spec: {parentRef: {group: example.com, resource: gateways, namespace: a, name: a}}
 - {apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, metadata: {name: seed}, spec: {cidrs: [192.0.2.0/24]}}
+- apiVersion: v1
+  kind: Service
+  metadata:
+    name: seed
+    annotations: {service.beta.kubernetes.io/load-balancer-source-ranges: "192.0.2.0/24, 2001:db8::/64", service.kubernetes.io/topology-mode: Auto}
+  spec: {type: LoadBalancer, ports: [{port: 10250, nodePort: 30052}]}
+- {apiVersion: discovery.k8s.io/v1, kind: EndpointSlice, metadata: {name: seed}, addressType: FQDN, endpoints: [{addresses: [a.example.com]}]}
+- apiVersion: networking.k8s.io/v1
+  kind: Ingress
+  metadata: {name: seed, annotations: {kubernetes.io/ingress.class: a}}
+  spec: {ingressClassName: a, defaultBackend: {service: {name: a, port: {number: 80}}}}

@@ -156,3 +156,18 @@ apiVersion: v1
 kind: PodTemplate
 metadata: {name: seed}
 template: {spec: {containers: [{name: main, image: image}]}}
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: seed
+  annotations:
+    seccomp.security.alpha.kubernetes.io/pod: runtime/default
+    container.seccomp.security.alpha.kubernetes.io/main: localhost/a
+    container.apparmor.security.beta.kubernetes.io/main: localhost/a
+spec:
+  securityContext: {seccompProfile: {type: RuntimeDefault}}
+  containers:
+  - name: main
+    image: image
+    securityContext: {seccompProfile: {type: Localhost, localhostProfile: a}, appArmorProfile: {type: Localhost, localhostProfile: a}}

@@ -83,3 +83,11 @@ items:
     nodeName: node
     source: {inlineVolumeSpec: {accessModes: [ReadWriteOnce], csi: {driver: csi.example.com, volumeHandle: a}}}
 - {apiVersion: storage.k8s.io/v1, kind: VolumeAttributesClass, metadata: {name: seed}, driverName: csi.example.com, parameters: {a: b}}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: seed, annotations: {volume.beta.kubernetes.io/storage-class: a}}
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+- apiVersion: v1
+  kind: PersistentVolume
+  metadata: {name: seed, annotations: {volume.beta.kubernetes.io/mount-options: ro}}
+  spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, nfs: {server: a, path: /a}}

@@ -135,3 +135,7 @@ items:
     desiredReplicas: 3
     currentMetrics: [{type: Resource, resource: {name: cpu, current: {averageValue: "1"}}}]
     conditions: [{type: AbleToScale, status: "True"}]
+- apiVersion: autoscaling/v2
+  kind: HorizontalPodAutoscaler
+  metadata: {name: seed}
+  spec: {maxReplicas: 5, scaleTargetRef: {apiVersion: v1, kind: ReplicationController, name: a}}
