@@ -10,6 +10,7 @@
 //! same way with the other functions of the same names.
 
 pub mod admission;
+mod annotations;
 pub mod api_service;
 pub mod convert;
 pub mod defaults;

@@ -41,6 +41,7 @@ pub(crate) mod pod_spec;
 mod pod_status;
 pub(crate) mod policies;
 mod probe;
+mod profile_annotations;
 mod projected;
 pub(crate) mod quota;
 pub(crate) mod rbac;

@@ -25,9 +25,17 @@ const DIRECTORIES: [&str; 4] =
 /// Not scanned: it writes kube-apiserver's internal types, whose fields are not those of the API.
 const INTERNAL_TYPES: &str = "kinds/src/internal";
 
-/// Fields of `AdmissionReview` and `CreateOptions`, which have no type table.
-const WITHOUT_TABLE: [&str; 5] =
-    ["response", "patch", "warnings", "fieldManager", "fieldValidation"];
+/// Fields of `AdmissionReview`, `CreateOptions` and `AvoidPods`, which have no type table.
+const WITHOUT_TABLE: [&str; 8] = [
+    "response",
+    "patch",
+    "warnings",
+    "fieldManager",
+    "fieldValidation",
+    "preferAvoidPods",
+    "podSignature",
+    "podController",
+];
 
 /// The standard resource names that look like field names. They are keys of a `ResourceList`.
 const RESOURCE_NAMES: [&str; 3] = ["cpu", "memory", "storage"];

@@ -5,14 +5,13 @@ use api::quantity::Quantity;
 use serde_json::Value;
 
 use super::Refusal;
+use crate::annotations::{OLD_INGRESS_CLASS, OLD_STORAGE_CLASS};
 
 const IS_DEFAULT: [&str; 3] = [
     "storageclass.kubernetes.io/is-default-class",
     "storageclass.beta.kubernetes.io/is-default-class",
     "ingressclass.kubernetes.io/is-default-class",
 ];
-const OLD_STORAGE_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
-const OLD_INGRESS_CLASS: &str = "kubernetes.io/ingress.class";
 
 /// The name of the default among classes: of several the newest, of those of one time the first
 /// by name.

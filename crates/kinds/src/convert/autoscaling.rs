@@ -159,6 +159,16 @@ pub(crate) fn stored(hpa: &Value) -> Cow<'_, Value> {
     hpa
 }
 
+/// In v2 the annotations of v1 mean nothing, and are dropped.
+pub(crate) fn drop_annotations(hpa: &mut Value) {
+    let tolerances =
+        ["up", "down"].map(|way| format!("autoscaling.alpha.kubernetes.io/scale-{way}-tolerance"));
+    let names = [METRICS, CURRENT_METRICS, CONDITIONS, BEHAVIOR].into_iter();
+    for name in names.chain(tolerances.iter().map(String::as_str)) {
+        annotated(hpa, name);
+    }
+}
+
 /// The annotations that hold status are those of `old`, whatever a client sent.
 pub(crate) fn copy_status(hpa: &mut Value, old: &Value) {
     for name in [CURRENT_METRICS, CONDITIONS] {

@@ -13,6 +13,9 @@ pub(crate) fn fill(object: &mut Value) {
         .member("metadata")
         .member("annotations")
         .has("autoscaling.alpha.kubernetes.io/metrics");
+    if !first_version {
+        crate::convert::autoscaling::drop_annotations(object);
+    }
     let Some(spec) = object.present_mut("spec") else { return };
     spec.set_default("minReplicas", 1);
     if first_version {

@@ -164,6 +164,7 @@ const CORE: &[Kind] = &[
         .on_update(core::prepare_update_secret),
     Kind::new("", "ServiceAccount", "serviceaccounts")
         .table(&table::PLAIN)
+        .warnings(warnings::service_account)
         .on_create(core::prepare_service_account)
         .on_update(|account, _| core::prepare_service_account(account)),
     Kind::new("", "LimitRange", "limitranges")
@@ -306,6 +307,7 @@ const NETWORK: &[Kind] = &[
         .table(&table::networking::INGRESS)
         .warnings(warnings::ingress)
         .rules(rules::networking::create_ingress)
+        .update_rules(|new, _, errors| rules::networking::validate_ingress(new, errors))
         .status(no_balancer)
         .generation(SPEC),
     Kind::new("networking.k8s.io", "IngressClass", "ingressclasses")

@@ -355,6 +355,15 @@ pub(super) fn annotations(errors: &mut ErrorList, object: &Value, path: &Path, m
     }
 }
 
+/// The JSON in an annotation, which must be `null` or of that `kind`; else Go's error.
+pub(super) fn json_in_annotation(text: &str, kind: &str, go_type: &str) -> Result<Value, String> {
+    let tree = api::decode::parse_json(text.as_bytes()).map_err(|error| error.to_string())?;
+    match tree.kind() {
+        found if found == kind || found == "null" => Ok(tree.into_value()),
+        found => Err(format!("json: cannot unmarshal {found} into Go value of type {go_type}")),
+    }
+}
+
 /// A map or list as messages show it: nothing at all if it is empty.
 pub(super) fn shown_map(value: &Value) -> Shown {
     match value.as_object() {

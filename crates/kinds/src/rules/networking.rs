@@ -9,6 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{checks, cidr, selector};
+use crate::annotations::OLD_INGRESS_CLASS;
 
 const HINTS_MAX: usize = 8;
 const PATH_TYPES: [&str; 3] = ["Exact", "ImplementationSpecific", "Prefix"];
@@ -16,8 +17,23 @@ const CONTROLLER_CHARACTERS_MAX: usize = 250;
 const ENDPOINTS_MAX: usize = 1000;
 const ADDRESSES_MAX: usize = 100;
 
-/// The rules of an Ingress.
+/// The rules of a new Ingress.
 pub(crate) fn create_ingress(ingress: &Value, errors: &mut ErrorList) {
+    validate_ingress(ingress, errors);
+    let annotation = ingress.member("metadata").member("annotations").member(OLD_INGRESS_CLASS);
+    let class = ingress.member("spec").member("ingressClassName");
+    if let Some(text) = annotation.as_str().filter(|_| !class.is_null() && class != annotation) {
+        let detail = "must match `ingressClassName` when both are specified";
+        errors.push(Error::invalid(
+            &Path::new("annotations").child(OLD_INGRESS_CLASS),
+            text,
+            detail,
+        ));
+    }
+}
+
+/// The rules of any Ingress.
+pub(crate) fn validate_ingress(ingress: &Value, errors: &mut ErrorList) {
     let (spec, path) = (ingress.member("spec"), Path::new("spec"));
     if spec.is_blank("rules") && !spec.has("defaultBackend") {
         let detail = "either `defaultBackend` or `rules` must be specified";
@@ -374,9 +390,11 @@ fn validate_slice(slice: &Value, errors: &mut ErrorList) {
         if addresses.len() > ADDRESSES_MAX {
             errors.push(Error::too_many(&path, addresses.len(), ADDRESSES_MAX));
         }
-        if matches!(slice.text("addressType"), "IPv4" | "IPv6") {
-            for (index, address) in addresses.iter().enumerate() {
-                slice_address(errors, &path.index(index), address.as_str().unwrap_or_default());
+        for (index, address) in checks::strings(endpoint, "addresses") {
+            match slice.text("addressType") {
+                "IPv4" | "IPv6" => slice_address(errors, &path.index(index), address),
+                "FQDN" => validate_domain(errors, &path.index(index), address),
+                _ => {}
             }
         }
         validate_endpoint(errors, endpoint, &endpoint_path);
@@ -402,6 +420,22 @@ fn slice_address(errors: &mut ErrorList, path: &Path, text: &str) {
     match cidr::canonical_address(text) {
         Ok(address) => checks::reachable(errors, path, text, address),
         Err(detail) => errors.push(Error::invalid(path, text, detail)),
+    }
+}
+
+fn validate_domain(errors: &mut ErrorList, path: &Path, text: &str) {
+    if text.is_empty() {
+        return errors.push(Error::required(path, ""));
+    }
+    let name = text.strip_suffix('.').unwrap_or(text);
+    let wrong = format::dns_subdomain(name, Unit::Characters);
+    if !wrong.is_empty() {
+        errors.push(Error::invalid(path, name, wrong.join(",")));
+    } else if !name.contains('.') {
+        let detail = "should be a domain with at least two segments separated by dots";
+        errors.push(Error::invalid(path, name, detail));
+    } else if let Some(label) = name.split('.').find(|label| label.len() > 63) {
+        checks::label(errors, path, label);
     }
 }
 

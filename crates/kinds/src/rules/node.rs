@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use api::decode::parse_json;
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -11,17 +10,17 @@ use validation::format;
 use super::{checks, cidr, pod_spec, resources};
 
 const AVOID_PODS: &str = "scheduler.alpha.kubernetes.io/preferAvoidPods";
+const TAINTS: &str = "scheduler.alpha.kubernetes.io/taints";
 
 /// The rules of a Node.
 pub(crate) fn create(node: &Value, errors: &mut ErrorList) {
-    let avoided = node.member("metadata").member("annotations").text(AVOID_PODS);
-    if !avoided.is_empty()
-        && let Err(error) = parse_json(avoided.as_bytes())
-    {
-        let path = Path::new("metadata").child("annotations").child("AvoidPods");
-        errors.push(Error::invalid(&path, AVOID_PODS, error.to_string()));
-    }
-    validate_taints(node, errors);
+    validate_annotations(errors, node.member("metadata").member("annotations"));
+    // kube-apiserver reports them as if they were metadata.
+    validate_taints(
+        errors,
+        node.member("spec").items("taints"),
+        &Path::new("metadata").child("taints"),
+    );
     for list in ["capacity", "allocatable"] {
         let path = Path::new("status").child(list);
         for (name, amount) in node.member("status").entries(list) {
@@ -40,10 +39,34 @@ pub(crate) fn create(node: &Value, errors: &mut ErrorList) {
     }
 }
 
-fn validate_taints(object: &Value, errors: &mut ErrorList) {
-    let taints = object.member("spec").items("taints");
-    // kube-apiserver tells of them as if they were metadata.
-    let path = Path::new("metadata").child("taints");
+fn validate_annotations(errors: &mut ErrorList, annotations: &Value) {
+    let path = Path::new("metadata").child("annotations");
+    let read = |key, kind, go_type| match annotations.text(key) {
+        "" => Ok(Value::Null),
+        text => checks::json_in_annotation(text, kind, go_type),
+    };
+    match read(TAINTS, "array", "[]core.Taint") {
+        Ok(Value::Array(taints)) => validate_taints(errors, &taints, &path.child(TAINTS)),
+        Ok(_) => {}
+        Err(why) => errors.push(Error::invalid(&path, TAINTS, why)),
+    }
+    let avoided = match read(AVOID_PODS, "object", "v1.AvoidPods") {
+        Ok(avoided) => avoided,
+        Err(why) => return errors.push(Error::invalid(&path.child("AvoidPods"), AVOID_PODS, why)),
+    };
+    for (index, entry) in avoided.items("preferAvoidPods").iter().enumerate() {
+        let owner = entry.member("podSignature").member("podController");
+        let path = path.child(AVOID_PODS).index(index).child("PodSignature");
+        if owner.is_null() {
+            errors.push(Error::required(&path, ""));
+        } else if !owner.flag("controller") {
+            let path = path.child("PodController").child("Controller");
+            errors.push(Error::invalid(&path, false, "must point to a controller"));
+        }
+    }
+}
+
+fn validate_taints(errors: &mut ErrorList, taints: &[Value], path: &Path) {
     let mut seen = BTreeSet::new();
     for (index, taint) in taints.iter().enumerate() {
         let path = path.index(index);

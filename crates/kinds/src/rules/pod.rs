@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
-use super::{checks, pod_annotations, pod_spec, scheduling_gates};
+use super::{checks, pod_annotations, pod_spec, profile_annotations, scheduling_gates, volume};
 use crate::internal;
 
 const MAY_CHANGE: &str = "pod updates may not change fields other than \
@@ -26,6 +26,7 @@ pub(crate) fn create(pod: &Value, errors: &mut ErrorList) {
         let detail = "cannot be set on create";
         errors.push(Error::forbidden(&path.child("ephemeralContainers"), detail));
     }
+    profile_annotations::validate(errors, pod, &path);
 }
 
 /// The rules of a PodTemplate.
@@ -86,6 +87,7 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
+    volume::validate_generated_claims(errors, pod, &path.child("volumes"));
     if spec.is_blank("serviceAccountName") {
         no_tokens(errors, spec, &path.child("volumes"));
     }

@@ -2,19 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use api::decode::parse_json;
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
-use super::{pod_spec, volume};
+use super::{checks, pod_spec, volume};
 
 const MIRROR: &str = "kubernetes.io/config.mirror";
 const TOLERATIONS: &str = "scheduler.alpha.kubernetes.io/tolerations";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
-const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
-const SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/";
-const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
+pub(super) const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
+pub(super) const SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/";
+pub(super) const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 /// The annotations of a pod or template; `path` is where they are said to be.
 pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
@@ -48,18 +47,13 @@ pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
 }
 
 fn validate_tolerations(errors: &mut ErrorList, text: &str, path: &Path) {
-    let detail = match (parse_json(text.as_bytes()), serde_json::from_str(text)) {
-        (Err(error), _) => error.to_string(),
-        (Ok(_), Ok(list @ (Value::Array(_) | Value::Null))) => {
+    match checks::json_in_annotation(text, "array", "[]core.Toleration") {
+        Ok(list) => {
             let holder = json!({"tolerations": list});
-            return pod_spec::validate_tolerations(errors, &holder, &path.child(TOLERATIONS));
+            pod_spec::validate_tolerations(errors, &holder, &path.child(TOLERATIONS));
         }
-        (Ok(other), _) => format!(
-            "json: cannot unmarshal {} into Go value of type []core.Toleration",
-            other.kind()
-        ),
-    };
-    errors.push(Error::invalid(path, TOLERATIONS, detail));
+        Err(detail) => errors.push(Error::invalid(path, TOLERATIONS, detail)),
+    }
 }
 
 fn is_cost(text: &str) -> bool {

@@ -8,7 +8,8 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 
 use super::{
-    affinity, checks, container, env, pod_annotations, pod_os, pod_security, resources, volume,
+    affinity, checks, container, env, pod_annotations, pod_os, pod_security, profile_annotations,
+    resources, volume,
 };
 
 /// How pods may be restarted.
@@ -29,6 +30,7 @@ pub(super) fn validate_template(errors: &mut ErrorList, template: &Value, path: 
     pod_annotations::validate(errors, template, &path.child("annotations"));
     let (spec, path) = (template.member("spec"), path.child("spec"));
     validate(errors, spec, &path);
+    profile_annotations::validate(errors, template, &path);
     if !spec.is_blank("ephemeralContainers") {
         let path = path.child("ephemeralContainers");
         errors.push(Error::forbidden(&path, "ephemeral containers not allowed in pod template"));

@@ -10,11 +10,10 @@ use super::{checks, cidr};
 use crate::services::family_of;
 
 const TYPES: [&str; 4] = ["ClusterIP", "ExternalName", "LoadBalancer", "NodePort"];
-/// The port of the kubelet.
-const KUBELET_PORT: i64 = 10_250;
 const AFFINITY_SECONDS_MAX: i64 = 86_400;
 const TOPOLOGY_MODE: &str = "service.kubernetes.io/topology-mode";
 const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
+const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
 /// The rules of a new service.
 pub(crate) fn create(service: &Value, errors: &mut ErrorList) {
@@ -27,7 +26,7 @@ pub(crate) fn create(service: &Value, errors: &mut ErrorList) {
         let detail = format!("must match annotations[{TOPOLOGY_HINTS}] when both are specified");
         errors.push(Error::invalid(&path, annotations.text(TOPOLOGY_MODE), detail));
     }
-    validate(errors, service.member("spec"), &Path::new("spec"));
+    validate(errors, service.member("spec"), annotations, &Path::new("spec"));
 }
 
 /// The rules of a changed service.
@@ -66,7 +65,7 @@ pub(crate) fn is_headless(spec: &Value) -> bool {
     spec.items("clusterIPs").first().is_some_and(|first| first == "None")
 }
 
-fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
+fn validate(errors: &mut ErrorList, spec: &Value, annotations: &Value, path: &Path) {
     let (kind, headless) = (spec.text("type"), is_headless(spec));
     if spec.is_blank("ports") && !headless && kind != "ExternalName" {
         errors.push(Error::required(&path.child("ports"), ""));
@@ -87,29 +86,14 @@ fn validate(errors: &mut ErrorList, spec: &Value, path: &Path) {
     }
     checks::one_of(errors, spec, path, "type", &TYPES);
     validate_node_ports(errors, spec, path);
-    validate_source_ranges(errors, spec, path);
+    validate_source_ranges(errors, spec, annotations, path);
     validate_policies(errors, spec, path);
 }
 
 fn validate_type(errors: &mut ErrorList, spec: &Value, path: &Path) {
     let kind = spec.text("type");
     match kind {
-        "LoadBalancer" => {
-            for (index, port) in spec.items("ports").iter().enumerate() {
-                if port.int("port") == Some(KUBELET_PORT) {
-                    let detail = format!(
-                        "may not expose port {KUBELET_PORT} externally since it is used by kubelet"
-                    );
-                    errors.push(Error::invalid(
-                        &path.child("ports").index(index),
-                        KUBELET_PORT,
-                        detail,
-                    ));
-                }
-            }
-            not_headless(errors, spec, path);
-        }
-        "NodePort" => not_headless(errors, spec, path),
+        "LoadBalancer" | "NodePort" => not_headless(errors, spec, path),
         "ExternalName" => {
             for member in ["clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
                 if !spec.is_blank(member) {
@@ -139,16 +123,25 @@ fn validate_balancing(errors: &mut ErrorList, spec: &Value, path: &Path) {
     }
 }
 
-/// From where a balanced service is reached. kube-apiserver makes up this one's name.
-fn validate_source_ranges(errors: &mut ErrorList, spec: &Value, path: &Path) {
-    let (ranges, path) =
-        (spec.items("loadBalancerSourceRanges"), path.child("LoadBalancerSourceRanges"));
-    if !ranges.is_empty() && spec.text("type") != "LoadBalancer" {
+/// The field wins over the annotation. kube-apiserver capitalizes the field's name.
+fn validate_source_ranges(errors: &mut ErrorList, spec: &Value, annotations: &Value, path: &Path) {
+    let (path, ranges): (Path, Vec<(Path, &str)>) = if !spec.is_blank("loadBalancerSourceRanges") {
+        let path = path.child("LoadBalancerSourceRanges");
+        let ranges = checks::strings(spec, "loadBalancerSourceRanges");
+        (path.clone(), ranges.map(|(index, range)| (path.index(index), range)).collect())
+    } else if let Some(list) = annotations.member(SOURCE_RANGES).as_str() {
+        let path = Path::new("metadata").child("annotations").key(SOURCE_RANGES);
+        let ranges = list.split(',').filter(|_| !list.trim().is_empty());
+        (path.clone(), ranges.map(|range| (path.clone(), range)).collect())
+    } else {
+        return;
+    };
+    if spec.text("type") != "LoadBalancer" {
         let detail = "may only be used when `type` is 'LoadBalancer'";
         errors.push(Error::forbidden(&path, detail));
     }
-    for (index, range) in ranges.iter().filter_map(Value::as_str).enumerate() {
-        checks::network(errors, &path.index(index), range.trim());
+    for (path, range) in ranges {
+        checks::network(errors, &path, range.trim());
     }
 }
 

@@ -10,6 +10,7 @@ use validation::format;
 
 use super::volume_source::{self, Holder};
 use super::{affinity, checks, pod, resources, selector};
+use crate::annotations::{MOUNT_OPTIONS, OLD_STORAGE_CLASS};
 use crate::internal;
 use api::quantity::Quantity;
 
@@ -28,6 +29,23 @@ const NO_SOURCE: [&str; 9] = [
     "storageClassName",
     "volumeAttributesClassName",
     "volumeMode",
+];
+
+/// The sources that take the annotation [`MOUNT_OPTIONS`].
+const WITH_MOUNT_OPTIONS: [&str; 13] = [
+    "awsElasticBlockStore",
+    "azureDisk",
+    "azureFile",
+    "cephfs",
+    "cinder",
+    "gcePersistentDisk",
+    "glusterfs",
+    "iscsi",
+    "nfs",
+    "photonPersistentDisk",
+    "quobyte",
+    "rbd",
+    "vsphereVolume",
 ];
 
 /// The rules of a new claim.
@@ -127,11 +145,12 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
     };
     let mut spec = claim.member("spec").clone();
     let before = old.member("spec");
-    // The controller that binds a claim writes these two once.
-    for member in ["volumeName", "storageClassName"] {
-        if !before.has(member) {
-            spec.take_member(member);
-        }
+    // The controller that binds a claim writes this once.
+    if !before.has("volumeName") {
+        spec.take_member("volumeName");
+    }
+    if may_name_class(errors, claim, old) {
+        spec.take_member("storageClassName");
     }
     if bound {
         pod::put_back(&mut spec, before, "volumeAttributesClassName");
@@ -157,9 +176,32 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
     checks::immutable(errors, claim.member("spec"), before, &Path::default(), "volumeMode");
 }
 
+/// Whether the update may set `storageClassName`: once, and to what the old annotation says, if
+/// anything. Only in that step may the annotation go; it never changes.
+fn may_name_class(errors: &mut ErrorList, claim: &Value, old: &Value) -> bool {
+    let [annotation, had] = [claim, old]
+        .map(|claim| claim.member("metadata").member("annotations").member(OLD_STORAGE_CLASS));
+    let is_unnamed = !old.member("spec").has("storageClassName");
+    let takes_over =
+        is_unnamed && !had.is_null() && claim.member("spec").member("storageClassName") == had;
+    let [text, before] = [annotation, had].map(|value| value.as_str().unwrap_or_default());
+    if text != before && !(takes_over && annotation.is_null()) {
+        let path = Path::new("metadata").child("annotations").child(OLD_STORAGE_CLASS);
+        errors.push(Error::invalid(&path, text, checks::IMMUTABLE));
+    }
+    takes_over || (is_unnamed && had.is_null())
+}
+
 /// The rules of a new volume.
 pub(crate) fn create_volume(object: &Value, errors: &mut ErrorList) {
-    validate_volume(errors, object.member("spec"), &Path::new("spec"));
+    let spec = object.member("spec");
+    validate_volume(errors, spec, &Path::new("spec"));
+    if object.member("metadata").member("annotations").has(MOUNT_OPTIONS)
+        && !WITH_MOUNT_OPTIONS.iter().any(|source| spec.has(source))
+    {
+        let path = Path::new("metadata").child("annotations").child(MOUNT_OPTIONS);
+        errors.push(Error::forbidden(&path, "may not specify mount options for this volume type"));
+    }
 }
 
 fn validate_volume(errors: &mut ErrorList, spec: &Value, path: &Path) {
@@ -195,7 +237,9 @@ fn validate_volume(errors: &mut ErrorList, spec: &Value, path: &Path) {
         );
     }
     volume_source::validate(errors, spec, path, Holder::PersistentVolume);
-    let root = spec.member("hostPath").text("path") == "/";
+    let host_path = spec.member("hostPath").text("path");
+    let root =
+        host_path.starts_with('/') && host_path.split('/').all(|part| matches!(part, "" | "."));
     if root && spec.text(policy) == "Recycle" {
         let detail = "may not be 'recycle' for a hostPath mount of '/'";
         errors.push(Error::forbidden(&path.child(policy), detail));

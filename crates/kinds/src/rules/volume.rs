@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
+use validation::format;
+use validation::text::go_quote;
 
 use super::checks;
 use super::volume_source::{self, Holder};
@@ -31,6 +33,36 @@ pub(super) fn validate<'a>(
         errors.extend(wrong);
     }
     names
+}
+
+/// Each ephemeral volume gets a claim that is named after it and its pod.
+pub(super) fn validate_generated_claims(errors: &mut ErrorList, pod: &Value, path: &Path) {
+    let (name, volumes) =
+        (pod.member("metadata").text("name"), pod.member("spec").items("volumes"));
+    let mut generated = BTreeSet::new();
+    for (index, volume) in volumes.iter().enumerate() {
+        if !volume.has("ephemeral") || volume.is_blank("name") || name.is_empty() {
+            continue;
+        }
+        let claim = format!("{name}-{}", volume.text("name"));
+        for message in format::dns_subdomain(&claim, format::Unit::Characters) {
+            let detail = format!("PVC name {}: {message}", go_quote(&claim));
+            errors.push(Error::invalid(
+                &path.index(index).child("name"),
+                volume.text("name"),
+                detail,
+            ));
+        }
+        generated.insert(claim);
+    }
+    for (index, volume) in volumes.iter().enumerate() {
+        let claim = volume.member("persistentVolumeClaim").text("claimName");
+        if generated.contains(claim) {
+            let path = path.index(index).child("persistentVolumeClaim").child("claimName");
+            let detail = "must not reference a PVC that gets created for an ephemeral volume";
+            errors.push(Error::invalid(&path, claim, detail));
+        }
+    }
 }
 
 /// The source of files that is named by `member`: their modes and paths.

@@ -9,6 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use super::{checks, pod_spec, selector, storage};
 
 const NO_MATCH: &str = "`selector` does not match template `labels`";
+const ROLLBACK_TO: &str = "deprecated.deployment.rollback.to";
 
 /// The rules of a Deployment.
 pub(crate) fn create_deployment(object: &Value, errors: &mut ErrorList) {
@@ -23,6 +24,17 @@ pub(crate) fn create_deployment(object: &Value, errors: &mut ErrorList) {
     if let Some(seconds) = spec.int("progressDeadlineSeconds").filter(|seconds| *seconds <= ready) {
         let detail = "must be greater than minReadySeconds";
         errors.push(Error::invalid(&path.child("progressDeadlineSeconds"), seconds, detail));
+    }
+    // kube-apiserver converts this annotation to a field of an earlier API version.
+    let revision = object.member("metadata").member("annotations").text(ROLLBACK_TO);
+    let path = path.child("rollback").child("version");
+    match revision.parse::<i64>() {
+        Ok(number @ ..0) => errors.push(Error::invalid(&path, number, checks::NOT_NEGATIVE)),
+        Err(_) if !revision.is_empty() => {
+            let path = Path::new("metadata").child("annotations").key(ROLLBACK_TO);
+            errors.push(Error::invalid(&path, revision, "must be an integer"));
+        }
+        _ => {}
     }
 }
 
@@ -96,7 +108,7 @@ fn stateful_strategy(errors: &mut ErrorList, strategy: &Value, path: &Path) {
         "" => errors.push(Error::required(path, "")),
         "OnDelete" if !rolling.is_null() => errors.push(Error::invalid(
             &rolling_path,
-            Shown::json(rolling),
+            checks::shown_as("RollingUpdateStatefulSetStrategy", rolling),
             "only allowed for updateStrategy 'RollingUpdate'",
         )),
         "OnDelete" => {}

@@ -7,12 +7,10 @@ use super::fields::{
     annotation, is_terminating, map, name, optional_or, present, quantity, string, strings, text,
 };
 use super::{Column, Table, age_of};
+use crate::annotations::OLD_STORAGE_CLASS;
 
 /// What a cell shows for an optional field that is not set.
 const UNSET: &str = "<unset>";
-
-/// Stood for the field of the class before there was one, and goes before it still.
-const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
 
 /// How a volume may be mounted, and what is written for it, in the order in which it is written.
 const ACCESS_MODES: [(&str, &str); 4] = [
@@ -112,7 +110,8 @@ fn phase(object: &Value) -> &str {
 }
 
 fn class(object: &Value) -> &str {
-    annotation(object, CLASS_ANNOTATION).unwrap_or_else(|| string(object, "/spec/storageClassName"))
+    annotation(object, OLD_STORAGE_CLASS)
+        .unwrap_or_else(|| string(object, "/spec/storageClassName"))
 }
 
 fn access_modes(object: &Value, pointer: &str) -> String {

@@ -66,6 +66,17 @@ pub(crate) fn secret(object: &Value, _: Option<&Value>, warnings: &mut Warnings)
     certificate::of_secret(object, warnings);
 }
 
+pub(crate) fn service_account(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
+    const KEY: &str = "kubernetes.io/enforce-mountable-secrets";
+    let has_key = |account: &Value| account.member("metadata").member("annotations").has(KEY);
+    if has_key(object) && !old.is_some_and(has_key) {
+        warnings.at(
+            &Path::new("metadata").child("annotations").key(KEY),
+            "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets",
+        );
+    }
+}
+
 pub(crate) fn service(object: &Value, _: Option<&Value>, warnings: &mut Warnings) {
     service::of(object, warnings);
 }

@@ -5,13 +5,14 @@ use serde_json::Value;
 use validation::field::Path;
 
 use super::{Warnings, address};
-
-const CLASS: &str = "kubernetes.io/ingress.class";
+use crate::annotations::OLD_INGRESS_CLASS;
 
 pub(super) fn of_ingress(ingress: &Value, warnings: &mut Warnings) {
-    if ingress.member("metadata").member("annotations").has(CLASS) {
+    if ingress.member("metadata").member("annotations").has(OLD_INGRESS_CLASS)
+        && !ingress.member("spec").has("ingressClassName")
+    {
         warnings.say(format!(
-            "annotation {CLASS:?} is deprecated, please use 'spec.ingressClassName' instead"
+            "annotation {OLD_INGRESS_CLASS:?} is deprecated, please use 'spec.ingressClassName' instead"
         ));
     }
 }

@@ -5,6 +5,7 @@ use serde_json::Value;
 use validation::field::Path;
 
 use super::{Warnings, container, node_label};
+use crate::annotations::{MOUNT_OPTIONS, OLD_STORAGE_CLASS};
 
 /// Kinds of volumes that nobody mounts any more.
 const GONE: [(&str, &str); 6] = [
@@ -16,19 +17,16 @@ const GONE: [(&str, &str); 6] = [
     ("rbd", "deprecated in v1.28, non-functional in v1.31+"),
 ];
 
-const CLASS_ANNOTATION: &str = "volume.beta.kubernetes.io/storage-class";
-const OPTIONS_ANNOTATION: &str = "volume.beta.kubernetes.io/mount-options";
-
 pub(super) fn of_volume(volume: &Value, warnings: &mut Warnings) {
     of_annotation(
         volume,
-        CLASS_ANNOTATION,
+        OLD_STORAGE_CLASS,
         "deprecated since v1.8; use \"storageClassName\" attribute instead",
         warnings,
     );
     of_annotation(
         volume,
-        OPTIONS_ANNOTATION,
+        MOUNT_OPTIONS,
         "deprecated since v1.31; use \"mountOptions\" attribute instead",
         warnings,
     );
@@ -56,7 +54,7 @@ pub(super) fn of_volume(volume: &Value, warnings: &mut Warnings) {
 pub(super) fn of_claim(claim: &Value, warnings: &mut Warnings) {
     of_annotation(
         claim,
-        CLASS_ANNOTATION,
+        OLD_STORAGE_CLASS,
         "deprecated since v1.8; use \"storageClassName\" attribute instead",
         warnings,
     );
