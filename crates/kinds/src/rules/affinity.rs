@@ -156,7 +156,6 @@ fn validate_term(errors: &mut ErrorList, term: &Value, path: &Path) {
 /// Keys of the pod's own labels refine a selector, which must be there.
 fn validate_label_keys(errors: &mut ErrorList, holder: &Value, path: &Path, members: &[&str]) {
     let selected = holder.member("labelSelector");
-    let matched: BTreeSet<_> = holder.items("matchLabelKeys").iter().map(Value::as_str).collect();
     for member in members {
         let path = path.child(member);
         if !holder.is_blank(member) && selected.is_null() {
@@ -166,10 +165,27 @@ fn validate_label_keys(errors: &mut ErrorList, holder: &Value, path: &Path, memb
         for (index, key) in holder.items(member).iter().enumerate() {
             let (text, path) = (key.as_str().unwrap_or_default(), path.index(index));
             checks::each_message(errors, &path, text, format::qualified_name(text));
-            if *member == "mismatchLabelKeys" && matched.contains(&key.as_str()) {
-                let detail = "exists in both matchLabelKeys and mismatchLabelKeys";
-                errors.push(Error::invalid(&path, text, detail));
-            }
+        }
+    }
+    let matched: BTreeMap<_, _> =
+        checks::strings(holder, "matchLabelKeys").map(|(index, key)| (key, index)).collect();
+    if matched.is_empty() {
+        return;
+    }
+    // A pod's selector already has the expression that each key adds, so only a second one counts.
+    let mut seen: BTreeSet<_> = selected.entries("matchLabels").map(|(key, _)| &**key).collect();
+    for key in selected.items("matchExpressions").iter().map(|each| each.text("key")) {
+        if let (false, Some(index)) = (seen.insert(key), matched.get(key)) {
+            let detail = "exists in both matchLabelKeys and labelSelector";
+            errors.push(Error::invalid(&path.index(*index), key, detail));
+        }
+    }
+    let mismatched: BTreeSet<_> =
+        checks::strings(holder, "mismatchLabelKeys").map(|(_, key)| key).collect();
+    for (index, key) in checks::strings(holder, "matchLabelKeys") {
+        if mismatched.contains(key) {
+            let detail = "exists in both matchLabelKeys and mismatchLabelKeys";
+            errors.push(Error::invalid(&path.child("matchLabelKeys").index(index), key, detail));
         }
     }
 }

@@ -65,6 +65,7 @@ pub(crate) fn ephemeral_containers_update(pod: &Value, old: &Value, errors: &mut
     const LIST: &str = "ephemeralContainers";
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
     pod_spec::validate(errors, spec, &Path::new("spec"));
+    not_in_static_pod(errors, pod, LIST, "ephemeral containers");
     // Reversed, so that the first of a name is kept.
     let by_name: BTreeMap<_, _> =
         spec.items(LIST).iter().rev().map(|now| (now.text("name"), now)).collect();
@@ -87,6 +88,7 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
+    not_in_static_pod(errors, pod, "resourceClaims", "resource claims");
     volume::validate_generated_claims(errors, pod, &path.child("volumes"));
     if spec.is_blank("serviceAccountName") {
         no_tokens(errors, spec, &path.child("volumes"));
@@ -103,6 +105,16 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
                 ));
             }
         }
+    }
+}
+
+fn not_in_static_pod(errors: &mut ErrorList, pod: &Value, list: &str, what: &str) {
+    if !pod.member("spec").is_blank(list)
+        && pod.member("metadata").member("annotations").has(pod_annotations::MIRROR)
+    {
+        // kube-apiserver names no field, which it writes like this.
+        errors
+            .push(Error::forbidden(&Path::new("[]"), format!("static pods do not support {what}")));
     }
 }
 

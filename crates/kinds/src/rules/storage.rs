@@ -174,6 +174,23 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
         errors.push(Error::forbidden(&path, detail));
     }
     checks::immutable(errors, claim.member("spec"), before, &Path::default(), "volumeMode");
+    keeps_attributes_class(errors, claim, old);
+}
+
+/// Once a VolumeAttributesClass is in force, a claim can only change to another.
+fn keeps_attributes_class(errors: &mut ErrorList, claim: &Value, old: &Value) {
+    const CLASS: &str = "volumeAttributesClassName";
+    let class = claim.member("spec").member(CLASS);
+    if class != old.member("spec").member(CLASS)
+        && claim.member("spec").is_blank(CLASS)
+        && old.member("status").has("currentVolumeAttributesClassName")
+    {
+        let to = if class.is_null() { "nil" } else { "empty string" };
+        let detail = format!(
+            "update to {to} is forbidden when status.currentVolumeAttributesClassName is not nil"
+        );
+        errors.push(Error::forbidden(&Path::new("spec").child(CLASS), detail));
+    }
 }
 
 /// Whether the update may set `storageClassName`: once, and to what the old annotation says, if
@@ -196,6 +213,11 @@ fn may_name_class(errors: &mut ErrorList, claim: &Value, old: &Value) -> bool {
 pub(crate) fn create_volume(object: &Value, errors: &mut ErrorList) {
     let spec = object.member("spec");
     validate_volume(errors, spec, &Path::new("spec"));
+    if volume_source::is_too_long_for_iscsi(object.member("metadata").text("name"), spec) {
+        let path = Path::new("spec").child("iscsi").child("targetportal");
+        let portal = spec.member("iscsi").text("targetPortal");
+        errors.push(Error::invalid(&path, portal, volume_source::TOO_LONG_FOR_ISCSI));
+    }
     if object.member("metadata").member("annotations").has(MOUNT_OPTIONS)
         && !WITH_MOUNT_OPTIONS.iter().any(|source| spec.has(source))
     {
@@ -317,8 +339,15 @@ fn source(spec: &Value) -> Value {
 pub(crate) fn update_volume(object: &Value, old: &Value, errors: &mut ErrorList) {
     create_volume(object, errors);
     let (spec, before) = (object.member("spec"), old.member("spec"));
-    if source(spec) != source(before) {
-        let difference = internal::difference("PersistentVolumeSource", before, spec);
+    let (mut now, was) = (source(spec), source(before));
+    // This secret may be added later, so that an old volume can be expanded.
+    if let Some(csi) = now.present_mut("csi")
+        && !was.member("csi").has("controllerExpandSecretRef")
+    {
+        csi.take_member("controllerExpandSecretRef");
+    }
+    if now != was {
+        let difference = internal::difference("PersistentVolumeSource", &was, &now);
         let detail =
             format!("spec.persistentvolumesource is immutable after creation\n{difference}");
         errors.push(Error::forbidden(&Path::new("spec").child("persistentvolumesource"), detail));

@@ -24,6 +24,13 @@ pub(super) fn validate<'a>(
         volume_source::validate(&mut wrong, volume, &path, Holder::Pod);
         checks::required_label(&mut wrong, volume, &path, "name");
         let name = volume.text("name");
+        if volume_source::is_too_long_for_iscsi(name, volume) {
+            wrong.push(Error::invalid(
+                &path.child("name"),
+                name,
+                volume_source::TOO_LONG_FOR_ISCSI,
+            ));
+        }
         if names.contains(name) {
             wrong.push(Error::duplicate(&path.child("name"), name));
         }

@@ -269,6 +269,15 @@ fn validate_iscsi(errors: &mut ErrorList, source: &Value, path: &Path, holder: H
     }
 }
 
+pub(super) const TOO_LONG_FOR_ISCSI: &str = "Total length of <volume name>:<iscsi.targetPortal> \
+    must be under 64 characters if iscsi.initiatorName is specified.";
+
+/// With an initiator, a volume's name and its portal become the name of an iSCSI interface.
+pub(super) fn is_too_long_for_iscsi(name: &str, volume: &Value) -> bool {
+    let iscsi = volume.member("iscsi");
+    iscsi.has("initiatorName") && name.len() + ":".len() + iscsi.text("targetPortal").len() > 64
+}
+
 /// A name of one of three kinds, each of which has a form of its own.
 fn validate_initiator(errors: &mut ErrorList, name: &str, path: &Path, holder: Holder) {
     let digits = |text: &str, count: usize| {

@@ -84,6 +84,7 @@ pub fn allocate(service: &mut Value, old: Option<&Value>, free: &Free<'_>) -> Re
         had: had_ports.into_iter().collect(),
         given: BTreeSet::new(),
         by_port: BTreeMap::new(),
+        is_new: old.is_none(),
         free,
     };
     ports.give_all(spec)?;
@@ -134,6 +135,7 @@ struct Ports<'a> {
     given: BTreeSet<i64>,
     /// The first of those for each of its port numbers.
     by_port: BTreeMap<i64, i64>,
+    is_new: bool,
     free: &'a Free<'a>,
 }
 
@@ -147,8 +149,9 @@ impl Ports<'_> {
         for (index, port) in spec.items("ports").iter().enumerate() {
             let wanted = port.int("nodePort").unwrap_or(0);
             if wanted != 0 {
-                self.check(index, wanted)?;
-                self.give(port.int("port").unwrap_or(0), wanted);
+                let number = port.int("port").unwrap_or(0);
+                self.check(index, number, wanted)?;
+                self.give(number, wanted);
             }
         }
         if !allocates {
@@ -176,13 +179,16 @@ impl Ports<'_> {
         self.by_port.entry(port).or_insert(node_port);
     }
 
-    fn check(&self, index: usize, wanted: i64) -> Result<(), Refused> {
+    fn check(&self, index: usize, port: i64, wanted: i64) -> Result<(), Refused> {
         let ports = self.free.ports;
+        // Only an update may give ports with different numbers the same node port.
+        let is_of_other_port =
+            self.is_new && self.given.contains(&wanted) && self.by_port.get(&port) != Some(&wanted);
         let why = if self.had.contains(&wanted) {
             return Ok(());
         } else if !ports.offers(wanted) {
             format!("provided port is not in the valid range. The range of valid ports is {ports}")
-        } else if (self.free.port_is_taken)(wanted) {
+        } else if is_of_other_port || (self.free.port_is_taken)(wanted) {
             TAKEN_PORT.to_owned()
         } else {
             return Ok(());
@@ -315,6 +321,18 @@ mod tests {
             "ports": [{"port": 80, "nodePort": 30_007}]});
         assert_eq!(allocated(&spec, Some(&old)), Ok(spec.clone()));
         assert!(allocated(&spec, None).is_err());
+    }
+
+    #[test]
+    fn a_new_service_shares_a_node_port_only_between_equal_port_numbers() {
+        let spec = |second: i64| {
+            json!({"type": "NodePort", "clusterIPs": ["10.0.0.8"], "ports": [
+            {"port": 53, "protocol": "TCP", "nodePort": 30_001},
+            {"port": second, "protocol": "UDP", "nodePort": 30_001}]})
+        };
+        assert_eq!(allocated(&spec(53), None), Ok(spec(53)));
+        assert!(allocated(&spec(54), None).is_err());
+        assert_eq!(allocated(&spec(54), Some(&json!({"spec": {}}))), Ok(spec(54)));
     }
 
     #[test]
