@@ -51,7 +51,8 @@ impl NameRule {
 }
 
 /// A prefix as a whole name: what follows a dash at its end is yet to come.
-fn masked(prefix: &str) -> String {
+#[must_use]
+pub fn masked(prefix: &str) -> String {
     if prefix.len() > 1 && prefix.ends_with('-') {
         let mut kept = prefix.len() - 2;
         while !prefix.is_char_boundary(kept) {

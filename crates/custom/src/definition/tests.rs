@@ -124,6 +124,18 @@ fn the_group_and_once_established_the_kind_stay() {
 }
 
 #[test]
+fn a_default_must_pass_transition_rules_when_it_stays() {
+    let of = |rule: &str| {
+        of_spec(
+            &json!({"type": "integer", "default": 5, "x-kubernetes-validations": [{"rule": rule}]}),
+        )
+    };
+    assert_eq!(of("self == oldSelf"), Vec::<String>::new());
+    let why = "Invalid value: 5: failed rule: self != oldSelf";
+    assert_eq!(of("self != oldSelf"), [format!("{ROOT}.properties[spec].default: {why}")]);
+}
+
+#[test]
 fn every_value_has_a_type_and_alternatives_only_narrow() {
     let found = of_spec(&json!({"type": "object", "properties": {
         "a": {},

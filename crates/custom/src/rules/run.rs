@@ -19,9 +19,15 @@ impl Rules {
         self.run(node, object, old.map_or(Old::Unknown, Old::Known), &Path::nil()).errors
     }
 
-    /// What the rules of a schema and those below it say of its default.
+    /// What the rules of a schema and those below it say of its default, both as a new value and as
+    /// one that stays the same in an update.
     pub(crate) fn validate_default(&self, node: &Node, default: &Json, path: &Path) -> ErrorList {
-        self.run(node, default, Old::Unknown, path).errors
+        let errors = self.run(node, default, Old::Unknown, path).errors;
+        if errors.is_empty() {
+            self.run(node, default, Old::Known(default), path).errors
+        } else {
+            errors
+        }
     }
 
     /// What they would say of a changed object if it had not been so before.

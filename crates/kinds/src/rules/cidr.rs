@@ -5,6 +5,7 @@ use std::net::{IpAddr, Ipv6Addr};
 use validation::text::go_quote;
 
 const NO_ADDRESS: &str = "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
+pub(super) const MAPPED: &str = "must not be an IPv4-mapped IPv6 address";
 const NO_CIDR: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)";
 
 /// An address that every program reads alike.
@@ -15,7 +16,7 @@ const NO_CIDR: &str = "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8
 pub(super) fn address(text: &str) -> Result<IpAddr, &'static str> {
     match lenient(text).ok_or(NO_ADDRESS)? {
         (_, true) => Err("must not have leading 0s"),
-        (address, _) if is_mapped(address) => Err("must not be an IPv4-mapped IPv6 address"),
+        (address, _) if is_mapped(address) => Err(MAPPED),
         (address, _) => Ok(address),
     }
 }

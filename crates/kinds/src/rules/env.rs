@@ -7,6 +7,7 @@ use api::quantity::Quantity;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
+use validation::object_meta::masked;
 
 use super::{checks, volume};
 
@@ -66,7 +67,10 @@ pub(super) fn validate_all_of(errors: &mut ErrorList, container: &Value, path: &
         for member in members.into_iter().filter(|member| source.has(member)) {
             let (source, path) = (source.member(member), item.child(member));
             if checks::required(errors, source, &path, "name") {
-                checks::subdomain(errors, &path.child("name"), source.text("name"));
+                // kube-apiserver checks it as a `generateName`, which may end with a dash.
+                let name = source.text("name");
+                let wrong = format::dns_subdomain(&masked(name), Unit::Characters);
+                checks::each_message(errors, &path.child("name"), name, wrong);
             }
         }
         let detail = match members.iter().filter(|member| source.has(member)).count() {

@@ -568,6 +568,7 @@ fn address_name(errors: &mut ErrorList, object: &Value, member: &str) {
     let detail = match name.parse::<IpAddr>() {
         Err(_) if name.is_empty() => return,
         Err(_) => "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)",
+        Ok(IpAddr::V6(address)) if address.to_ipv4_mapped().is_some() => cidr::MAPPED,
         Ok(address) if address.to_string() != name => "must be a valid address in canonical format",
         Ok(_) => return,
     };
