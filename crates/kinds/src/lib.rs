@@ -12,6 +12,7 @@
 pub mod admission;
 mod annotations;
 pub mod api_service;
+mod claim;
 pub mod convert;
 pub mod defaults;
 pub mod definition;

@@ -1,11 +1,11 @@
 //! StorageClasses and IngressClasses: the class of objects that name none, and what a class allows.
 
 use api::json::Fields;
-use api::quantity::Quantity;
 use serde_json::Value;
 
 use super::Refusal;
 use crate::annotations::{OLD_INGRESS_CLASS, OLD_STORAGE_CLASS};
+use crate::claim::{requested_storage, storage_class};
 
 const IS_DEFAULT: [&str; 3] = [
     "storageclass.kubernetes.io/is-default-class",
@@ -50,24 +50,16 @@ pub fn check_expansion(
     old: &Value,
     find: impl Fn(&str) -> Option<Value>,
 ) -> Result<(), Refusal> {
-    let size = |claim: &Value| {
-        Quantity::of(claim.member("spec").member("resources").member("requests").member("storage"))
-    };
     let class = storage_class(claim);
     let expands = |class: Value| class.flag("allowVolumeExpansion");
-    if size(claim) <= size(old) || (class == storage_class(old) && find(class).is_some_and(expands))
+    if requested_storage(claim) <= requested_storage(old)
+        || (class == storage_class(old) && find(class).is_some_and(expands))
     {
         return Ok(());
     }
     let why = "only dynamically provisioned pvc can be resized and the storageclass that \
         provisions the pvc must support resize";
     Err(Refusal(why.to_owned()))
-}
-
-/// The old annotation wins over the field.
-fn storage_class(claim: &Value) -> &str {
-    let annotation = claim.member("metadata").member("annotations").member(OLD_STORAGE_CLASS);
-    annotation.as_str().unwrap_or_else(|| claim.member("spec").text("storageClassName"))
 }
 
 fn set_class(

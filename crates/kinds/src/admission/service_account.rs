@@ -4,11 +4,10 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use super::Refusal;
+use crate::annotations::MIRROR;
 
 /// The account of pods that name none.
 pub const DEFAULT_ACCOUNT: &str = "default";
-/// Pods with this annotation are shown by a kubelet and act as nobody.
-const MIRROR: &str = "kubernetes.io/config.mirror";
 /// What names of volumes with tokens begin with.
 const VOLUME: &str = "kube-api-access-";
 /// Where programs look for their token.

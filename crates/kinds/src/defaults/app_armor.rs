@@ -3,11 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use crate::annotations::APP_ARMOR_PREFIX;
 use api::json::Fields;
 use serde_json::{Value, json};
 
-/// What the annotation of a container begins with.
-pub(crate) const PREFIX: &str = "container.apparmor.security.beta.kubernetes.io/";
 /// The most bytes that a profile of the node may have.
 const PROFILE_BYTES_MAX: usize = 4095;
 
@@ -15,7 +14,7 @@ const PROFILE_BYTES_MAX: usize = 4095;
 pub(super) fn take_from_annotations(pod: &mut Value) {
     let annotations = pod.member("metadata").entries("annotations");
     let profiles = annotations.filter_map(|(key, text)| {
-        Some((key.strip_prefix(PREFIX)?.to_owned(), profile(text.as_str()?)?))
+        Some((key.strip_prefix(APP_ARMOR_PREFIX)?.to_owned(), profile(text.as_str()?)?))
     });
     let profiles: BTreeMap<String, Value> = profiles.collect();
     let is_windows = pod.member("spec").member("os").text("name") == "windows";

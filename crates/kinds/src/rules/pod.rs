@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
 use super::{checks, pod_annotations, pod_spec, profile_annotations, scheduling_gates, volume};
+use crate::annotations::MIRROR;
 use crate::internal;
 
 const MAY_CHANGE: &str = "pod updates may not change fields other than \
@@ -110,7 +111,7 @@ fn validate(errors: &mut ErrorList, pod: &Value) {
 
 fn not_in_static_pod(errors: &mut ErrorList, pod: &Value, list: &str, what: &str) {
     if !pod.member("spec").is_blank(list)
-        && pod.member("metadata").member("annotations").has(pod_annotations::MIRROR)
+        && pod.member("metadata").member("annotations").has(MIRROR)
     {
         // kube-apiserver names no field, which it writes like this.
         errors

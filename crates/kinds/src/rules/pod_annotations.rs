@@ -7,13 +7,10 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
 use super::{checks, pod_spec, volume};
+use crate::annotations::{APP_ARMOR_PREFIX, MIRROR, SECCOMP_OF_POD, SECCOMP_PREFIX};
 
-pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 const TOLERATIONS: &str = "scheduler.alpha.kubernetes.io/tolerations";
 const DELETION_COST: &str = "controller.kubernetes.io/pod-deletion-cost";
-pub(super) const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
-pub(super) const SECCOMP: &str = "container.seccomp.security.alpha.kubernetes.io/";
-pub(super) const APP_ARMOR: &str = "container.apparmor.security.beta.kubernetes.io/";
 
 /// The annotations of a pod or template; `path` is where they are said to be.
 pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
@@ -28,9 +25,9 @@ pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
             validate_tolerations(errors, value, path);
         } else if key == DELETION_COST && !is_cost(value) {
             errors.push(Error::invalid(&path.key(key), value, "must be a 32bit integer"));
-        } else if key == SECCOMP_OF_POD || key.starts_with(SECCOMP) {
+        } else if key == SECCOMP_OF_POD || key.starts_with(SECCOMP_PREFIX) {
             validate_seccomp(errors, value, &path.child(key));
-        } else if let Some(name) = key.strip_prefix(APP_ARMOR) {
+        } else if let Some(name) = key.strip_prefix(APP_ARMOR_PREFIX) {
             let lists = ["initContainers", "containers", "ephemeralContainers"].into_iter();
             let names = lists.flat_map(|list| spec.items(list)).map(|each| each.text("name"));
             if !containers.get_or_insert_with(|| names.collect()).contains(name) {
@@ -73,7 +70,7 @@ pub(super) fn update(errors: &mut ErrorList, pod: &Value, old: &Value, path: &Pa
     let (now, before) = (pod.member("metadata"), old.member("metadata"));
     let fixed = |key: &str| match key {
         MIRROR => Some("mirror pod annotation"),
-        _ => key.starts_with(APP_ARMOR).then_some("AppArmor annotations"),
+        _ => key.starts_with(APP_ARMOR_PREFIX).then_some("AppArmor annotations"),
     };
     for (key, value) in before.entries("annotations") {
         if let Some(what) = fixed(key).filter(|_| now.member("annotations").member(key) != value) {

@@ -5,12 +5,15 @@ use api::json::Fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
-use super::pod_annotations::{APP_ARMOR, SECCOMP, SECCOMP_OF_POD};
+use crate::annotations::{APP_ARMOR_PREFIX, SECCOMP_OF_POD, SECCOMP_PREFIX};
 
 /// A new pod, or a template. `path` is that of its spec.
 pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
     let (annotations, spec) = (pod.member("metadata").member("annotations"), pod.member("spec"));
-    if annotations.is_null() {
+    let names_profile = |key: &str| {
+        [SECCOMP_OF_POD, SECCOMP_PREFIX, APP_ARMOR_PREFIX].iter().any(|name| key.starts_with(name))
+    };
+    if !pod.member("metadata").entries("annotations").any(|(key, _)| names_profile(key)) {
         return;
     }
     let of_pod = spec.member("securityContext");
@@ -21,12 +24,12 @@ pub(super) fn validate(errors: &mut ErrorList, pod: &Value, path: &Path) {
         for (index, container) in spec.items(list).iter().enumerate() {
             let (own, name) = (container.member("securityContext"), container.text("name"));
             let path = path.child(list).index(index).child("securityContext");
-            let annotation = annotations.member(&format!("{SECCOMP}{name}"));
+            let annotation = annotations.member(&format!("{SECCOMP_PREFIX}{name}"));
             let at = path.child("seccompProfile");
             compare(errors, "seccomp", own.member("seccompProfile"), annotation, &at);
             if spec.member("os").text("name") != "windows" {
                 let context = if own.has("appArmorProfile") { own } else { of_pod };
-                let annotation = annotations.member(&format!("{APP_ARMOR}{name}"));
+                let annotation = annotations.member(&format!("{APP_ARMOR_PREFIX}{name}"));
                 let at = path.child("appArmorProfile");
                 compare(errors, "apparmor", context.member("appArmorProfile"), annotation, &at);
             }

@@ -5,12 +5,12 @@ use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::pod_spec;
+use crate::annotations::MIRROR;
 use crate::defaults::pod::qos_class;
 
 /// What may change of resources.
 const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 const RESTART: &str = "RestartContainer";
-const MIRROR: &str = "kubernetes.io/config.mirror";
 
 /// The rules of a pod that was resized.
 pub(super) fn update(pod: &Value, old: &Value, errors: &mut ErrorList) {

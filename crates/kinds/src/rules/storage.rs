@@ -11,6 +11,7 @@ use validation::format;
 use super::volume_source::{self, Holder};
 use super::{affinity, checks, pod, resources, selector};
 use crate::annotations::{MOUNT_OPTIONS, OLD_STORAGE_CLASS};
+use crate::claim::requested_storage;
 use crate::internal;
 use api::quantity::Quantity;
 
@@ -140,9 +141,6 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
     let path = Path::new("spec");
     validate_claim(errors, claim.member("spec"), &path);
     let bound = old.member("status").text("phase") == "Bound";
-    let storage = |claim: &Value| {
-        Quantity::of(claim.member("spec").member("resources").member("requests").member("storage"))
-    };
     let mut spec = claim.member("spec").clone();
     let before = old.member("spec");
     // The controller that binds a claim writes this once.
@@ -166,8 +164,8 @@ pub(crate) fn update_claim(claim: &Value, old: &Value, errors: &mut ErrorList) {
     }
     // A resize that failed may be taken back, to more than the volume has.
     let capacity = Quantity::of(old.member("status").member("capacity").member("storage"));
-    if storage(claim) < storage(old)
-        && storage(claim).partial_cmp(&capacity) != Some(Ordering::Greater)
+    if requested_storage(claim) < requested_storage(old)
+        && requested_storage(claim).partial_cmp(&capacity) != Some(Ordering::Greater)
     {
         let path = path.child("resources").child("requests").child("storage");
         let detail = "field can not be less than status.capacity";

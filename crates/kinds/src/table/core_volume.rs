@@ -4,10 +4,10 @@ use api::time::Timestamp;
 use serde_json::Value;
 
 use super::fields::{
-    annotation, is_terminating, map, name, optional_or, present, quantity, string, strings, text,
+    is_terminating, map, name, optional_or, present, quantity, string, strings, text,
 };
 use super::{Column, Table, age_of};
-use crate::annotations::OLD_STORAGE_CLASS;
+use crate::claim::storage_class;
 
 /// What a cell shows for an optional field that is not set.
 const UNSET: &str = "<unset>";
@@ -52,7 +52,7 @@ fn persistent_volume(object: &Value, now: Timestamp) -> Vec<Value> {
         text(object, "/spec/persistentVolumeReclaimPolicy"),
         phase(object).into(),
         claim(object).into(),
-        class(object).into(),
+        storage_class(object).into(),
         optional_or(object, "/spec/volumeAttributesClassName", UNSET),
         text(object, "/status/reason"),
         age_of(object, now),
@@ -98,7 +98,7 @@ fn persistent_volume_claim(object: &Value, now: Timestamp) -> Vec<Value> {
         volume.into(),
         capacity.into(),
         modes.into(),
-        class(object).into(),
+        storage_class(object).into(),
         optional_or(object, "/spec/volumeAttributesClassName", UNSET),
         age_of(object, now),
         optional_or(object, "/spec/volumeMode", UNSET),
@@ -107,11 +107,6 @@ fn persistent_volume_claim(object: &Value, now: Timestamp) -> Vec<Value> {
 
 fn phase(object: &Value) -> &str {
     if is_terminating(object) { "Terminating" } else { string(object, "/status/phase") }
-}
-
-fn class(object: &Value) -> &str {
-    annotation(object, OLD_STORAGE_CLASS)
-        .unwrap_or_else(|| string(object, "/spec/storageClassName"))
 }
 
 fn access_modes(object: &Value, pointer: &str) -> String {

@@ -8,11 +8,10 @@ use validation::field::Path;
 use validation::text::go_quote;
 
 use super::{Warnings, address, container, node_label, overlap, storage};
+use crate::annotations::{APP_ARMOR_PREFIX, SECCOMP_OF_POD, SECCOMP_PREFIX};
 use crate::defaults::app_armor;
 
 const NO_SELECTOR: &str = "a null labelSelector results in matching no pod";
-const SECCOMP: &str = "seccomp.security.alpha.kubernetes.io/pod";
-const SECCOMP_OF_CONTAINER: &str = "container.seccomp.security.alpha.kubernetes.io/";
 const NO_SECCOMP: &str = "non-functional in v1.27+; use the \"seccompProfile\" field instead";
 const OLD_APP_ARMOR: &str = "deprecated since v1.30; use the \"appArmorProfile\" field instead";
 
@@ -67,7 +66,7 @@ pub(super) fn of_old_app_armor(pod: &Value, warnings: &mut Warnings) {
         return;
     }
     for (container, _) in container::all(spec, &Path::nil()) {
-        let key = format!("{}{}", app_armor::PREFIX, container.text("name"));
+        let key = format!("{APP_ARMOR_PREFIX}{}", container.text("name"));
         let Some(annotation) = annotations.member(&key).as_str() else { continue };
         let has_field = container.member("securityContext").has("appArmorProfile");
         if !has_field && app_armor::profile(annotation).as_ref() != Some(of_pod) {
@@ -117,8 +116,8 @@ impl Scope<'_> {
             container::of_amount(overhead, name, &self.at(&["overhead"]), warnings);
         }
         let profile = self.spec().member("securityContext").member("seccompProfile");
-        if profile.is_null() && self.annotation(SECCOMP).is_some() {
-            warnings.at(&self.annotation_path(SECCOMP), NO_SECCOMP);
+        if profile.is_null() && self.annotation(SECCOMP_OF_POD).is_some() {
+            warnings.at(&self.annotation_path(SECCOMP_OF_POD), NO_SECCOMP);
         }
         self.of_containers(warnings);
         if self.spec().int("terminationGracePeriodSeconds").is_some_and(|seconds| seconds < 0) {
@@ -209,7 +208,7 @@ impl Scope<'_> {
         let containers = container::all(self.spec(), &self.path.child("spec"));
         for (container, path) in &containers {
             let context = container.member("securityContext");
-            let key = format!("{SECCOMP_OF_CONTAINER}{}", container.text("name"));
+            let key = format!("{SECCOMP_PREFIX}{}", container.text("name"));
             if !context.has("seccompProfile") && self.annotation(&key).is_some() {
                 warnings.at(&self.annotation_path(&key), NO_SECCOMP);
             }
@@ -223,7 +222,7 @@ impl Scope<'_> {
     }
 
     fn of_app_armor(&self, container: &str, warnings: &mut Warnings) {
-        let key = format!("{}{container}", app_armor::PREFIX);
+        let key = format!("{APP_ARMOR_PREFIX}{container}");
         let Some(annotation) = self.annotation(&key) else { return };
         let of_pod = self.spec().member("securityContext").member("appArmorProfile");
         if of_pod.is_null() || app_armor::profile(annotation).as_ref() != Some(of_pod) {

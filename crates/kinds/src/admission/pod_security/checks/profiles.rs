@@ -8,10 +8,8 @@ use validation::text::go_quote;
 
 use super::{Finding, sorted};
 use crate::admission::pod_security::pod::{Pod, containers, plural, quoted};
-use crate::defaults::app_armor;
+use crate::annotations::{APP_ARMOR_PREFIX, SECCOMP_OF_POD, SECCOMP_PREFIX};
 
-const SECCOMP_OF_POD: &str = "seccomp.security.alpha.kubernetes.io/pod";
-const SECCOMP_PREFIX: &str = "container.seccomp.security.alpha.kubernetes.io/";
 const SE_LINUX_TYPES: [&str; 4] = ["", "container_t", "container_init_t", "container_kvm_t"];
 const SE_LINUX_ENGINE: &str = "container_engine_t";
 
@@ -35,7 +33,7 @@ pub(super) fn app_armor(pod: Pod<'_>) -> Option<Finding> {
     let annotations = pod.annotations().filter(|(key, profile)| {
         let is_allowed =
             matches!(*profile, "" | "runtime/default") || profile.starts_with("localhost/");
-        key.starts_with(app_armor::PREFIX) && !is_allowed
+        key.starts_with(APP_ARMOR_PREFIX) && !is_allowed
     });
     let annotations: BTreeSet<String> = annotations.map(entry).collect();
     let noted = plural("annotation", annotations.len());
