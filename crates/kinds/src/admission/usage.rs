@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::limits::sum_of_pod;
 use super::{devices, scopes};
+use crate::claim::{requested_storage, storage_class};
 
 /// Amounts by the names that quotas have for them.
 pub type Amounts = BTreeMap<String, Quantity>;
@@ -96,7 +97,9 @@ impl Counted<'_> {
         match self.plural {
             "pods" if self.group.is_empty() => usage.extend(usage_of_pod(spec)),
             "services" if self.group.is_empty() => usage.extend(usage_of_service(spec)),
-            "persistentvolumeclaims" if self.group.is_empty() => usage.extend(usage_of_claim(spec)),
+            "persistentvolumeclaims" if self.group.is_empty() => {
+                usage.extend(usage_of_claim(object));
+            }
             "resourceclaims" if self.is_claim_of_devices() => usage.extend(devices::usage(spec)),
             _ => {}
         }
@@ -157,10 +160,10 @@ fn usage_of_service(spec: &Value) -> Amounts {
     ])
 }
 
-fn usage_of_claim(spec: &Value) -> Amounts {
-    let storage = Quantity::of(spec.member("resources").member("requests").member("storage"));
+fn usage_of_claim(claim: &Value) -> Amounts {
+    let storage = requested_storage(claim);
     let mut usage = Amounts::from([("requests.storage".to_owned(), storage)]);
-    let class = spec.text("storageClassName");
+    let class = storage_class(claim);
     if !class.is_empty() {
         let of_class = format!("{class}.storageclass.storage.k8s.io/");
         usage.insert(format!("{of_class}requests.storage"), storage);
@@ -188,6 +191,19 @@ mod tests {
         let usage = claims.usage(&claim);
         assert_eq!(usage["gold.storageclass.storage.k8s.io/requests.storage"].to_string(), "1Gi");
         assert_eq!(usage["count/persistentvolumeclaims"].to_string(), "1");
+    }
+
+    #[test]
+    fn a_claim_counts_for_the_class_of_its_annotation() {
+        let claims = Counted { group: "", plural: "persistentvolumeclaims" };
+        let claim = json!({"metadata": {"annotations": {"volume.beta.kubernetes.io/storage-class": "old"}},
+            "spec": {"storageClassName": "gold", "resources": {"requests": {"storage": "1Gi"}}}});
+        let usage = claims.usage(&claim);
+        assert_eq!(
+            usage["old.storageclass.storage.k8s.io/persistentvolumeclaims"].to_string(),
+            "1"
+        );
+        assert!(!usage.keys().any(|name| name.starts_with("gold.")));
     }
 
     #[test]
