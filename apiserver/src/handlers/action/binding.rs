@@ -92,14 +92,8 @@ fn assign(pod: &mut Value, binding: &Value, now: &str) {
         status.shift_remove("nominatedNodeName");
     }
     for member in ["annotations", "labels"] {
-        let Some(added) = binding["metadata"][member].as_object().filter(|each| !each.is_empty())
-        else {
-            continue;
-        };
-        let mut all = pod["metadata"][member].as_object().cloned().unwrap_or_default();
-        all.extend(added.clone());
-        all.sort_keys();
-        metadata::set(pod, member, all.into());
+        let added = binding["metadata"][member].as_object().cloned().unwrap_or_default();
+        metadata::extend(pod, member, added);
     }
     let condition = json!({
         "type": "PodScheduled",

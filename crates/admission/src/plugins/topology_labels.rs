@@ -3,7 +3,7 @@
 use api::json::Fields;
 use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
 use registry::objects::metadata;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 const LABELS: [&str; 2] = ["topology.kubernetes.io/region", "topology.kubernetes.io/zone"];
 
@@ -29,23 +29,15 @@ impl Plugin for TopologyLabels {
             _ => object.member("spec").text("nodeName"),
         };
         let topology = topology_of(request, node);
-        if !topology.is_empty() {
-            let mut labels = object["metadata"]["labels"].as_object().cloned().unwrap_or_default();
-            labels.extend(topology);
-            labels.sort_keys();
-            metadata::set(object, "labels", labels.into());
-        }
+        metadata::extend(object, "labels", topology);
         Box::pin(std::future::ready(Ok(Mutated::Unchanged)))
     }
 }
 
 /// Reads only the cached labels, because a node is large and every binding asks.
-fn topology_of(request: &Attributes<'_>, node: &str) -> Vec<(String, Value)> {
-    let served = request.registry.served();
-    let nodes = served.stores.find("", "nodes").filter(|_| !node.is_empty());
-    let Some(node) = nodes.and_then(|nodes| nodes.cache.peek(&nodes.resource.key("", node))) else {
-        return Vec::new();
-    };
+fn topology_of(request: &Attributes<'_>, node: &str) -> Map<String, Value> {
+    let find = || request.registry.served().stores.peek("", "nodes", "", node);
+    let Some(node) = (!node.is_empty()).then(find).flatten() else { return Map::new() };
     let labels = LABELS.iter().filter_map(|key| node.object.metadata.labels.get_key_value(*key));
     labels.map(|(key, value)| (key.clone(), value.as_str().into())).collect()
 }

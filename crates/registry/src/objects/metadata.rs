@@ -77,6 +77,17 @@ pub fn set(object: &mut Value, field: &str, value: Value) {
     fields.shift_insert(at, field.to_owned(), value);
 }
 
+/// Adds labels or annotations, which replace those of the same keys.
+pub fn extend(object: &mut Value, field: &str, added: Map<String, Value>) {
+    if added.is_empty() {
+        return;
+    }
+    let mut all = object["metadata"][field].as_object().cloned().unwrap_or_default();
+    all.extend(added);
+    all.sort_keys();
+    set(object, field, all.into());
+}
+
 /// Sets the resource version.
 pub fn set_resource_version(object: &mut Value, revision: u64) {
     let fields = members_mut(object);
