@@ -5,7 +5,6 @@ use std::path::Path;
 use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
-use https::x509::{CaBundle, certificates};
 use storage::etcd::Settings;
 
 use crate::config::{AggregationFlags, EtcdFlags};
@@ -48,12 +47,8 @@ pub(crate) fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
     };
     let roots = match &flags.ca_file {
         None => Roots::System,
-        Some(path) => match CaBundle::of_parsable(certificates(&pem("etcd-cafile", path)?)) {
-            bundle if bundle.is_empty() => {
-                return Err(in_file("etcd-cafile", path, &"it has no certificate"));
-            }
-            bundle => Roots::Only(bundle),
-        },
+        Some(path) => Roots::from_pem(&pem("etcd-cafile", path)?)
+            .ok_or_else(|| in_file("etcd-cafile", path, &"it has no certificate"))?,
     };
     let scheme = if identity.is_some() || flags.ca_file.is_some() { "https" } else { "http" };
     let members =

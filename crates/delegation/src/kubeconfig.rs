@@ -7,7 +7,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use http::{HeaderValue, Uri};
 use https::client::{Client, Identity, Roots, client_config};
-use https::x509::{CaBundle, certificates};
 use rustls_pki_types::ServerName;
 use serde_json::Value;
 
@@ -120,13 +119,8 @@ fn roots(cluster: &Value, directory: &Path) -> Result<Roots, Problem> {
         (Some(_), true) => Err(Problem::Contradiction),
         (None, true) => Ok(Roots::Unverified),
         (None, false) => Ok(Roots::System),
-        (Some(pem), false) => {
-            let bundle =
-                Some(CaBundle::of_parsable(certificates(&pem))).filter(|bundle| !bundle.is_empty());
-            bundle
-                .map(Roots::Only)
-                .ok_or_else(|| Problem::Member(MEMBER, "it has no certificate".to_owned()))
-        }
+        (Some(pem), false) => Roots::from_pem(&pem)
+            .ok_or_else(|| Problem::Member(MEMBER, "it has no certificate".to_owned())),
     }
 }
 

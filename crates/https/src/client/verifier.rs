@@ -31,6 +31,15 @@ pub enum Roots {
     Unverified,
 }
 
+impl Roots {
+    /// The certificates of a PEM text that can be parsed; `None` if there are none.
+    #[must_use]
+    pub fn from_pem(text: &str) -> Option<Self> {
+        let bundle = CaBundle::of_parsable(certificates(text));
+        (!bundle.is_empty()).then_some(Self::Only(bundle))
+    }
+}
+
 /// A client certificate with its key.
 #[derive(Debug, Clone)]
 pub struct Identity(Arc<CertifiedKey>);

@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::keys::PublicKey;
 use super::verify::{ObjectKind, ObjectLookup, verify_signature};
 use crate::authenticate::jws::unverified;
-use crate::authenticate::token::{TokenAuthenticator, TokenUser, intersect, quote_list};
+use crate::authenticate::token::{TokenAuthenticator, TokenUser, implicit_audiences, quote_list};
 use crate::user::{ServiceAccountName, User};
 
 const ISSUER: &str = "kubernetes/serviceaccount";
@@ -63,13 +63,12 @@ impl TokenAuthenticator for LegacyTokens {
             return Ok(None);
         }
         let claims: Claims = verify_signature(&self.keys, token)?;
-        let audiences = intersect(&self.api_audiences, asked);
-        if audiences.is_empty() && !asked.is_empty() {
+        let Some(audiences) = implicit_audiences(&self.api_audiences, asked) else {
             let (own, asked) = (quote_list(&self.api_audiences), quote_list(asked));
             return Err(format!(
                 "token audiences {own} is invalid for the target audiences {asked}"
             ));
-        }
+        };
         let Claims { sub, namespace, secret, name, uid, .. } = &claims;
         let required = [
             ("sub", sub),
