@@ -1,5 +1,7 @@
 //! Authentication and authorization webhooks, and aggregated API servers.
 
+use std::time::Duration;
+
 use apiserver::TestServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -183,7 +185,12 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
     let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
     user.headers.push(("x-remote-user", "root"));
     wait_for_code(&mut user, ROOT, 200).await;
-    while admin.get(API_SERVICE).await.1["status"]["conditions"][0]["reason"] != "Passed" {}
+    let passed = async {
+        while admin.get(API_SERVICE).await.1["status"]["conditions"][0]["reason"] != "Passed" {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), passed).await.unwrap();
 
     assert_eq!(
         user.call("POST", &format!("{ROOT}/as?b=c"), &json!(1)).await,

@@ -22,12 +22,12 @@ async fn wait_until_gone(client: &mut Client, path: &str) {
 }
 
 async fn wait_for_code(client: &mut Client, path: &str, code: u16) {
-    let gone = async {
+    let reached = async {
         while client.get(path).await.0 != code {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), gone).await.unwrap();
+    tokio::time::timeout(Duration::from_secs(60), reached).await.unwrap();
 }
 
 #[tokio::test]
