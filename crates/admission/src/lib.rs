@@ -19,8 +19,8 @@ pub use self::plugins::limited_resources::LimitedResource;
 pub use self::plugins::resource_quota::QuotaLocks;
 use self::plugins::{
     certificates, claim_resize, defaults, limit_ranger, limited_resources, namespace_lifecycle,
-    node_restriction, pod_security, privileged, resource_quota, restrictions, service_account,
-    topology_labels,
+    node_restriction, pod_resize, pod_security, privileged, resource_quota, restrictions,
+    service_account, topology_labels,
 };
 
 /// The admission settings from flags and `--admission-control-config-file`.
@@ -54,7 +54,7 @@ struct Inputs<'a> {
 type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 28] = [
+const PLUGINS: [(&str, Build); 30] = [
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("NamespaceExists", |_| Box::new(restrictions::NamespaceExists)),
     ("LimitPodHardAntiAffinityTopology", |_| restrictions::limit_anti_affinity()),
@@ -78,6 +78,8 @@ const PLUGINS: [(&str, Build); 28] = [
     ("DefaultIngressClass", |_| defaults::ingress_class()),
     ("DenyServiceExternalIPs", |_| restrictions::deny_external_ips()),
     ("PodTopologyLabels", |_| Box::new(topology_labels::TopologyLabels)),
+    ("NodeDeclaredFeatureValidator", |_| Box::new(pod_resize::OnResize(pod_resize::is_declared))),
+    ("PodResizeValidator", |_| Box::new(pod_resize::OnResize(pod_resize::fits_node))),
     ("MutatingAdmissionPolicy", |inputs| Box::new(dynamic::MutatingPolicy(inputs.dynamic.clone()))),
     ("MutatingAdmissionWebhook", |inputs| {
         Box::new(dynamic::MutatingWebhook(inputs.dynamic.clone()))

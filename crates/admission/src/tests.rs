@@ -169,6 +169,26 @@ fn scenario(plugin: &str) -> (Vec<Value>, Value, &'static str) {
             let more = json!({ "requests": { "storage": "2Gi" } });
             (vec![bound], with(claim(), "spec", "resources", more), "must support resize")
         }
+        "PodResizeValidator" | "NodeDeclaredFeatureValidator" => {
+            let node = object("v1", "Node", json!({ "status": { "allocatable": { "cpu": "2" } } }));
+            let pod = |cpu: &str| {
+                with(
+                    with(pod(), "spec", "nodeName", "a"),
+                    "spec",
+                    "resources",
+                    json!({ "requests": { "cpu": cpu } }),
+                )
+            };
+            let effect = match plugin {
+                "PodResizeValidator" => {
+                    "enough allocatable resources: cpu, requested: 2500, allocatable: 2000"
+                }
+                _ => {
+                    "requires features InPlacePodLevelResourcesVerticalScaling which are not available"
+                }
+            };
+            (vec![node, pod("1")], pod("2500m"), effect)
+        }
         "PodTopologyLabels" => {
             let labels = json!({ "topology.kubernetes.io/zone": "north" });
             let node = with(object("v1", "Node", json!({})), "metadata", "labels", labels);
@@ -251,6 +271,9 @@ async fn outcome(plugin: &str, enabled: &[&str]) -> Result<String, String> {
         "CertificateApproval" => cluster.update(&written, Subresource::APPROVAL).await,
         "CertificateSigning" => cluster.update(&written, Subresource::STATUS).await,
         "PersistentVolumeClaimResize" => cluster.update(&written, Subresource::NONE).await,
+        "PodResizeValidator" | "NodeDeclaredFeatureValidator" => {
+            cluster.update(&written, Subresource::find("resize").unwrap()).await
+        }
         _ => cluster.create(&written).await,
     };
     result.map(|object| object.to_string()).map_err(|error| error.message)

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::status::Status;
+use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
 use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
@@ -59,11 +60,25 @@ fn counted<'a>(request: &Attributes<'a>) -> Counted<'a> {
     Counted { group: &request.resource.kind.group, plural: &request.resource.described.plural }
 }
 
+/// A pod that has outlived its grace period uses nothing.
+fn is_overdue_pod(request: &Attributes<'_>) -> bool {
+    let Some(pod) = request.old.filter(|_| request.group_kind() == ("", "Pod")) else {
+        return false;
+    };
+    let grace = pod["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
+    let now = request.registry.clock.timestamp().unix_seconds();
+    metadata::text(pod, "deletionTimestamp")
+        .parse::<Timestamp>()
+        .is_ok_and(|due| due.unix_seconds().saturating_add(grace) <= now)
+}
+
 impl Plugin for ResourceQuota {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         let may_grow = || {
             request.old.is_none()
-                || (matches!(request.subresource, "" | "resize") && counted(request).is_measured())
+                || (matches!(request.subresource, "" | "resize")
+                    && counted(request).is_measured()
+                    && !is_overdue_pod(request))
         };
         phase == Phase::Reserve && request.resource.described.namespaced && may_grow()
     }

@@ -51,6 +51,7 @@ changes! {
     36 InvalidAddressWarnings "Warnings call a non-standard IP address invalid already.";
     36 ListShards "The metadata of lists has shardInfo.";
     36 NumberFormats "The formats int32, int64, float and double are checked in custom resources.";
+    36 PodResizeValidator "A resize is checked against the node of the pod.";
     36 ResizePolicyRules "An init container cannot have the resize policy RestartContainer.";
     37 BetaValidationTags "The first validation tags are in beta.";
     37 CelBacktickEscapes "CEL field names may be escaped with backticks.";
