@@ -186,7 +186,8 @@ pub(crate) async fn start_with(
         gates,
         validation_observer: Arc::new(metrics.validation_observer()),
         admission: admission::restricted_chain(&admission, &restrictions, &dynamic, &quota_locks),
-        hooks: Hooks::built_in(services.clone(), access.rbac.is_some()),
+        hooks: Hooks::built_in(services.clone(), access.rbac.is_some())
+            .with_pod_deletion_pause(settings.pod_deletion_pause),
     };
     let server = Arc::new(Server {
         runtimes: workers.handles().cloned().chain([Handle::current()]).collect(),

@@ -33,6 +33,7 @@ impl Persona {
     pub fn default(self, flag: &str) -> Option<&'static str> {
         match (self, flag) {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
+            (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
             // A bare kube-apiserver has no controllers, and tests do that work themselves.
             (Self::KubeApiserver, "controllers") => Some("-namespace-controller"),
             _ => None,

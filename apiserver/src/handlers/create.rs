@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::status::Status;
+use registry::Subresource;
 use serde_json::Value;
 
 use super::options::{Write, WriteQuery, sent_field_validation};
@@ -30,6 +31,18 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
 }
 
 impl Call<'_> {
+    /// The write with which `update` creates a missing object. It is one to the main resource even
+    /// if `update` is to the status, so that it skips no authorization, admission or allocation.
+    pub(super) fn creating(
+        &self,
+        options: &WriteQuery,
+        update: &WriteContext<'_>,
+    ) -> WriteContext<'_> {
+        let context =
+            self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
+        WriteContext { subresource: Subresource::NONE, ..context }
+    }
+
     /// The target, user and options of this request's write.
     pub(super) fn context<'a>(&'a self, options: &WriteQuery, name: &'a str) -> WriteContext<'a> {
         WriteContext {

@@ -281,8 +281,9 @@ async fn apply(
         Ok(updated)
     };
     let create = || async {
-        context.authorize_create().await?;
         let object = apply(None)?.object;
+        let context = call.creating(options, &context);
+        context.authorize_create_of(&object).await?;
         let uid = metadata::text(applied, "uid");
         if !uid.is_empty() {
             let why = format!(
@@ -293,7 +294,8 @@ async fn apply(
         }
         context.create_applied(object).await
     };
-    let create = call.subresource.is_none().then_some(create);
+    let create = (call.subresource.is_none() || call.resource.strategy.allows_create_on_update())
+        .then_some(create);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     call.presenter(accepted)?.object(code, &written)
 }

@@ -24,25 +24,30 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
-    let (code, written) = put(&context, &object).await?;
+    let (code, written) = put(&call, &options, &context, &object).await?;
     call.presenter(accepted)?.object(code, &written)
 }
 
 /// Updates the object, or creates it if the resource allows create on update.
-async fn put(context: &WriteContext<'_>, object: &Value) -> Result<(u16, Written), Status> {
+async fn put(
+    call: &Call<'_>,
+    options: &WriteQuery,
+    context: &WriteContext<'_>,
+    object: &Value,
+) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
     let propose = |_live: &Value| {
         Ok(UpdatedObject { object: object.clone(), applied: false, uid: uid.clone() })
     };
     let create = || async {
+        let context = call.creating(options, context);
         context.check_uid(&Value::Null, uid.as_deref())?;
-        context.authorize_create().await?;
+        context.authorize_create_of(object).await?;
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
         context.create(new).await
     };
-    let creates =
-        context.subresource.is_none() && context.resource.strategy.allows_create_on_update();
+    let creates = context.resource.strategy.allows_create_on_update();
     update_or_create(context, propose, creates.then_some(create)).await
 }
 

@@ -36,6 +36,13 @@ pub(super) static SETTINGS_FLAGS: &[Flag] = &[
         "false",
         "Reload --encryption-provider-config when it changes",
     ),
+    flag(
+        STORAGE,
+        "pod-deletion-pause",
+        Kind::Duration,
+        "0s",
+        "How long a pod that is deleted with no grace period stays after getting its deletionTimestamp; 10ms under envtest",
+    ),
     flag(ADMISSION, "allow-privileged", Kind::Bool, "true", "Accept privileged containers"),
     flag(
         SERVING,
@@ -77,6 +84,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         config,
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         event_ttl: reader.duration("event-ttl"),
+        pod_deletion_pause: reader.duration("pod-deletion-pause"),
         audit_webhook: audit_flags::webhook(reader),
         encryption,
         allows_privileged: reader.boolean("allow-privileged"),
@@ -105,6 +113,7 @@ pub(super) fn into_config(settings: Settings) -> Config {
         extends_tokens,
         // Already in `without_effect`, where it ends the start.
         egress_selectors: _,
+        pod_deletion_pause: _,
     } = settings;
     let given = [
         ("event-ttl", event_ttl != Settings::EVENT_TTL),

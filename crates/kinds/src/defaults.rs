@@ -69,13 +69,7 @@ impl BuiltInKind {
         now: &str,
     ) -> bool {
         (self.row.gated_subresource)(subresource, object, old, &self.features);
-        // Some kinds default their labels to those of their template.
-        let lost_labels =
-            object["metadata"].is_blank("labels") && !old["metadata"].is_blank("labels");
-        if lost_labels {
-            self.fill(object);
-        }
-        (self.row.prepare_subresource)(subresource, object, old, now) || lost_labels
+        (self.row.prepare_subresource)(subresource, object, old, now)
     }
 
     /// Drops the gated and retired fields that `old` does not use, and returns whether there were any.
@@ -87,6 +81,18 @@ impl BuiltInKind {
     #[must_use]
     pub fn tells_empty_from_absent(&self) -> bool {
         self.row.tells_empty_from_absent
+    }
+
+    /// What a read changes in a stored object, if anything.
+    #[must_use]
+    pub fn on_read(&self) -> Option<fn(&mut Value)> {
+        self.row.on_read
+    }
+
+    /// Whether the first delete only sets the deletionTimestamp.
+    #[must_use]
+    pub fn marks_first(&self) -> bool {
+        self.row.deletion.marks_first
     }
 
     fn generation(&self) -> Option<&'static [&'static str]> {
@@ -115,7 +121,9 @@ pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<Strin
 /// `metadata` must have its final name, UID and creation time. The caller allocates cluster IPs and
 /// node ports.
 pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
-    BuiltInKind::latest(group, kind, object).prepare_create(object);
+    let kind = BuiltInKind::latest(group, kind, object);
+    kind.prepare_create(object);
+    kind.on_read().into_iter().for_each(|on_read| on_read(object));
 }
 
 /// Prepares an update for validation: restores the old status, and increments the generation if a

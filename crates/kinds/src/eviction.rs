@@ -20,6 +20,16 @@ pub struct Refusal {
     pub retry_after_seconds: u32,
 }
 
+impl Refusal {
+    /// The status of this budget may be out of date.
+    #[must_use]
+    pub fn unsettled(budget: &str) -> Self {
+        let message =
+            format!("The disruption budget {budget} is still being processed by the server.");
+        Self { message, retry_after_seconds: RETRY_AFTER_SECONDS }
+    }
+}
+
 /// Whether evicting the pod is a disruption. Budgets ignore pods that are pending, finished or
 /// being deleted. Upstream: the negation of `canIgnorePDB`.
 #[must_use]
@@ -60,12 +70,7 @@ pub fn charge(budget: &mut Value, pod: &str, now: &str) -> Result<(), Refusal> {
     let name = budget.member("metadata").text("name");
     let generation = budget.member("metadata").int("generation").unwrap_or(0);
     if status_count(budget, "observedGeneration") < generation {
-        return Err(Refusal {
-            message: format!(
-                "The disruption budget {name} is still being processed by the server."
-            ),
-            retry_after_seconds: RETRY_AFTER_SECONDS,
-        });
+        return Err(Refusal::unsettled(name));
     }
     let allowed = status_count(budget, "disruptionsAllowed");
     if allowed < 1 {

@@ -96,6 +96,8 @@ pub(crate) struct Kind {
     /// Whether the status that a client sends on create reaches `prepare_create`.
     pub(crate) keeps_status_on_create: bool,
     pub(crate) deletion: Deletion,
+    /// What a read changes in the stored object.
+    pub(crate) on_read: Option<fn(&mut Value)>,
 }
 
 /// Defines builder methods that each set one field of a row.
@@ -155,6 +157,7 @@ impl Kind {
             generates_name: false,
             keeps_status_on_create: false,
             deletion: Deletion::PLAIN,
+            on_read: None,
         }
     }
 
@@ -203,6 +206,7 @@ impl Kind {
         generates_name() => generates_name = true;
         keeps_status_on_create() => keeps_status_on_create = true;
         deletion(value: Deletion) => deletion = value;
+        on_read(value: fn(&mut Value)) => on_read = Some(value);
     }
 }
 
@@ -246,6 +250,8 @@ pub(crate) struct Deletion {
     pub(crate) begin: fn(&mut Value),
     /// Whether something other than `metadata.finalizers` still keeps the object.
     pub(crate) is_blocked: fn(&Value) -> bool,
+    /// Whether the first delete only sets the deletionTimestamp, even if nothing blocks the removal.
+    pub(crate) marks_first: bool,
 }
 
 impl Deletion {
@@ -258,6 +264,7 @@ impl Deletion {
         finalizer: None,
         begin: |_| {},
         is_blocked: |_| false,
+        marks_first: false,
     };
 }
 

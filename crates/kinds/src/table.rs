@@ -4,7 +4,7 @@
 //! shows what kube-apiserver shows for the zero value of the field's type.
 
 use features::Release;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 pub use crate::common::cells::{GENERIC, NONE, PLAIN, age_of, cell};
 pub use crate::common::fields::age;
@@ -30,13 +30,5 @@ pub fn in_release(group: &str, plural: &str, release: Release) -> &'static Table
 /// The conditions of an object's row; only that of a finished pod has any.
 #[must_use]
 pub fn row_conditions(table: &Table, object: &Value) -> Option<Value> {
-    let phase = object["status"]["phase"].as_str()?;
-    let message = match phase {
-        "Succeeded" => "The pod has completed successfully.",
-        "Failed" => "The pod failed.",
-        _ => return None,
-    };
-    std::ptr::eq(table, of("", "pods")).then(
-        || json!([{"type": "Completed", "status": "True", "reason": phase, "message": message}]),
-    )
+    std::ptr::eq(table, of("", "pods")).then(|| pod_row_conditions(object))?
 }

@@ -1,6 +1,5 @@
 //! Conversion to and from the request's version through a CRD's conversion webhook, and from a
-//! former storage version. Other
-//! conversions happen when the object is read.
+//! former storage version. Other conversions happen when the object is read.
 
 use std::sync::Arc;
 

@@ -51,25 +51,42 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     for _ in 0..CONFLICT_TRIES {
         let entry = call.entry(Freshness::Consistent).await?;
         let pod = entry.object.value(&call.resource);
-        let is_counted = call.count_disruption(&pod, options.dry_run).await?;
+        let disruption = call.count_disruption(&pod, options.dry_run).await?;
+        let is_counted = matches!(disruption, Disruption::Counted);
         match call.delete_evicted(&entry, &options, is_counted).await {
             // Retry: the pod may have become ready, and so count against a budget.
             Err(status) if status.code == 409 && !is_counted && !has_conditions => {}
+            Err(Status { code: 409, .. })
+                if options.resource_version.is_none()
+                    && let Disruption::SparedBy(budget) = &disruption =>
+            {
+                return Err(refused(eviction::Refusal::unsettled(budget)));
+            }
             other => return other.map(|()| done(asked.accepted)),
         }
     }
     Err(Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED))
 }
 
+/// What an eviction means to the pod's disruption budget.
+enum Disruption {
+    /// The pod is not running.
+    None,
+    /// The budget of this name lets unready pods go.
+    SparedBy(String),
+    /// The budget was charged, or there is none.
+    Counted,
+}
+
 impl Call<'_> {
-    /// Charges the pod's PodDisruptionBudget, if any. Returns whether the eviction is a disruption.
-    async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<bool, Status> {
+    /// Charges the pod's PodDisruptionBudget, if any.
+    async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<Disruption, Status> {
         if !eviction::disrupts(pod) {
-            return Ok(false);
+            return Ok(Disruption::None);
         }
         let served = self.server.served();
         let Some(store) = served.stores.find("policy", "poddisruptionbudgets") else {
-            return Ok(true);
+            return Ok(Disruption::Counted);
         };
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
@@ -78,11 +95,14 @@ impl Call<'_> {
         let budgets: Vec<Value> =
             budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
         match budgets.as_slice() {
-            [] => Ok(true),
-            [budget] if eviction::spares(budget, pod) => Ok(false),
-            [budget] => {
-                self.charge(store, metadata::text(budget, "name"), dry_run).await.map(|()| true)
+            [] => Ok(Disruption::Counted),
+            [budget] if eviction::spares(budget, pod) => {
+                Ok(Disruption::SparedBy(metadata::text(budget, "name").to_owned()))
             }
+            [budget] => self
+                .charge(store, metadata::text(budget, "name"), dry_run)
+                .await
+                .map(|()| Disruption::Counted),
             _ => Err(Status::other(
                 "This pod has more than one PodDisruptionBudget, which the eviction subresource \
                  does not support.",

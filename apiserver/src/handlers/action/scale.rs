@@ -2,7 +2,9 @@
 
 mod table;
 
+use ::patch::fieldset::{FieldSet, Path};
 use api::decode::{Decoded, Tree, decode};
+use api::json::Fields as _;
 use api::status::Status;
 use registry::admission::Operation;
 use serde_json::{Value, json};
@@ -124,13 +126,20 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
     let applied = applied(&call.resource, &scale);
     let tracked = scale_context(call, &options);
     let propose = |live: &Value| {
-        let mut updated = tracked.applied(Some(live), &applied, options.force)?;
+        let mut shown = live.clone();
+        // A Scale omits zero replicas, so applying zero is a change and may conflict.
+        if scale["spec"]["replicas"] == 0 && counts(&call.resource, live).wished == 0 {
+            set_replicas(&call.resource, &mut shown, json!(-1));
+        }
+        let mut updated = tracked
+            .applied(Some(&shown), &applied, options.force)
+            .map_err(|status| as_conflict_of_scale(status, &call.resource))?;
         let path = replicas_path(&call.resource);
         // The default of a Scale's replicas is 0, whatever that of its object is.
         if is_owned(live, &path) && !is_owned(&updated.object, &path) {
             set_replicas(&call.resource, &mut updated.object, json!(0));
         }
-        forget_times(&mut updated.object);
+        forget_times(&mut updated.object, &path);
         Ok(UpdatedObject { uid: metadata::uid(&scale), ..updated })
     };
     let written = context.update(propose).await?;
@@ -155,6 +164,16 @@ async fn check_names_replicas(
     }
     let path = format!(".{}", paths.spec_replicas.selector());
     Err(Status::bad_request(format!("the spec replicas field {path:?} cannot be empty")))
+}
+
+/// kube-apiserver finds conflicts in the Scale, and so names its version.
+fn as_conflict_of_scale(mut status: Status, resource: &Resource) -> Status {
+    let parent = format!(" using {}", resource.api_version());
+    let causes = status.details.iter_mut().flat_map(|details| &mut details.causes);
+    for message in causes.map(|cause| &mut cause.message).chain([&mut status.message]) {
+        *message = message.replace(&parent, " using autoscaling/v1");
+    }
+    status
 }
 
 fn check_kind(scale: &Value) -> Result<(), Status> {
@@ -302,12 +321,30 @@ fn settle_entries(object: &mut Value, live: &Value, path: &[String]) {
     {
         entries.retain(|entry| !is_of_scale(entry));
     }
-    forget_times(object);
+    forget_times(object, path);
 }
 
 /// Removes the times of `scale` entries, which sorts them first within their operation.
-fn forget_times(object: &mut Value) {
+/// Another manager that keeps the replicas from an update gets a second entry for them, also without a time.
+fn forget_times(object: &mut Value, path: &[String]) {
     let Some(entries) = object["metadata"]["managedFields"].as_array_mut() else { return };
+    let replicas = FieldSet::from_iter([Path::of_fields(
+        &path.iter().map(String::as_str).collect::<Vec<_>>(),
+    )]);
+    let mut split = Vec::new();
+    for entry in entries.iter_mut().filter(|entry| entry["operation"] == "Update") {
+        let fields = FieldSet::from_fields_v1(&entry["fieldsV1"]).unwrap_or_default();
+        let others = fields.difference(&replicas);
+        if others != fields {
+            let mut own = entry.clone();
+            own.take_member("time");
+            own["fieldsV1"] = replicas.to_fields_v1();
+            split.push(own);
+            entry["fieldsV1"] = others.to_fields_v1();
+        }
+    }
+    entries.retain(|entry| !entry.is_blank("fieldsV1"));
+    entries.extend(split);
     for entry in entries.iter_mut().filter(|entry| is_of_scale(entry)) {
         if let Value::Object(members) = entry {
             members.shift_remove("time");

@@ -33,6 +33,7 @@ pub(super) const KINDS: &[Kind] =
         .deletion(Deletion {
             finalizer: Some(CLEANUP),
             begin: crate::definition::begin_deletion,
+            marks_first: true,
             ..Deletion::PLAIN
         })
         .lenient_generate_name()

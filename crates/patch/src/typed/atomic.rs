@@ -45,6 +45,29 @@ fn look(node: Node<'_>, value: &Value, path: &mut Vec<PathElement>, found: &mut 
     }
 }
 
+/// Replaces each atomic value of `to` with the one in the same place of `from`.
+pub fn copy_atomics(type_def: &TypeDef, from: &Value, to: &mut Value) {
+    copy(Node::Struct(type_def), from, to);
+}
+
+fn copy(node: Node<'_>, from: &Value, to: &mut Value) {
+    match to {
+        _ if from.is_null() => {}
+        Value::Array(_) | Value::Object(_) if node.is_atomic() => to.clone_from(from),
+        Value::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                copy(node.item(), &from[index], item);
+            }
+        }
+        Value::Object(fields) => {
+            for (name, field) in fields.iter_mut().filter(|(name, _)| *name != "managedFields") {
+                copy(node.member_or_untyped(name), &from[name], field);
+            }
+        }
+        _ => {}
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use api::flowcontrol::v1::FlowSchema;

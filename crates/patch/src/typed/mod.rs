@@ -13,6 +13,7 @@ mod prune;
 mod validate;
 
 pub use atomic::atomics;
+pub use atomic::copy_atomics;
 pub(crate) use compare::compare_objects;
 pub use compare::{Comparison, compare};
 pub use fields::field_set;

@@ -3,6 +3,7 @@
 
 mod admin_access;
 mod claim_status;
+mod deletion_pause;
 mod policy_parameters;
 mod rbac;
 pub mod services;
@@ -73,6 +74,11 @@ pub(crate) trait Hook: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
+    /// Runs between the two writes of a client's delete with a grace period of 0.
+    fn before_removal(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+
     /// Runs after the object is removed from the store.
     fn after_delete<'a>(&'a self, _: &'a Registry, _object: &'a Value) -> BoxFuture<'a, ()> {
         Box::pin(async {})
@@ -120,6 +126,17 @@ impl Hooks {
         self.of_write(write).is_some()
     }
 
+    pub(crate) async fn authorize(
+        &self,
+        write: &WriteContext<'_>,
+        object: &Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let Some(hook) = self.of_write(write) else { return Ok(()) };
+        let authorizer = write.registry.deferred_authorizer();
+        authorizer.settle(|authorizer| hook.authorize(write, authorizer, object, old)).await
+    }
+
     pub(crate) async fn prepare(
         &self,
         write: &WriteContext<'_>,
@@ -127,8 +144,7 @@ impl Hooks {
         old: Option<&Value>,
     ) -> Result<(), Status> {
         let Some(hook) = self.of_write(write) else { return Ok(()) };
-        let authorizer = write.registry.deferred_authorizer();
-        authorizer.settle(|authorizer| hook.authorize(write, authorizer, object, old)).await?;
+        self.authorize(write, object, old).await?;
         hook.prepare(write, object, old)
     }
 
@@ -151,6 +167,12 @@ impl Hooks {
     ) -> Result<Option<Box<dyn Reservation>>, Status> {
         let Some(hook) = self.of_write(write) else { return Ok(None) };
         hook.allocate(write, object, old).await
+    }
+
+    pub(crate) async fn before_removal(&self, resource: &Resource) {
+        if let Some(hook) = self.of(resource) {
+            hook.before_removal().await;
+        }
     }
 
     pub(crate) async fn after_delete(&self, registry: &Registry, resource: &Resource, old: &Value) {

@@ -78,8 +78,8 @@ fn check_binding(
     }
     let Some(role) = write.registry.catalog.peek().stores.peek(GROUP, plural, namespace, name)
     else {
-        let resource = api::status::GroupResource { group: GROUP, resource: plural };
-        return Err(Status::not_found(resource, name));
+        // kube-apiserver names the resource of the request, not that of the role.
+        return Err(Status::not_found(write.resource.group_resource(), name));
     };
     let role = read_role(&role)?;
     let rules = match role.aggregation_rule {
@@ -154,7 +154,7 @@ fn unreadable(error: impl std::fmt::Display) -> Status {
 fn only_gc_fields_changed(live: &Value, object: &Value) -> bool {
     let [live, object] = [live, object].map(|object| {
         let mut object = object.clone();
-        for field in ["ownerReferences", "finalizers", "managedFields", "resourceVersion"] {
+        for field in ["ownerReferences", "finalizers", "managedFields"] {
             metadata::set(&mut object, field, Value::Null);
         }
         object

@@ -140,6 +140,11 @@ impl Object {
         Some(Self { version_at: Some(version_at), fields, ..Self::of(metadata, layout, json) })
     }
 
+    /// Whether reading has changed it from what is stored.
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.outdated.is_some()
+    }
+
     fn of(metadata: CachedMetadata, layout: Layout, json: Bytes) -> Self {
         Self {
             metadata,

@@ -82,7 +82,8 @@ impl Decoder for ObjectDecoder {
     fn decode(&self, stored: &KeyValue) -> Object {
         let resource = &*self.resource;
         let raw = RawTexts::of_json(resource.raw, &stored.value);
-        if resource.is_typed()
+        let may_change = !resource.is_typed() || resource.strategy.changes_on_read();
+        if !may_change
             && raw.is_empty()
             && let Some(object) = Object::sharing(&stored.value, stored.modified.0, resource)
         {
@@ -103,10 +104,9 @@ impl Decoder for ObjectDecoder {
             }
         };
         // A custom resource is served as stored unless its schema has changed since.
-        let is_as_stored =
-            !resource.is_typed() && encode(&value, resource.layout, &raw) == stored.value;
+        let is_as_stored = may_change && encode(&value, resource.layout, &raw) == stored.value;
         // An earlier release may have stored the same value in another order.
-        let is_outdated = !resource.is_typed()
+        let is_outdated = may_change
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
         let outdated = is_outdated.then(|| Box::new(stored.value.clone()));

@@ -151,6 +151,22 @@ impl Strategy for BuiltIn {
         self.rules.tells_empty_from_absent()
     }
 
+    fn changes_on_read(&self) -> bool {
+        self.rules.on_read().is_some()
+    }
+
+    fn read_stored(&self, mut object: Value) -> Value {
+        if let Some(on_read) = self.rules.on_read() {
+            on_read(&mut object);
+            self.put_in_order(&mut object);
+        }
+        object
+    }
+
+    fn marks_first(&self) -> bool {
+        self.rules.marks_first()
+    }
+
     fn ignores_propagation(&self) -> bool {
         deletion::ignores_propagation(&self.group, &self.kind)
     }

@@ -41,7 +41,12 @@ pub trait Strategy: Send + Sync {
         self.fill_defaults(object);
     }
 
-    /// Adapts an object read from storage to the current schema. Built-in types do not change.
+    /// Whether [`Self::read_stored`] may change an object of a built-in kind.
+    fn changes_on_read(&self) -> bool {
+        false
+    }
+
+    /// Prunes and defaults an object that is read from storage.
     fn read_stored(&self, object: Value) -> Value {
         object
     }
@@ -143,6 +148,11 @@ pub trait Strategy: Send + Sync {
     /// Whether an empty list or map in place of an absent one counts as a change.
     fn tells_empty_from_absent(&self) -> bool {
         false
+    }
+
+    /// Whether the first delete only sets the deletionTimestamp, with no grace period or new generation.
+    fn marks_first(&self) -> bool {
+        self.finalizer().is_some()
     }
 
     /// Whether propagation policies have no effect.

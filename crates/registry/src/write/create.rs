@@ -114,11 +114,11 @@ impl WriteContext<'_> {
         self.resource.drop_empty(&mut object);
         raw.keep_to(&object);
         if self.options.dry_run {
+            self.reserve(&request, &mut object).await?.cancel().await;
             let key = self.resource.key(self.namespace, &name);
             return match self.existing(&key).await? {
                 Some(existing) => Err(self.name_taken(&name, Some(&existing.object))),
                 None => {
-                    self.reserve(&request, &mut object).await?.cancel().await;
                     // A dry run skips the storage check of the resourceVersion, and returns it as
                     // sent.
                     let version = Some(version).filter(|version| !version.is_empty());

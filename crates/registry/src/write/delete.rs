@@ -85,7 +85,7 @@ impl Deletion<'_> {
             let Some(entry) = found.map_err(|error| errors::read(&error))? else {
                 return Err(Status::not_found(self.resource.group_resource(), name));
             };
-            // The server itself must still be able to clean up after such an object.
+            // The server itself must still be able to delete an object whose version was removed.
             if deleter.is_some() && entry.object.is_of_former_version {
                 conversion::decoded(self.resource, &entry.object)?;
             }
@@ -93,17 +93,47 @@ impl Deletion<'_> {
                 return Err(self.decodable_conflict(key, name));
             }
             self.check_preconditions(&entry, name, options)?;
+            // kube-apiserver then skips an update, but goes on with the empty result of it.
+            let skips_update = deleter.is_some() && self.removes_last_finalizer(&entry, options);
+            if skips_update && options.resource_version.is_some() {
+                let skipped =
+                    DeleteOptions { resource_version: Some(String::new()), ..options.clone() };
+                self.check_preconditions(&entry, name, &skipped)?;
+            }
             if self.registry.admission.handles_unstored(&request) {
                 let name = if deleter.is_some_and(|by| by.of_collection) { "" } else { name };
                 Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
             }
-            match self.try_delete(key, &entry, options).await {
+            if skips_update && options.dry_run && self.resource.is_typed() {
+                return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
+            }
+            // A client that leaves between the two writes must not strand a marked pod.
+            deleter.iter().for_each(|by| by.recorder.set_committing(true));
+            let deleted = self.try_delete(key, &entry, options, deleter).await;
+            deleter.iter().for_each(|by| by.recorder.set_committing(false));
+            match deleted {
                 Ok(deleted) => return Ok(deleted),
                 Err(Error::Conflict(_) | Error::KeyNotFound) => {}
                 Err(error) => return Err(errors::storage(&error)),
             }
         }
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    /// Whether the propagation policy alone lets the object go at once.
+    fn removes_last_finalizer(&self, entry: &ObjectEntry, options: &DeleteOptions) -> bool {
+        let (strategy, before) = (&self.resource.strategy, &entry.object.metadata.finalizers);
+        if before.is_empty()
+            || !self.finalizers_after(before.clone(), options.propagation).is_empty()
+        {
+            return false;
+        }
+        let object = entry.object.value(self.resource);
+        if metadata::is_being_deleted(&object) {
+            return !strategy.holds(&object)
+                && object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0) == 0;
+        }
+        !strategy.marks_first() && strategy.deletion_grace_seconds(&object, None).is_none()
     }
 
     /// Runs admission on the stored object, which may call a conversion webhook.
@@ -134,6 +164,7 @@ impl Deletion<'_> {
         key: &str,
         entry: &ObjectEntry,
         options: &DeleteOptions,
+        deleter: Option<Deleter<'_>>,
     ) -> Result<Deleted, Error> {
         let strategy = &self.resource.strategy;
         let mut object = entry.object.value(self.resource);
@@ -149,20 +180,22 @@ impl Deletion<'_> {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
         let before = metadata::finalizers(&object);
-        let mut finalizers = self.finalizers_after(before.clone(), options.propagation);
-        if let Some(own) = strategy.finalizer()
-            && !metadata::is_being_deleted(&object)
-            && !finalizers.iter().any(|finalizer| finalizer == own)
-        {
-            finalizers.push(own.to_owned());
-        }
+        let only_marks = strategy.marks_first() && !metadata::is_being_deleted(&object);
+        let finalizers = match strategy.finalizer().filter(|_| only_marks).map(str::to_owned) {
+            Some(own) if before.contains(&own) => before.clone(),
+            Some(own) => before.iter().cloned().chain([own]).collect(),
+            None if only_marks && options.orphans_asked == Some(false) => {
+                finalizers_after(before.clone(), Some(Propagation::Foreground))
+            }
+            None => self.finalizers_after(before.clone(), options.propagation),
+        };
         let grace = match waits {
             Some(_) => asked,
             None if metadata::is_being_deleted(&object) => None,
             None => strategy.deletion_grace_seconds(&object, asked),
         };
         let ends_at_once = grace.unwrap_or(0) == 0;
-        if finalizers.is_empty() && ends_at_once && !strategy.holds(&object) {
+        if finalizers.is_empty() && ends_at_once && !only_marks && !strategy.holds(&object) {
             let mut revision = entry.modified;
             if grace.is_some() {
                 metadata::set(&mut object, "finalizers", Value::Null);
@@ -175,6 +208,9 @@ impl Deletion<'_> {
                         Err(Error::NoSpace) => {}
                         marked => revision = marked?.modified,
                     }
+                    if deleter.is_some_and(|by| !by.of_collection) {
+                        self.registry.hooks.before_removal(self.resource).await;
+                    }
                 }
             }
             if !options.dry_run {
@@ -184,7 +220,10 @@ impl Deletion<'_> {
             }
             return Ok(Deleted::Gone(self.unstored(object, raw)));
         }
-        if metadata::is_being_deleted(&object) && finalizers == before && grace.is_none() {
+        if !object["metadata"]["deletionGracePeriodSeconds"].is_null()
+            && finalizers == before
+            && grace.is_none()
+        {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
@@ -209,6 +248,7 @@ impl Deletion<'_> {
         let was = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let begun = metadata::is_being_deleted(object);
         if begun && was.is_none_or(|was| was <= grace) {
+            metadata::set(object, "deletionGracePeriodSeconds", json!(was.unwrap_or(0)));
             return;
         }
         let now = self.registry.clock.timestamp();
@@ -219,9 +259,9 @@ impl Deletion<'_> {
         let at = since.saturating_add(grace).max(now.unix_seconds());
         let at = Timestamp::from_unix_seconds(at).unwrap_or(now);
         metadata::set(object, "deletionTimestamp", json!(at.to_string()));
-        // An object that its strategy holds gets no grace period and keeps its generation.
+
         let strategy = &self.resource.strategy;
-        let held = strategy.finalizer().is_some() || strategy.holds(object);
+        let held = strategy.marks_first() || strategy.holds(object);
         if !held {
             metadata::set(object, "deletionGracePeriodSeconds", json!(grace));
         }

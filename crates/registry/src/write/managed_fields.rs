@@ -1,5 +1,6 @@
 //! managedFields.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::sync::Arc;
 
@@ -7,7 +8,7 @@ use api::schema::TypeDef;
 use features::Change;
 use patch::fieldset::FieldSet;
 use patch::managed::{Endpoint, OneVersion, Versions, Writer};
-use patch::typed::{Duplicates, validate};
+use patch::typed::{Duplicates, copy_atomics, validate};
 use serde_json::{Value, json};
 
 use super::{Conversions, WriteContext};
@@ -29,7 +30,14 @@ impl WriteContext<'_> {
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
-        let mut object = self.resource.without_empty(object);
+        let (sent, mut object) = (object, self.resource.without_empty(object));
+        // kube-apiserver compares atomic values as Go values, in which an empty list is not a missing one.
+        if let Cow::Owned(pruned) = &mut object
+            && live.is_some()
+            && self.resource.is_typed()
+        {
+            copy_atomics(self.resource.type_def(), sent, pruned);
+        }
         if resets {
             metadata::set(object.to_mut(), "managedFields", json!([]));
         }

@@ -257,7 +257,7 @@ impl<'c> WriteContext<'c> {
     /// A custom resource goes to its storage version and back, as in a real write.
     async fn dry_run_result(&self, object: Value, raw: RawTexts) -> Result<Written, Status> {
         if self.resource.is_typed() {
-            return Ok(self.unstored(object, raw));
+            return Ok(self.unstored(self.resource.strategy.read_stored(object), raw));
         }
         let stored = self.store.resource.read_stored(Box::pin(self.stored(object)).await?);
         let stored = Box::new(Object::unstored(stored, self.resource.layout));

@@ -53,6 +53,12 @@ impl WriteContext<'_> {
         authorizer.settle(|authorizer| self.check_create(authorizer)).await
     }
 
+    /// [`Self::authorize_create`], which reports an escalation by `object` first.
+    pub async fn authorize_create_of(&self, object: &Value) -> Result<(), Status> {
+        let Err(denied) = self.authorize_create().await else { return Ok(()) };
+        self.registry.hooks.authorize(self, object, None).await.and(Err(denied))
+    }
+
     /// Like [`Self::authorize_create`], but it cannot wait for a webhook.
     #[doc(hidden)]
     pub fn check_may_create(&self) -> Result<(), Status> {

@@ -1,9 +1,11 @@
 //! Raw JSON fields in writes. They are compared byte for byte ([`kinds::raw`]).
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use kinds::defaults;
-use kinds::raw::RawMember;
+use kinds::raw::{EACH, RawMember};
 use patch::managed::copy_without_managed_fields;
 use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
@@ -125,4 +127,26 @@ pub(super) fn check(
         };
         errors.push(Error::invalid(&Path::new(name), bad_value, IMMUTABLE));
     }
+}
+
+/// The live object without the raw JSON that changes inside atomic lists, so that managedFields
+/// see a change even if only the text differs.
+pub(super) fn without<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
+    fn remove(value: &mut Value, path: &[&str]) {
+        match (path, value) {
+            ([name], value) => drop(value.take_member(name)),
+            ([EACH, rest @ ..], Value::Array(items)) => {
+                items.iter_mut().for_each(|item| remove(item, rest))
+            }
+            ([name, rest @ ..], value) => {
+                value.get_mut(name).into_iter().for_each(|field| remove(field, rest))
+            }
+            ([], _) => {}
+        }
+    }
+    let mut live = Cow::Borrowed(live);
+    for field in changed.iter().filter(|field| field.path.contains(&EACH)) {
+        remove(live.to_mut(), field.path);
+    }
+    live
 }

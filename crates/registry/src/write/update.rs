@@ -14,7 +14,7 @@ use validation::lifecycle::Silent;
 
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
 use crate::admission::{Mutated, Phase};
-use crate::objects::{ObjectEntry, metadata};
+use crate::objects::{Object, ObjectEntry, metadata};
 use crate::{Registry, Subresource, errors};
 
 /// The maximum number of attempts when an unconditional update conflicts with other writes.
@@ -32,7 +32,7 @@ impl WriteContext<'_> {
             let Some(existing) = self.existing(&key).await? else {
                 return Err(Status::not_found(self.resource.group_resource(), self.name));
             };
-            let live = self.in_this_release(existing.object.value(self.resource));
+            let live = self.in_this_release(&existing.object);
             let updated = self.converting(|| propose(&live)).await??;
             match self.store_changed(&key, &existing, live, updated).await {
                 Ok(written) => return Ok(written),
@@ -46,8 +46,14 @@ impl WriteContext<'_> {
 
     /// Decodes an object that another release may have stored, as kube-apiserver does on each read.
     /// Otherwise its unknown fields and missing defaults would count as changes by the client.
-    fn in_this_release(&self, stored: Value) -> Value {
-        if !self.registry.catalog.has_other_releases || !self.resource.is_typed() {
+    fn in_this_release(&self, object: &Object) -> Value {
+        let is_typed = self.resource.is_typed();
+        let stored = if is_typed && object.is_outdated() {
+            object.as_stored()
+        } else {
+            object.value(self.resource)
+        };
+        if !is_typed || !(self.registry.catalog.has_other_releases || object.is_outdated()) {
             return stored;
         }
         let Ok((mut object, _)) = self.decode(stored.clone()) else { return stored };
@@ -84,7 +90,8 @@ impl WriteContext<'_> {
         let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
         self.prepare_update(&mut object, live)?;
         if !applied && !tracks_as_sent {
-            self.update_managed_fields(&mut object, live).await;
+            let changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
+            self.update_managed_fields(&mut object, &raw::without(live, &changed)).await;
         }
         let of_empty = self.drop_empty(&mut object);
         let is_as_sent = sent.is_some();
@@ -146,8 +153,9 @@ impl WriteContext<'_> {
             return self.remove(key, existing.modified, object, raw).await;
         }
         // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
-        let is_converted =
-            self.resource.reviewed.is_some() || self.resource.crd_versions.are_several();
+        let is_converted = self.resource.reviewed.is_some()
+            || self.resource.crd_versions.are_several()
+            || existing.object.is_outdated();
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
         if is_unchanged && !self.store.is_stale(key).await {
             return Ok(Written::Stored(Arc::clone(existing)));
@@ -238,7 +246,11 @@ impl WriteContext<'_> {
             let also = self.subresource.metadata(self.resource);
             let deletion = ["deletionTimestamp", "deletionGracePeriodSeconds"]
                 .map(|field| (field, object["metadata"][field].clone()));
+            let prefix = object["metadata"]["generateName"].clone();
             *object = self.subresource.put(object, live, also);
+            if self.subresource.is_status() && self.resource.is_typed() {
+                metadata::set(object, "generateName", prefix);
+            }
             // A status that may change owners or finalizers keeps these too, for validation to reject them.
             for ((field, sent), with) in deletion.into_iter().zip(["ownerReferences", "finalizers"])
             {

@@ -37,6 +37,7 @@ const NAMESPACE_DELETION: Deletion = Deletion {
     },
     begin: |namespace| namespace["status"]["phase"] = json!("Terminating"),
     is_blocked: |namespace| !namespace.member("spec").items("finalizers").is_empty(),
+    marks_first: true,
     ..Deletion::PLAIN
 };
 

@@ -31,6 +31,7 @@ pub(crate) const KINDS: &[Kind] =
         .rules(create_claim)
         .update_rules(update_claim)
         .fill(fill_claim)
+        .on_read(|claim| claim.ensure("status").set_default("phase", "Pending"))
         .on_create(prepare_create_claim)
         .on_update(prepare_update_claim)
         .status_rules(claim_status)];
@@ -46,7 +47,7 @@ pub(crate) fn fill_claim(claim: &mut Value) {
 }
 
 fn prepare_create_claim(claim: &mut Value) {
-    claim.set("status", json!({"phase": "Pending"}));
+    claim.set("status", json!({}));
     if let Some(spec) = claim.present_mut("spec") {
         normalize_data_sources(spec, &Value::Null);
     }

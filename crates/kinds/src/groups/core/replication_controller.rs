@@ -12,6 +12,7 @@ use crate::common::Errors;
 use crate::common::cells::{CONTAINERS, IMAGES, SELECTOR, age_of, containers, labels};
 use crate::common::checks;
 use crate::common::fields::{map, name, number};
+use crate::groups::core::pod::workload::inherit_template_labels;
 use crate::kind::{Column, Deletion, Kind, SPEC, Table};
 
 pub(crate) const KINDS: &[Kind] =
@@ -21,6 +22,7 @@ pub(crate) const KINDS: &[Kind] =
         .warnings(workload::replicated)
         .rules(create_replication_controller)
         .fill(fill_replication_controller)
+        .on_read(inherit_template_labels)
         .status(|_| json!({"replicas": 0}))
         .generation(SPEC)
         .deletion(Deletion { orphans: true, ..Deletion::PLAIN })
@@ -31,9 +33,7 @@ fn fill_replication_controller(object: &mut Value) {
     let spec = object.member("spec");
     let labels = spec.member("template").member("metadata").member("labels").clone();
     let has_labels = labels.as_object().is_some_and(|labels| !labels.is_empty());
-    if has_labels && object.member("metadata").is_blank("labels") {
-        object.ensure("metadata").set("labels", labels.clone());
-    }
+    inherit_template_labels(object);
     with_spec(object, |spec| {
         if has_labels && spec.is_blank("selector") {
             spec.set("selector", labels);

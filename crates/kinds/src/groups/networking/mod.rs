@@ -33,6 +33,7 @@ pub(super) const KINDS: &[Kind] = &[
         .warnings(|new, _, warnings| warnings::of_policy(new, warnings))
         .rules(validation::create_network_policy)
         .fill(defaults::default_network_policy)
+        .tells_empty_from_absent()
         .generation(SPEC),
     Kind::new("networking.k8s.io", "IPAddress", "ipaddresses")
         .table(&table::IP_ADDRESS)

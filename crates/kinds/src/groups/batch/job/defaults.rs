@@ -4,6 +4,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 use crate::groups::core::pod::defaults::pod_spec;
+use crate::groups::core::pod::workload::inherit_template_labels;
 
 /// The pod label that a Job's generated selector matches.
 pub(super) const CONTROLLER_UID: &str = "batch.kubernetes.io/controller-uid";
@@ -41,14 +42,6 @@ pub(crate) fn default_failure_policy(spec: &mut Value) {
     }
 }
 
-fn inherit_template_labels(job: &mut Value) {
-    let labels = job.member("spec").member("template").member("metadata").member("labels").clone();
-    let has_labels = labels.as_object().is_some_and(|labels| !labels.is_empty());
-    if has_labels && job.member("metadata").is_blank("labels") {
-        job.ensure("metadata").set("labels", labels);
-    }
-}
-
 /// Generates the selector and template labels unless `manualSelector` is true. `metadata.uid` must
 /// already be set. Upstream: `generateSelector`.
 pub(super) fn prepare_create_job(job: &mut Value) {
@@ -75,8 +68,6 @@ pub(super) fn prepare_create_job(job: &mut Value) {
         let labels = labels.clone();
         job.ensure("metadata").set("labels", labels);
     }
-    // kube-apiserver applies defaults again when it reads the Job back from storage.
-    inherit_template_labels(job);
 }
 
 /// Adds a label and sorts the keys. A conflicting value is left for validation to reject.

@@ -11,6 +11,7 @@ pub(super) mod warnings;
 use ::validation::text::go_quote;
 
 use crate::common::objects::empty;
+use crate::groups::core::pod::workload::inherit_template_labels;
 use crate::kind::{Deletion, Kind, SPEC};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
@@ -20,6 +21,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .rules(validation::create_job)
     .update_rules(validation::update_job)
     .fill(defaults::default_job)
+    .on_read(inherit_template_labels)
     .on_create(defaults::prepare_create_job)
     .status(empty)
     .generation(SPEC)

@@ -98,3 +98,12 @@ pub(crate) fn of_spec_template(object: &Value, old: Option<&Value>, warnings: &m
         warnings::of_template(template, &Path::new("spec").child("template"), warnings);
     }
 }
+
+/// An object without labels gets those of its pod template.
+pub(crate) fn inherit_template_labels(object: &mut Value) {
+    let template = object.member("spec").member("template").member("metadata");
+    if object.member("metadata").is_blank("labels") && !template.is_blank("labels") {
+        let labels = template.member("labels").clone();
+        object.ensure("metadata").set("labels", labels);
+    }
+}

@@ -99,8 +99,7 @@ fn is_externally_accessible(spec: &Value) -> bool {
 /// Whether a type-dependent field applies to a Service spec.
 type Needed = fn(&Value) -> bool;
 
-const TYPE_DEPENDENT_FIELDS: [(&str, Needed); 9] = [
-    ("internalTrafficPolicy", needs_cluster_ip),
+const TYPE_DEPENDENT_FIELDS: [(&str, Needed); 8] = [
     ("clusterIP", needs_cluster_ip),
     ("clusterIPs", needs_cluster_ip),
     ("ipFamilies", needs_cluster_ip),
@@ -108,9 +107,7 @@ const TYPE_DEPENDENT_FIELDS: [(&str, Needed); 9] = [
     ("allocateLoadBalancerNodePorts", is_load_balancer),
     ("loadBalancerClass", is_load_balancer),
     ("externalTrafficPolicy", is_externally_accessible),
-    ("healthCheckNodePort", |spec| {
-        is_load_balancer(spec) && spec.text("externalTrafficPolicy") == "Local"
-    }),
+    ("healthCheckNodePort", needs_health_check),
 ];
 
 /// Drops unchanged fields that no longer apply. Upstream: `dropTypeDependentFields`.
@@ -161,7 +158,18 @@ fn keep_cluster_ips(spec: &mut Value, old: &Value) {
 
 /// Restores omitted node ports from the old ports of the same name.
 fn keep_node_ports(spec: &mut Value, old: &Value) {
-    if !has_node_ports(spec) || !has_node_ports(old) {
+    if needs_health_check(spec)
+        && needs_health_check(old)
+        && spec.int("healthCheckNodePort").unwrap_or(0) == 0
+        && let Some(port) = old.int("healthCheckNodePort")
+    {
+        spec.set("healthCheckNodePort", port);
+    }
+    let allocates = |spec: &Value| {
+        spec.text("type") == "NodePort"
+            || (is_load_balancer(spec) && spec.member("allocateLoadBalancerNodePorts") != false)
+    };
+    if !allocates(spec) || !allocates(old) {
         return;
     }
     let number = |port: &Value| port.int("nodePort").filter(|number| *number != 0);
@@ -175,6 +183,17 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
         if let Some(had) = before.get(port.text("name")).filter(|had| !asked.contains(had)) {
             port.set("nodePort", *had);
         }
+    }
+}
+
+fn needs_health_check(spec: &Value) -> bool {
+    is_load_balancer(spec) && spec.text("externalTrafficPolicy") == "Local"
+}
+
+/// An ExternalName Service may have `internalTrafficPolicy` stored, but never shows it.
+pub(super) fn on_read(service: &mut Value) {
+    if let Some(spec) = service.present_mut("spec").filter(|spec| !needs_cluster_ip(spec)) {
+        spec.take_member("internalTrafficPolicy");
     }
 }
 

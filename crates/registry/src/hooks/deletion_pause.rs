@@ -1,0 +1,29 @@
+//! Leaves time between a pod's deletionTimestamp and its removal.
+//!
+//! kube-apiserver needs a write to etcd for each. Operators' tests rely on that delay: their
+//! controller must find the marked pod in its cache.
+
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+
+use super::{Hook, Hooks};
+
+struct DeletionPause(Duration);
+
+impl Hook for DeletionPause {
+    fn before_removal(&self) -> BoxFuture<'_, ()> {
+        Box::pin(tokio::time::sleep(self.0))
+    }
+}
+
+impl Hooks {
+    /// Makes a client's delete of a pod wait so long between marking and removing it.
+    #[must_use]
+    pub fn with_pod_deletion_pause(mut self, pause: Duration) -> Self {
+        if !pause.is_zero() {
+            self.0.push(("", &["pods"], Box::new(DeletionPause(pause))));
+        }
+        self
+    }
+}
