@@ -106,6 +106,12 @@ impl<'a> ControllerManager<'a> {
         Ok(())
     }
 
+    /// Starts the simulation, if any. It follows [`Self::enforce`], so that the pods of loaded
+    /// workloads pass the loaded webhooks and policies.
+    pub(crate) async fn simulate(&self) -> Result<(), String> {
+        controllers::simulated::start(&self.client, &self.config.controllers).await
+    }
+
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
     pub(crate) async fn expire_events(&self, ttl: Duration) {
         if ttl.as_secs() > 0 {

@@ -162,6 +162,7 @@ pub(crate) async fn start_with(
     let catalog = Catalog::open(&backend, resources, about_server).await;
     let catalog = catalog
         .map_err(|error| error.to_string())?
+        .with_simulation(config.controllers.simulates())
         .with_other_releases(has_other_releases || (!is_new && features.changes_fields()));
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
@@ -278,7 +279,8 @@ async fn populate(
     loader.settle(&plan.foundations).await?;
     loader.apply(&plan.objects).await?;
     loader.settle(&plan.objects).await?;
-    Ok(controllers.enforce().await?)
+    controllers.enforce().await?;
+    Ok(controllers.simulate().await?)
 }
 
 impl Ready {

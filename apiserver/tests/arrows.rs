@@ -40,7 +40,7 @@ const CRATES: &[&str] = &[
     "expressions patch",
     "auth custom",
     "audit kinds",
-    "codec insight",
+    "codec insight simulation",
     "https",
     "delegation registry",
     "admission rehearsal",

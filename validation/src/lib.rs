@@ -7,6 +7,7 @@
 pub mod field;
 pub mod flowcontrol;
 pub mod format;
+pub mod label_selector;
 pub mod lifecycle;
 pub mod object_meta;
 pub mod rules;

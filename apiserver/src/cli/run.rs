@@ -23,6 +23,8 @@ pub(super) enum RunError {
     Directory(#[source] io::Error),
     #[error(transparent)]
     Kubeconfig(#[from] pki::Error),
+    #[error("--context {name:?} does not exist; the contexts are {known}")]
+    Context { name: String, known: String },
     #[error("cannot run {program:?}: {source}")]
     Spawn { program: OsString, source: io::Error },
     #[error("cannot wait for the command: {0}")]
@@ -41,7 +43,9 @@ impl RunError {
 }
 
 /// Starts the server, runs the command, and returns the command's exit code.
-pub(super) fn run(Run { settings, program, arguments }: Run) -> Result<ExitCode, RunError> {
+pub(super) fn run(
+    Run { settings, program, arguments, context }: Run,
+) -> Result<ExitCode, RunError> {
     // Signals are caught only after the start, so that Ctrl-C can end a slow one.
     let server = TestServer::start_blocking_with(*settings)?;
     let mut signals = SignalsInfo::<WithOrigin>::new(FORWARDED.into_iter().chain([SIGCHLD]))
@@ -49,7 +53,16 @@ pub(super) fn run(Run { settings, program, arguments }: Run) -> Result<ExitCode,
     let directory =
         tempfile::Builder::new().prefix("apiserver-run-").tempdir().map_err(RunError::Directory)?;
     let kubeconfig = directory.path().join("kubeconfig");
-    server.access.write(&kubeconfig)?;
+    let mut access = server.access.clone();
+    if let Some(name) = context {
+        let known: Vec<_> = access.users.iter().map(|(name, _)| *name).collect();
+        let index = known.iter().position(|known| *known == name);
+        // The first user is the current context.
+        access
+            .users
+            .swap(0, index.ok_or_else(|| RunError::Context { name, known: known.join(", ") })?);
+    }
+    access.write(&kubeconfig)?;
 
     let mut command = Command::new(&program);
     command.args(arguments).env("KUBECONFIG", kubeconfig);

@@ -274,6 +274,13 @@ static FLAGS: &[Flag] = &[
         "Controllers to run: * for all, name for one, -name to exclude one. The names are namespace, serviceaccount, root-ca-certificate-publisher, clusterrole-aggregation, resourcequota, pvc-protection, pv-protection, vac-protection, validatingadmissionpolicy-status and garbage-collector. By default all but garbage-collector run; with the admission plugin ServiceAccount disabled, only namespace",
     ),
     flag(
+        CONTROLLERS,
+        "simulate-nodes",
+        Kind::Integer,
+        "0",
+        "Start with so many simulated nodes, on which workloads roll out without containers. Admission webhooks behind simulated pods allow every request",
+    ),
+    flag(
         OUTPUT,
         "kubeconfig-out",
         Kind::Text,

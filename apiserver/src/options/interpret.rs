@@ -283,7 +283,16 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
 }
 
 fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
-    Controllers::parse(&reader.list("controllers"), bare).unwrap_or_else(|errors| {
+    let parsed = match reader.count("simulate-nodes") {
+        0 => Controllers::parse(&reader.list("controllers"), bare),
+        nodes if nodes > simulation::NODES_MAX => {
+            Err(vec![format!("--simulate-nodes must be at most {}", simulation::NODES_MAX)])
+        }
+        // The default under envtest, which is no controller, would leave claims and namespaces undeletable.
+        nodes if reader.given("controllers").is_empty() => Controllers::simulating(nodes, &[]),
+        nodes => Controllers::simulating(nodes, &reader.list("controllers")),
+    };
+    parsed.unwrap_or_else(|errors| {
         errors.into_iter().for_each(|error| reader.refuse(error));
         Controllers::usual(bare)
     })

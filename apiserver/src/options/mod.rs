@@ -60,6 +60,8 @@ pub(crate) struct Run {
     pub(crate) settings: Box<Settings>,
     pub(crate) program: OsString,
     pub(crate) arguments: Vec<OsString>,
+    /// The current context of its kubeconfig.
+    pub(crate) context: Option<String>,
 }
 
 /// A whole command line. `run` and `apf` are no variants of [`Command`], which released programs
@@ -150,7 +152,12 @@ fn run(before: &ArgMatches, matches: &ArgMatches) -> Result<Run, Exit> {
         .next()
         .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{RUN_USAGE}")))?;
     let settings = interpret::interpret(matches, Mode::Temporary).map_err(Exit::failure)?;
-    Ok(Run { settings: Box::new(settings), program, arguments: command.collect() })
+    Ok(Run {
+        settings: Box::new(settings),
+        program,
+        arguments: command.collect(),
+        context: matches.get_one("context").cloned(),
+    })
 }
 
 /// Reads the flags of a temporary server; the error has a message for each that is wrong.

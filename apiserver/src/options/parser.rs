@@ -59,7 +59,8 @@ fn run() -> Command {
                 .num_args(1..)
                 .last(true)
                 .help("The command and its arguments");
-            run.args(flags::arguments(flag::temporary_default)).arg(help()).arg(command)
+            let context = Arg::new("context").long("context").value_name("NAME").help("The current context of the kubeconfig, and so the user that COMMAND is [default: admin]");
+run.arg(context).args(flags::arguments(flag::temporary_default)).arg(help()).arg(command)
         })
 }
 

@@ -1,8 +1,6 @@
 //! Label and field selectors.
 
 mod field;
-mod label;
-mod lexer;
 
 pub use field::FieldSelector;
-pub use label::LabelSelector;
+pub use validation::label_selector::LabelSelector;

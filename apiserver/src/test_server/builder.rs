@@ -69,6 +69,12 @@ impl TestServerBuilder {
         self.flag("--enable-rehearsal")
     }
 
+    /// Starts with simulated nodes, on which workloads roll out without containers.
+    #[must_use]
+    pub fn simulate_nodes(self, nodes: u32) -> Self {
+        self.flag(format!("--simulate-nodes={nodes}"))
+    }
+
     /// Adds a flag of the `apiserver` program, such as `--max-requests-inflight=10`.
     #[must_use]
     pub fn flag(self, flag: impl Into<OsString>) -> Self {

@@ -67,7 +67,18 @@ const NAMES: [(Controller, &[&str]); 10] = [
 
 /// The controllers that run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Controllers(BTreeSet<Controller>);
+pub struct Controllers {
+    built_in: BTreeSet<Controller>,
+    pub(crate) simulation: Option<Simulation>,
+}
+
+/// What `--simulate-nodes` starts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Simulation {
+    pub(crate) nodes: u32,
+    /// Indexes into [`simulation::CONTROLLERS`].
+    pub(crate) controllers: Vec<usize>,
+}
 
 impl Controllers {
     /// The default set. A `bare` control plane (no ServiceAccount plugin) gets only the namespace
@@ -80,7 +91,7 @@ impl Controllers {
                 Controller::GarbageCollector => false,
                 _ => !bare,
             });
-        Self(usual.collect())
+        Self { built_in: usual.collect(), simulation: None }
     }
 
     /// Parses a list as kube-controller-manager does: `*` enables all, `name` enables one, `-name`
@@ -109,17 +120,49 @@ impl Controllers {
             first.map_or(all, |item| !item.starts_with('-'))
         };
         let controllers = NAMES.iter().map(|(controller, _)| *controller);
-        Ok(Self(controllers.filter(|controller| runs(*controller)).collect()))
+        Ok(Self {
+            built_in: controllers.filter(|controller| runs(*controller)).collect(),
+            simulation: None,
+        })
+    }
+
+    /// [`Self::parse`] with so many simulated nodes. Their controllers and the garbage collector
+    /// run unless the list excludes them, and an empty list means all.
+    ///
+    /// # Errors
+    ///
+    /// One line per unknown name.
+    pub fn simulating(nodes: u32, list: &[&str]) -> Result<Self, Vec<String>> {
+        let names = |item: &str, index: usize| {
+            simulation::CONTROLLERS[index].is_named(item.strip_prefix('-').unwrap_or(item))
+        };
+        let all = || 0..simulation::CONTROLLERS.len();
+        let mut others: Vec<_> =
+            list.iter().copied().filter(|item| !all().any(|index| names(item, index))).collect();
+        others.push(if others.is_empty() { "*" } else { "garbage-collector" });
+        let runs = |index: &usize| {
+            list.iter().find(|item| names(item, *index)).is_none_or(|item| !item.starts_with('-'))
+        };
+        Ok(Self {
+            simulation: Some(Simulation { nodes, controllers: all().filter(runs).collect() }),
+            ..Self::parse(&others, false)?
+        })
+    }
+
+    /// Whether nodes are simulated.
+    #[must_use]
+    pub fn simulates(&self) -> bool {
+        self.simulation.is_some()
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = Controller> {
-        self.0.iter().copied()
+        self.built_in.iter().copied()
     }
 
     /// Whether a controller runs.
     #[must_use]
     pub fn has(&self, controller: Controller) -> bool {
-        self.0.contains(&controller)
+        self.built_in.contains(&controller)
     }
 }
 

@@ -152,7 +152,7 @@ fn renewed(lease: &Value) -> Option<i64> {
 }
 
 /// Who holds a Lease that has not run out at the Unix second `now`.
-fn live_holder(lease: &Value, now: i64) -> Option<&str> {
+pub(crate) fn live_holder(lease: &Value, now: i64) -> Option<&str> {
     let spec = lease.member("spec");
     let is_live = now < renewed(lease)? + spec.int("leaseDurationSeconds")?;
     Some(spec.text("holderIdentity")).filter(|holder| is_live && !holder.is_empty())

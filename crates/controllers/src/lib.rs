@@ -24,6 +24,7 @@ mod policy_status;
 mod quota;
 pub mod rbac;
 mod role_aggregation;
+pub mod simulated;
 mod storage_protection;
 pub mod system_objects;
 pub mod token_use;

@@ -63,6 +63,8 @@ pub struct Catalog {
     opener: StoreOpener,
     about: Arc<AboutServer>,
     pub(crate) has_other_releases: bool,
+    /// Whether `--simulate-nodes` is on.
+    simulates: bool,
 }
 
 impl Catalog {
@@ -84,13 +86,36 @@ impl Catalog {
             stores: stores.clone(),
         };
         let current = ArcSwap::from_pointee(served);
-        Ok(Self { current, built_in, kept: stores, opener, about, has_other_releases: false })
+        Ok(Self {
+            current,
+            built_in,
+            kept: stores,
+            opener,
+            about,
+            has_other_releases: false,
+            simulates: false,
+        })
     }
 
     /// Sets whether the store may hold objects that were written as another release .
     #[must_use]
     pub fn with_other_releases(self, has_other_releases: bool) -> Self {
         Self { has_other_releases, ..self }
+    }
+
+    /// Says whether this server simulates nodes.
+    #[must_use]
+    pub fn with_simulation(self, simulates: bool) -> Self {
+        Self { simulates, ..self }
+    }
+
+    /// Whether pods are simulated. They outlast a restart without the flag, and other replicas see them.
+    #[must_use]
+    pub fn is_simulated(&self) -> bool {
+        self.simulates
+            || self.peek().stores.peek("", "nodes", "", "node-0").is_some_and(|node| {
+                node.object.metadata.labels.contains_key(simulation::NODE_LABEL)
+            })
     }
 
     /// Also serves a built-in kind that has its own backend.

@@ -8,8 +8,28 @@ use serde_json::Value;
 use crate::catalog::{Catalog, Served};
 use https::webhook::Services;
 
+/// Where the calls to a Service go.
+enum Backend {
+    Address(String),
+    /// A ready pod that runs no program.
+    Simulated,
+}
+
 impl Services for Catalog {
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String> {
+        match self.backend(namespace, name, port)? {
+            Backend::Address(address) => Ok(address),
+            Backend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
+        }
+    }
+
+    fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
+        self.is_simulated() && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
+    }
+}
+
+impl Catalog {
+    fn backend(&self, namespace: &str, name: &str, port: u16) -> Result<Backend, String> {
         let served = self.now();
         let service = served.object("", "services", namespace, name);
         let service = service.ok_or_else(|| format!("service {name:?} not found"))?;
@@ -18,17 +38,27 @@ impl Services for Catalog {
         };
         if service["spec"]["type"] == "ExternalName" {
             let host = service["spec"]["externalName"].as_str().unwrap_or_default();
-            return Ok(format!("{host}:{port}"));
+            return Ok(Backend::Address(format!("{host}:{port}")));
         }
         let mut slices = slices(&served, namespace, name);
         slices.extend(served.object("", "endpoints", namespace, name));
-        let ready_address = slices.iter().find_map(|slice| ready_address(slice, port_name));
+        let is_simulated = self.is_simulated();
+        let ready = slices.iter().filter_map(|slice| ready_address(slice, port_name));
         let own = || {
-            let address = service["spec"]["clusterIP"].as_str()?.parse().ok()?;
-            Some(SocketAddr::new(address, port))
+            // Behind the cluster IP of a Service with a selector there can only be simulated pods.
+            let spec = Some(&service["spec"])
+                .filter(|spec| !is_simulated || spec["selector"].is_null())?;
+            Some(SocketAddr::new(spec["clusterIP"].as_str()?.parse().ok()?, port))
         };
-        let address = ready_address.or_else(own);
-        let address = address.map(|address| address.to_string());
+        let is_fake =
+            |address: &SocketAddr| is_simulated && simulation::is_simulated_address(address.ip());
+        let address = ready.min_by_key(is_fake).or_else(own).map(|address| {
+            if is_fake(&address) {
+                Backend::Simulated
+            } else {
+                Backend::Address(address.to_string())
+            }
+        });
         address.ok_or_else(|| format!("no endpoints available for service {name:?}"))
     }
 }

@@ -149,6 +149,9 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
             let name = &call.name;
             Err(Status::bad_request(format!("pod {name} does not have a host assigned")))
         }
+        (_, Connect::Log) if call.server.catalog.is_simulated() => {
+            super::simulated_log::of(&pod, &call.request.query)
+        }
         (node, _) => {
             check_node(call, node)?;
             Err(Status::other(format!("error dialing backend: {NO_CONNECTIONS}")))

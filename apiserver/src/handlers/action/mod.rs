@@ -5,6 +5,7 @@ mod connect;
 mod eviction;
 mod log_options;
 mod scale;
+mod simulated_log;
 mod token;
 
 use api::status::{Details, Status};

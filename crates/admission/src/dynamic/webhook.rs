@@ -108,6 +108,15 @@ impl AdmissionWebhook {
             let why = format!("admission webhook {:?} does not support dry run", self.name);
             return Err(Status::bad_request(why));
         }
+        if self.webhook.as_ref().is_ok_and(|webhook| webhook.is_simulated(request.catalog)) {
+            request.warn(&format!(
+                "admission webhook {:?} was not called: its pods are simulated",
+                self.name
+            ));
+            request
+                .annotate(format!("{}/simulated", self.name), "allowed without a call".to_owned());
+            return Ok(None);
+        }
         let response = match self.call(request, resource, objects, mutating).await {
             Ok(response) => response,
             Err(why) if self.fails_closed => return Err(self.failure(&why)),

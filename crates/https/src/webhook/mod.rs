@@ -31,6 +31,11 @@ pub trait Services: Send + Sync {
     ///
     /// A message, if the Service cannot be resolved.
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
+
+    /// Whether a call would go to a ready pod that is only simulated.
+    fn has_simulated_pod(&self, _namespace: &str, _name: &str, _port: u16) -> bool {
+        false
+    }
 }
 
 /// Why a webhook returned no review.
@@ -58,6 +63,11 @@ pub struct Webhook {
 }
 
 impl Webhook {
+    /// Whether a simulated pod stands in for the webhook.
+    pub fn is_simulated(&self, services: &dyn Services) -> bool {
+        self.target.is_simulated(services)
+    }
+
     /// The webhook of a `clientConfig`. `timeout` covers a call with all its retries.
     ///
     /// # Errors

@@ -96,6 +96,11 @@ impl Target {
         self.port.map_or_else(|| host.clone(), |port| format!("{host}:{port}"))
     }
 
+    pub(super) fn is_simulated(&self, services: &dyn Services) -> bool {
+        let Host::Service { namespace, name } = &self.host else { return false };
+        services.has_simulated_pod(namespace, name, self.port.unwrap_or(HTTPS_PORT))
+    }
+
     /// The current address, if the webhook is a Service.
     pub(super) fn address(&self, services: &dyn Services) -> Result<Option<Address>, String> {
         let Host::Service { namespace, name } = &self.host else { return Ok(None) };

@@ -140,6 +140,14 @@ impl Object {
         Some(Self { version_at: Some(version_at), fields, ..Self::of(metadata, layout, json) })
     }
 
+    /// [`Self::value`] for a reader that needs no managedFields.
+    #[must_use]
+    pub fn value_without_managed_fields(&self, resource: &Resource) -> Value {
+        let mut value = self.value(resource);
+        metadata::set(&mut value, "managedFields", Value::Null);
+        value
+    }
+
     /// Whether reading has changed it from what is stored.
     pub(crate) fn is_outdated(&self) -> bool {
         self.outdated.is_some()

@@ -2,6 +2,7 @@
 //! client gets.
 
 mod apply;
+mod binding;
 mod conversions;
 mod create;
 mod delete;

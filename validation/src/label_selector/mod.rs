@@ -1,12 +1,14 @@
 //! Label selectors: the grammar of the text form and its errors.
 
+mod lexer;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::selector::{Condition, Requirement, Selector};
-use validation::field::{Error, ErrorList, Path, Shown};
-use validation::format;
 
-use super::lexer::{Token, tokens};
+use self::lexer::{Token, tokens};
+use crate::field::{Error, ErrorList, Path, Shown};
+use crate::format;
 
 /// A parsed `labelSelector` parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -1,0 +1,81 @@
+//! Runs the controllers of crate [`simulation`]: feeds them from the watch caches, and makes their writes.
+
+mod queue;
+mod runner;
+mod writer;
+
+use std::time::UNIX_EPOCH;
+
+use api::status::Status;
+use registry::Subresource;
+use registry::objects::metadata;
+use registry::write::UpdatedObject;
+use serde_json::{Value, json};
+use simulation::{Millis, Resource};
+
+use self::runner::Runner;
+use crate::client::ResourceClient;
+use crate::{Client, Controllers};
+
+/// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
+pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
+    let Some(settings) = &enabled.simulation else { return Ok(()) };
+    for resource in Resource::all() {
+        client_for(client, resource)?;
+    }
+    let failed = |status: Status| format!("--simulate-nodes: {}", status.message);
+    let (nodes, version) =
+        (client_for(client, Resource::Node)?, client.features().release().git_version());
+    for index in 0..settings.nodes {
+        Box::pin(add_node(&nodes, simulation::new_node(index, &version, now(client))))
+            .await
+            .map_err(failed)?;
+    }
+    if let Some(class) = simulation::new_storage_class(&client.served().objects(
+        "storage.k8s.io",
+        "storageclasses",
+        "",
+    )) {
+        let classes = client_for(client, Resource::StorageClass)?;
+        Box::pin(
+            classes.create_missing(
+                &classes.context("kube-apiserver", "", "", Subresource::NONE),
+                &class,
+            ),
+        )
+        .await
+        .map_err(failed)?;
+    }
+    client.spawn(Runner::new(client, settings.controllers.clone()).run());
+    Ok(())
+}
+
+async fn add_node(nodes: &ResourceClient, node: Value) -> Result<(), Status> {
+    let context = nodes.context("kubelet", "", metadata::text(&node, "name"), Subresource::NONE);
+    if context.live().await?.is_some() {
+        return Ok(());
+    }
+    nodes.create_missing(&context, &node).await?;
+    // Admission taints every new node as not ready.
+    let untainted = |live: &Value| {
+        let mut object = live.clone();
+        object["spec"] = json!({});
+        Ok(UpdatedObject { object, applied: false, uid: None })
+    };
+    context.update(untainted).await.map(drop)
+}
+
+fn client_for(client: &Client, resource: Resource) -> Result<ResourceClient, String> {
+    ResourceClient::find(client, resource.group(), resource.plural())
+}
+
+fn now(client: &Client) -> Millis {
+    client
+        .clock
+        .now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_millis()
+        .try_into()
+        .unwrap_or(Millis::MAX)
+}

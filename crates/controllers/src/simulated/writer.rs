@@ -1,0 +1,169 @@
+//! Makes a plan's writes as the real controller's user, so that all of admission sees them.
+
+use std::sync::Arc;
+
+use api::json::Fields;
+use api::status::{Reason, Status};
+use auth::User;
+use registry::Subresource;
+use registry::admission::Recorder;
+use registry::objects::metadata;
+use registry::options::{DeleteOptions, Propagation};
+use registry::write::{Deleter, Deletion, UpdatedObject};
+use serde_json::Value;
+use simulation::{Controller, Event, Failure, Plan, Program, Resource, Verb, Write};
+
+use super::{client_for, now};
+use crate::Client;
+use crate::client::ResourceClient;
+
+pub(super) enum Outcome {
+    Done,
+    /// Another write came first.
+    Outdated,
+    Rejected(Failure),
+}
+
+pub(super) struct Writer {
+    client: Client,
+    user: Arc<User>,
+    manager: &'static str,
+    source: &'static str,
+}
+
+/// Nobody reads the warnings of these writes, and they are not audited.
+#[derive(Debug)]
+struct Unrecorded;
+
+impl Recorder for Unrecorded {
+    fn warn(&self, _: String) {}
+
+    fn annotate(&self, _: String, _: String) {}
+}
+
+impl Writer {
+    /// `node` names the kubelet, if the controller is one.
+    pub(super) fn new(client: &Client, controller: &Controller, node: &str) -> Self {
+        let (manager, name, groups): (_, _, &[&str]) = match controller.program {
+            Program::Kubelet | Program::Heartbeat => {
+                ("kubelet", format!("system:node:{node}"), &["system:nodes"])
+            }
+            Program::Scheduler => ("kube-scheduler", "system:kube-scheduler".to_owned(), &[]),
+            Program::ControllerManager | Program::Provider => (
+                "kube-controller-manager",
+                format!("system:serviceaccount:kube-system:{}", controller.account),
+                &["system:serviceaccounts", "system:serviceaccounts:kube-system"],
+            ),
+        };
+        let user =
+            User::new(name).with_groups(groups.iter().copied().chain(["system:authenticated"]));
+        Self { client: client.clone(), user: Arc::new(user), manager, source: controller.account }
+    }
+
+    /// A rejection gets an event unless this plan `is_retry` of a rejected one.
+    pub(super) async fn carry_out(&self, plan: &mut Plan, is_retry: bool) -> Outcome {
+        let (mut outcome, mut events) = (Outcome::Done, std::mem::take(&mut plan.warnings));
+        for Write { verb, resource, object, event } in std::mem::take(&mut plan.writes) {
+            let has_failed = !matches!(outcome, Outcome::Done);
+            if has_failed && verb != Verb::UpdateStatus {
+                continue;
+            }
+            match Box::pin(self.write(verb, resource, object)).await {
+                Ok(name) => events.extend(event.map(|event| Event {
+                    message: event.message.replace("{name}", &name),
+                    ..event
+                })),
+                Err(_) if has_failed => {}
+                Err(Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }) => {
+                    outcome = Outcome::Outdated
+                }
+                Err(Status { message, .. }) => {
+                    let failure = Failure { verb, message };
+                    events.extend((!is_retry).then(|| failure.event()));
+                    outcome = Outcome::Rejected(failure);
+                }
+            }
+        }
+        for event in events {
+            if let Err(status) = Box::pin(self.record(&event, &plan.subject)).await {
+                tracing::debug!(error = status.message, "an event was not recorded");
+            }
+        }
+        outcome
+    }
+
+    /// Returns the name of the written object.
+    async fn write(&self, verb: Verb, resource: Resource, object: Value) -> Result<String, Status> {
+        let client = client_for(&self.client, resource).map_err(Status::other)?;
+        let [namespace, name] =
+            ["namespace", "name"].map(|field| metadata::text(&object, field).to_owned());
+        let subresource =
+            if verb == Verb::UpdateStatus { Subresource::STATUS } else { Subresource::NONE };
+        let (mut context, uid) =
+            (client.context(self.manager, &namespace, &name, subresource), metadata::uid(&object));
+        context.options.user = Some(Arc::clone(&self.user));
+        context.options.recorder = Some(Arc::new(Unrecorded));
+        let decode =
+            |object| context.decode(object).map(|(object, _)| object).map_err(Status::bad_request);
+        let written = match verb {
+            Verb::Create => context.create(decode(object)?).await,
+            Verb::Bind => context.bind(object).await,
+            Verb::Update | Verb::UpdateStatus => {
+                let object = decode(object)?;
+                context
+                    .update(|_| {
+                        Ok(UpdatedObject {
+                            object: object.clone(),
+                            applied: false,
+                            uid: uid.clone(),
+                        })
+                    })
+                    .await
+            }
+            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => {
+                let options = DeleteOptions {
+                    uid,
+                    grace_period_seconds: (verb == Verb::DeleteNow).then_some(0),
+                    propagation: (verb == Verb::DeleteForeground)
+                        .then_some(Propagation::Foreground),
+                    ..DeleteOptions::default()
+                };
+                let deletion = Deletion {
+                    registry: &self.client,
+                    resource: context.resource,
+                    store: &client.store,
+                };
+                let deleter =
+                    Deleter { user: &self.user, recorder: &Unrecorded, of_collection: false };
+                deletion
+                    .delete_for(
+                        &context.resource.key(&namespace, &name),
+                        &name,
+                        &options,
+                        Some(deleter),
+                    )
+                    .await?;
+                return Ok(name);
+            }
+        };
+        Ok(written?.metadata.name.clone())
+    }
+
+    /// A Normal event that is repeated is counted. A Warning is written once, because each plan repeats it.
+    async fn record(&self, event: &Event, subject: &Value) -> Result<(), Status> {
+        let events = ResourceClient::find(&self.client, "", "events").map_err(Status::other)?;
+        let new = event.object(subject, self.source, now(&self.client));
+        let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(&new, field));
+        let context = events.context(self.manager, namespace, name, Subresource::NONE);
+        if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
+            return events.create_missing(&context, &new).await;
+        }
+        let repeated = |live: &Value| {
+            let mut object = live.clone();
+            object.set("count", live.int("count").unwrap_or(1).min(i64::from(i32::MAX) - 1) + 1);
+            object.set("lastTimestamp", new["lastTimestamp"].clone());
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        };
+        if event.is_warning { Ok(()) } else { context.update(repeated).await.map(drop) }
+    }
+}

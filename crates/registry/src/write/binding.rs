@@ -1,0 +1,158 @@
+//! The write of a Binding, which assigns a pod to a node.
+
+use api::status::{GroupResource, Status};
+use features::{Features, Gate};
+use serde_json::{Value, json};
+use validation::field::{Error, ErrorList, Path};
+
+use super::{UpdatedObject, WriteContext, Written};
+use crate::Subresource;
+use crate::admission::Attributes;
+use crate::objects::metadata;
+use crate::resources::GroupVersionKind;
+
+const KINDS: [&str; 2] = ["Node", "<empty>"];
+const REFUSED: GroupResource<'static> = GroupResource { group: "", resource: "pods/binding" };
+
+impl WriteContext<'_> {
+    /// Admits a Binding, and assigns the pod of this context to its node.
+    pub async fn bind(mut self, mut binding: Value) -> Result<Written, Status> {
+        check(&binding)?;
+        if self.name.is_empty() {
+            return Err(Status::bad_request("Name parameter required."));
+        }
+        self.subresource = Subresource::BINDING;
+        metadata::set(&mut binding, "namespace", self.namespace.into());
+        let (kind, admission) =
+            (GroupVersionKind::new("", "v1", "Binding"), &self.registry.admission);
+        let request = Attributes { kind: &kind, ..self.attributes(self.name, None) };
+        admission.restrict_async(&request, &binding).await?;
+        let binding = admission.admit_unstored(&request, &binding).await?.unwrap_or(binding);
+        check(&binding)?;
+        self.options.is_admitted = true;
+        let now = self.registry.clock.timestamp().to_string();
+        let uid = metadata::uid(&binding);
+        let propose = |live: &Value| {
+            // A UID mismatch takes precedence, and is reported by the update itself.
+            self.check_uid(live, uid.as_deref())?;
+            self.check_resource_version(
+                live,
+                Some(metadata::text(&binding, "resourceVersion")).filter(|it| !it.is_empty()),
+            )?;
+            if let Some(why) = refusal(live) {
+                return Err(Status::conflict(REFUSED, self.name, &why));
+            }
+            let mut object = live.clone();
+            assign(&mut object, &binding, &now, self.registry.features());
+            // The fields that a binding sets get no field manager.
+            Ok(UpdatedObject { object, applied: true, uid: None })
+        };
+        self.update(propose).await
+    }
+}
+
+fn check(binding: &Value) -> Result<(), Status> {
+    errors(binding).aggregate().map_or(Ok(()), |errors| Err(Status::other(errors)))
+}
+
+fn errors(binding: &Value) -> ErrorList {
+    let mut errors = ErrorList::default();
+    let (path, target) = (Path::new("target"), &binding["target"]);
+    let text = |member: &str| target[member].as_str().unwrap_or_default();
+    if !matches!(text("kind"), "" | "Node") {
+        errors.push(Error::not_supported(&path.child("kind"), text("kind"), &KINDS));
+    }
+    if text("name").is_empty() {
+        errors.push(Error::required(&path.child("name"), ""));
+    }
+    errors
+}
+
+/// Returns the reason why the pod cannot be bound, if any.
+fn refusal(pod: &Value) -> Option<String> {
+    let name = metadata::text(pod, "name");
+    let node = pod["spec"]["nodeName"].as_str().unwrap_or_default();
+    if metadata::is_being_deleted(pod) {
+        return Some(format!("pod {name} is being deleted, cannot be assigned to a host"));
+    }
+    if !node.is_empty() {
+        return Some(format!("pod {name} is already assigned to node \"{node}\""));
+    }
+    let gates = pod["spec"]["schedulingGates"].as_array().is_some_and(|gates| !gates.is_empty());
+    gates.then(|| format!("pod {name} has non-empty .spec.schedulingGates"))
+}
+
+/// Assigns the pod to the node, and copies the binding's labels and annotations to it.
+fn assign(pod: &mut Value, binding: &Value, now: &str, features: &Features) {
+    pod["spec"]["nodeName"] = binding["target"]["name"].clone();
+    if features.on(Gate::ClearingNominatedNodeNameAfterBinding)
+        && let Some(status) = pod["status"].as_object_mut()
+    {
+        status.shift_remove("nominatedNodeName");
+    }
+    for member in ["annotations"]
+        .into_iter()
+        .chain(features.on(Gate::PodTopologyLabelsAdmission).then_some("labels"))
+    {
+        let added = binding["metadata"][member].as_object().cloned().unwrap_or_default();
+        metadata::extend(pod, member, added);
+    }
+    let condition = json!({
+        "type": "PodScheduled",
+        "status": "True",
+        "lastProbeTime": null,
+        "lastTransitionTime": now,
+    });
+    let mut conditions = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();
+    conditions.retain(|condition| condition["type"] != "PodScheduled");
+    conditions.push(condition);
+    pod["status"]["conditions"] = conditions.into();
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_binding_names_a_node() {
+        for (target, expected) in [
+            (json!({ "name": "n" }), None),
+            (json!({ "kind": "Node", "name": "n" }), None),
+            (json!({ "kind": "Node" }), Some("target.name: Required value")),
+            (
+                json!({ "kind": "Foo" }),
+                Some(
+                    "[target.kind: Unsupported value: \"Foo\": supported values: \"Node\", \
+                     \"<empty>\", target.name: Required value]",
+                ),
+            ),
+        ] {
+            let errors = errors(&json!({ "target": target })).aggregate();
+            assert_eq!(errors.as_deref(), expected);
+        }
+    }
+
+    #[test]
+    fn only_a_schedulable_unassigned_pod_can_be_bound() {
+        let pod = |spec: Value| json!({ "metadata": { "name": "p" }, "spec": spec });
+        assert_eq!(refusal(&pod(json!({}))), None);
+        let taken = refusal(&pod(json!({ "nodeName": "n" })));
+        assert_eq!(taken.unwrap(), "pod p is already assigned to node \"n\"");
+        let gated = refusal(&pod(json!({ "schedulingGates": [{ "name": "g" }] })));
+        assert_eq!(gated.unwrap(), "pod p has non-empty .spec.schedulingGates");
+    }
+
+    #[test]
+    fn binding_labels_override_pod_labels() {
+        let mut pod = json!({ "metadata": { "labels": { "b": "1", "c": "1" } }, "spec": {},
+            "status": { "nominatedNodeName": "m" } });
+        let binding = json!({ "metadata": { "labels": { "a": "2", "b": "2" } },
+            "target": { "name": "n" } });
+        assign(&mut pod, &binding, "now", &Features::default());
+        let labels = pod["metadata"]["labels"].to_string();
+        assert_eq!(labels, r#"{"a":"2","b":"2","c":"1"}"#);
+        assert_eq!(pod["spec"]["nodeName"], "n");
+        assert!(pod["status"].get("nominatedNodeName").is_none());
+        assert_eq!(pod["status"]["conditions"][0]["lastTransitionTime"], "now");
+    }
+}

@@ -1,0 +1,100 @@
+//! Which objects' controllers must run after a change.
+
+use std::sync::Arc;
+
+use api::json::Fields;
+
+use crate::cluster::{Cluster, Index};
+use crate::object::{Id, Object, Resource};
+use crate::{job, state, volume};
+
+pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) -> Vec<Id> {
+    let Some(object) = new.or(old) else { return Vec::new() };
+    let mut found = vec![object];
+    for state in old.into_iter().chain(new) {
+        related(cluster, state, &mut found);
+    }
+    let has_changed = |differ: &dyn Fn(&Object, &Object) -> bool| {
+        old.zip(new).is_none_or(|(old, new)| old.uid() != new.uid() || differ(old, new))
+    };
+    let Id { resource, namespace, name } = &object.id;
+    match resource {
+        Resource::Pod
+            if old.is_some_and(|old| !old.has_ended && !old.node().is_empty())
+                && has_changed(&|old, new| {
+                    new.has_ended
+                        || old.labels() != new.labels()
+                        || old.generation() != new.generation()
+                }) =>
+        {
+            found.extend(cluster.unscheduled());
+        }
+        Resource::Node => {
+            found.extend(cluster.unscheduled().chain(cluster.list(Resource::DaemonSet, "")));
+            if has_changed(&|old, new| {
+                old.status().member("addresses") != new.status().member("addresses")
+            }) {
+                for key in [Index::Running, Index::Ended] {
+                    found.extend(cluster.find(&key(name.to_string())));
+                }
+            }
+        }
+        Resource::Namespace
+            if has_changed(&|old, new| {
+                old.annotation(state::ANNOTATION) != new.annotation(state::ANNOTATION)
+            }) =>
+        {
+            found.extend(cluster.list(Resource::Pod, name))
+        }
+        Resource::Job if has_changed(&|_, new| new.is_deleted || job::ending(new).is_some()) => {
+            found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)))
+        }
+        Resource::Deployment | Resource::ReplicaSet | Resource::StatefulSet
+            if has_changed(&|old, new| old.replicas() != new.replicas()) =>
+        {
+            found.extend(cluster.list(Resource::Budget, namespace))
+        }
+        _ => {}
+    }
+    found.into_iter().map(|object| object.id.clone()).collect()
+}
+
+/// Adds the objects that read this one, whatever has changed in it.
+fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Object>) {
+    let Id { resource, namespace, name } = &object.id;
+    let owner = cluster.controller_of(object);
+    found.extend(owner);
+    match resource {
+        Resource::Pod => {
+            let reads = |other: &&Object| {
+                owner.is_none() || matches!(other.id.resource, Resource::Service | Resource::Budget)
+            };
+            found.extend(cluster.selecting(object).filter(reads));
+            // A Deployment waits for old pods to go, which its ReplicaSets do not report.
+            found.extend(
+                owner
+                    .filter(|_| !object.is_active())
+                    .and_then(|owner| cluster.controller_of(owner)),
+            );
+        }
+        Resource::ReplicaSet | Resource::Revision if owner.is_none() => {
+            found.extend(cluster.selecting(object))
+        }
+        Resource::Service => found.extend(cluster.get(Resource::Endpoints, namespace, name)),
+        Resource::Endpoints => found.extend(cluster.get(Resource::Service, namespace, name)),
+        Resource::Claim => {
+            found.extend(cluster.find(&Index::Claimed(object.id.clone())));
+            found.extend(cluster.find(&Index::Mounting(Arc::clone(namespace), name.to_string())));
+            // The claims of a StatefulSet have the labels of its selector.
+            found.extend(
+                cluster.selecting(object).filter(|set| set.id.resource == Resource::StatefulSet),
+            );
+        }
+        Resource::Volume if let Some(claim) = volume::claim_of(object) => {
+            found.extend(cluster.object(&claim))
+        }
+        Resource::Volume | Resource::StorageClass => found
+            .extend(cluster.find(&Index::Unbound(Resource::Claim)).chain(cluster.unscheduled())),
+        _ => {}
+    }
+}

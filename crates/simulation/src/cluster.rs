@@ -1,0 +1,252 @@
+//! The objects, with the indexes that keep work proportional to a change.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use api::json::Fields;
+use api::selector::Selector;
+use serde_json::Value;
+
+use crate::object::{Id, Object, Resource};
+use crate::{Plan, address, affected, placement, volume};
+
+/// A key of the index. An `Arc<str>` is a namespace.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Index {
+    /// Objects by the UID of their controller.
+    Owned(Resource, String),
+    /// Objects without a controller.
+    Orphans(Resource, Arc<str>),
+    /// Pods by label.
+    Labeled(Arc<str>, String, String),
+    /// Objects by one label that their selector requires, or by an empty one.
+    Selecting(Arc<str>, String, String),
+    /// Pods that have not ended, by node. Unscheduled pods have the empty name.
+    Running(String),
+    /// Pods that have ended, by node.
+    Ended(String),
+    /// Pods with required anti-affinity.
+    Repelling,
+    /// Pods by claim.
+    Mounting(Arc<str>, String),
+    /// Claims without a volume, and volumes without a claim.
+    Unbound(Resource),
+    /// Volumes by the claim that they name.
+    Claimed(Id),
+    /// Pods, nodes and load balancers by address.
+    Address(String),
+}
+
+type Objects = BTreeMap<Id, Arc<Object>>;
+
+/// The objects that controllers read.
+#[derive(Debug, Default)]
+pub struct Cluster {
+    objects: Objects,
+    index: BTreeMap<Index, Objects>,
+    /// The node or address that an object is about to get.
+    reserved: BTreeMap<Id, Vec<Index>>,
+}
+
+impl Cluster {
+    /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
+    pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
+        let new = value.map(|value| Arc::new(Object::new(id.clone(), value)));
+        let old = self.remove(id);
+        self.insert(new.clone());
+        affected::by(self, old.as_deref(), new.as_deref())
+    }
+
+    /// Keeps other plans from taking the node's room or the address that this one is about to write.
+    pub fn reserve(&mut self, id: &Id, plan: &Plan) {
+        let Some(key) = &plan.reserved else { return };
+        self.reserved.entry(id.clone()).or_default().push(key.clone());
+        if let Some(object) = self.objects.get(id) {
+            self.index.entry(key.clone()).or_default().insert(id.clone(), Arc::clone(object));
+        }
+    }
+
+    /// Ends [`Self::reserve`]. Returns the pods that may fit now because a binding has failed.
+    pub fn release(&mut self, id: &Id, plan: &Plan) -> Vec<Id> {
+        let Some(key) = &plan.reserved else { return Vec::new() };
+        let object = self.remove(id);
+        let mut others = self.reserved.remove(id).unwrap_or_default();
+        others.retain(|other| other != key);
+        self.reserved.extend((!others.is_empty()).then(|| (id.clone(), others)));
+        let has_failed = matches!(key, Index::Running(_))
+            && object.as_ref().is_none_or(|pod| pod.node().is_empty());
+        self.insert(object);
+        if !has_failed {
+            return Vec::new();
+        }
+        let waiting =
+            self.unscheduled().filter(|pod| pod.id != *id && pod.status().has("conditions"));
+        waiting.map(|pod| pod.id.clone()).collect()
+    }
+
+    /// The objects of a resource.
+    #[must_use]
+    pub fn ids(&self, resource: Resource) -> Vec<Id> {
+        self.list(resource, "").map(|object| object.id.clone()).collect()
+    }
+
+    /// An object's JSON.
+    #[must_use]
+    pub fn value(&self, id: &Id) -> Option<&Value> {
+        self.object(id).map(|object| &object.value)
+    }
+
+    pub(crate) fn object(&self, id: &Id) -> Option<&Object> {
+        self.objects.get(id).map(Arc::as_ref)
+    }
+
+    pub(crate) fn get(&self, resource: Resource, namespace: &str, name: &str) -> Option<&Object> {
+        self.object(&resource.id(namespace, name))
+    }
+
+    /// The objects in a namespace, or in all if it is empty.
+    pub(crate) fn list<'a>(
+        &'a self,
+        resource: Resource,
+        namespace: &'a str,
+    ) -> impl Iterator<Item = &'a Object> {
+        let rest = self.objects.range(resource.id(namespace, "")..).map(|(_, object)| &**object);
+        rest.take_while(move |Object { id, .. }| {
+            id.resource == resource && (namespace.is_empty() || *id.namespace == *namespace)
+        })
+    }
+
+    pub(crate) fn find<'a>(
+        &'a self,
+        key: &Index,
+    ) -> impl ExactSizeIterator<Item = &'a Object> + use<'a> {
+        self.index.get(key).map(Objects::values).unwrap_or_default().map(Arc::as_ref)
+    }
+
+    pub(crate) fn owned<'a>(
+        &'a self,
+        resource: Resource,
+        owner: &'a Object,
+    ) -> impl Iterator<Item = &'a Object> {
+        self.find(&Index::Owned(resource, owner.uid().to_owned()))
+            .filter(|object| object.id.namespace == owner.id.namespace)
+    }
+
+    pub(crate) fn controller_of(&self, object: &Object) -> Option<&Object> {
+        let owner = object.controller()?;
+        let resource = Resource::find(owner.text("apiVersion"), owner.text("kind"))?;
+        self.get(resource, &object.id.namespace, owner.text("name"))
+            .filter(|found| found.uid() == owner.text("uid"))
+    }
+
+    pub(crate) fn unscheduled(&self) -> impl Iterator<Item = &Object> {
+        self.find(&Index::Running(String::new()))
+    }
+
+    /// The node that a pod is bound to, or is about to be.
+    pub(crate) fn node_of(&self, pod: &Object) -> Option<&Object> {
+        let reserved = self.reserved.get(&pod.id).into_iter().flatten().find_map(|key| match key {
+            Index::Running(node) => Some(node.as_str()),
+            _ => None,
+        });
+        self.get(Resource::Node, "", reserved.unwrap_or(pod.node()))
+    }
+
+    /// The pods of a namespace that match a selector.
+    pub(crate) fn pods_matching<'a>(
+        &'a self,
+        namespace: &'a str,
+        selector: &Selector,
+    ) -> Vec<&'a Object> {
+        let by_label = selector.required_values().map(|(key, value)| {
+            self.find(&Index::Labeled(namespace.into(), key.to_owned(), value.to_owned()))
+        });
+        let matches = |pod: &&Object| selector.matches(pod.labels());
+        match by_label.min_by_key(ExactSizeIterator::len) {
+            Some(pods) => pods.filter(matches).collect(),
+            None => self.list(Resource::Pod, namespace).filter(matches).collect(),
+        }
+    }
+
+    pub(crate) fn selected_by<'a>(&'a self, object: &'a Object) -> Vec<&'a Object> {
+        object
+            .selector
+            .as_ref()
+            .map(|selector| self.pods_matching(&object.id.namespace, selector))
+            .unwrap_or_default()
+    }
+
+    /// The objects whose selector matches this one.
+    pub(crate) fn selecting<'a>(&'a self, object: &'a Object) -> impl Iterator<Item = &'a Object> {
+        labels(object)
+            .chain([Default::default()])
+            .flat_map(|(key, value)| {
+                self.find(&Index::Selecting(Arc::clone(&object.id.namespace), key, value))
+            })
+            .filter(|other| other.selects(object))
+    }
+
+    fn insert(&mut self, object: Option<Arc<Object>>) {
+        let Some(object) = object else { return };
+        for key in self.keys(&object) {
+            self.index.entry(key).or_default().insert(object.id.clone(), Arc::clone(&object));
+        }
+        self.objects.insert(object.id.clone(), object);
+    }
+
+    fn remove(&mut self, id: &Id) -> Option<Arc<Object>> {
+        let object = self.objects.remove(id)?;
+        for key in self.keys(&object) {
+            if let Entry::Occupied(mut entry) = self.index.entry(key) {
+                entry.get_mut().remove(id);
+                if entry.get().is_empty() {
+                    entry.remove();
+                }
+            }
+        }
+        Some(object)
+    }
+
+    fn keys(&self, object: &Object) -> Vec<Index> {
+        let (resource, namespace) = (object.id.resource, || Arc::clone(&object.id.namespace));
+        let mut keys = self.reserved.get(&object.id).cloned().unwrap_or_default();
+        keys.push(match object.controller() {
+            Some(owner) => Index::Owned(resource, owner.text("uid").to_owned()),
+            None => Index::Orphans(resource, namespace()),
+        });
+        keys.extend(address::of(object).map(|address| Index::Address(address.to_owned())));
+        if let Some(selector) = &object.selector {
+            let (key, value) = selector.required_values().last().unwrap_or_default();
+            keys.push(Index::Selecting(namespace(), key.to_owned(), value.to_owned()));
+        }
+        match resource {
+            Resource::Pod => {
+                let by_node = if object.has_ended { Index::Ended } else { Index::Running };
+                keys.push(by_node(object.node().to_owned()));
+                keys.extend(
+                    labels(object).map(|(key, value)| Index::Labeled(namespace(), key, value)),
+                );
+                keys.extend(
+                    object.claims().map(|claim| Index::Mounting(namespace(), claim.to_owned())),
+                );
+                keys.extend(placement::anti_affinity(object).first().map(|_| Index::Repelling));
+            }
+            Resource::Claim if object.status().text("phase") != "Bound" => {
+                keys.push(Index::Unbound(resource))
+            }
+            Resource::Volume => {
+                keys.push(volume::claim_of(object).map_or(Index::Unbound(resource), Index::Claimed))
+            }
+            _ => {}
+        }
+        keys
+    }
+}
+
+fn labels(object: &Object) -> impl Iterator<Item = (String, String)> {
+    object
+        .metadata()
+        .entries("labels")
+        .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
+}

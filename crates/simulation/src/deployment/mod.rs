@@ -1,0 +1,222 @@
+//! Gives a Deployment a ReplicaSet for each template, and moves its replicas to the newest.
+
+mod rollout;
+mod status;
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use self::rollout::{Bounds, Size};
+use crate::object::{Object, Resource, count, number};
+use crate::{Pass, Verb};
+
+const HASH: &str = "pod-template-hash";
+const REVISION: &str = "deployment.kubernetes.io/revision";
+const HISTORY: &str = "deployment.kubernetes.io/revision-history";
+const DESIRED: &str = "deployment.kubernetes.io/desired-replicas";
+const MAX: &str = "deployment.kubernetes.io/max-replicas";
+const NOT_COPIED: [&str; 5] =
+    [REVISION, HISTORY, DESIRED, MAX, "kubectl.kubernetes.io/last-applied-configuration"];
+const HISTORY_BYTES_MAX: usize = 2000;
+
+/// The ReplicaSets of a Deployment.
+struct Sets<'a> {
+    /// Oldest first.
+    old: Vec<&'a Object>,
+    /// That of the current template.
+    new: Option<&'a Object>,
+    /// The name and hash that `new` has, or will get.
+    name: String,
+    hash: String,
+}
+
+impl<'a> Sets<'a> {
+    fn of(pass: &mut Pass<'a>) -> Option<Self> {
+        let mut old = pass.claim(Resource::ReplicaSet, |_| true)?;
+        old.sort_by_key(|set| (set.created(), revision(set)));
+        let ((name, hash), template) =
+            (pass.template_name(Resource::ReplicaSet), template_of(pass.object));
+        // The name also finds a ReplicaSet whose template a webhook has changed.
+        let found = old
+            .iter()
+            .position(|set| set.name() == name)
+            .or_else(|| old.iter().position(|set| template_of(set) == template));
+        let new = found.map(|index| old.remove(index));
+        Some(Self { old, new, name: new.map_or(name, |new| new.name().to_owned()), hash })
+    }
+
+    fn all(&self) -> impl Iterator<Item = &'a Object> {
+        self.old.iter().copied().chain(self.new)
+    }
+
+    fn next_revision(&self) -> i64 {
+        let following = self.old.iter().map(|set| revision(set).saturating_add(1));
+        following.chain(self.new.map(revision)).fold(1, i64::max)
+    }
+}
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let deployment = pass.object;
+    let Some(sets) = Sets::of(pass) else { return };
+    let bounds = Bounds::of(deployment);
+    let mut sizes: Vec<Size> = sets.all().map(|set| size(pass, set)).collect();
+    let is_paused = deployment.spec().flag("paused");
+    let mut creates = false;
+    if !deployment.is_deleted {
+        if !scale(pass, &sets, &mut sizes) && !is_paused {
+            sizes.resize(sets.old.len() + 1, Size::default());
+            creates = bounds.step(&mut sizes) && sets.new.is_none();
+        }
+        for (set, size) in sets.all().zip(&sizes) {
+            update_set(pass, &sets, set, size.replicas);
+        }
+        if creates {
+            create_set(pass, &sets, sizes[sets.old.len()].replicas);
+        }
+    }
+    let status = status::of(pass, &sets, sizes.iter().map(|size| size.replicas).sum(), creates);
+    if pass.plan.writes.is_empty()
+        && !deployment.is_deleted
+        && (is_paused || status::is_complete(deployment, &status))
+    {
+        trim_history(pass, &sets);
+    }
+    let revision = sets.next_revision().to_string();
+    if (creates || sets.new.is_some()) && deployment.annotation(REVISION) != Some(&revision) {
+        // Through the status, because an update of an annotation would count as a new generation.
+        let mut object = deployment.value.clone();
+        object["metadata"].ensure("annotations").set(REVISION, revision);
+        object.set("status", status);
+        pass.write(Verb::UpdateStatus, Resource::Deployment, object);
+    } else {
+        pass.set_status(status);
+    }
+}
+
+/// Counts the pods themselves, because a ReplicaSet's status lags behind them.
+fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
+    let cluster = pass.cluster;
+    let pods = || cluster.owned(Resource::Pod, set);
+    Size {
+        replicas: set.replicas(),
+        active: count(pods(), Object::is_active),
+        available: count(pods(), |pod| pass.is_available(pod, set)).min(set.replicas()),
+        has_pods: pods().any(|pod| !pod.has_ended),
+        is_busy: number(set.status(), "observedGeneration") < set.generation(),
+    }
+}
+
+/// Applies a changed replica count outside a rollout. Returns whether there is one.
+fn scale(pass: &mut Pass<'_>, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
+    let desired = pass.object.replicas();
+    let mut active: Vec<_> =
+        sets.all().zip(&mut *sizes).filter(|(_, size)| size.replicas > 0).collect();
+    let is_scaled = active
+        .iter()
+        .any(|(set, _)| set.annotation(DESIRED).is_some_and(|noted| noted.parse() != Ok(desired)));
+    if !is_scaled && !pass.object.spec().flag("paused") {
+        return false;
+    }
+    if active.len() > 1 && desired > 0 {
+        pass.ignores(is_scaled, "proportional scaling during a rollout");
+        return false;
+    }
+    active.iter_mut().for_each(|(_, size)| size.replicas = desired);
+    if active.is_empty()
+        && let Some(latest) = sizes.last_mut()
+    {
+        latest.replicas = desired;
+    }
+    true
+}
+
+fn create_set(pass: &mut Pass<'_>, sets: &Sets<'_>, replicas: i64) {
+    let spec = pass.object.spec();
+    let (mut template, mut selector) = (spec["template"].clone(), spec["selector"].clone());
+    template.ensure("metadata").ensure("labels").set(HASH, &*sets.hash);
+    selector.ensure("matchLabels").set(HASH, &*sets.hash);
+    let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
+    metadata.set("name", &*sets.name);
+    let mut set =
+        json!({ "metadata": metadata, "spec": { "selector": selector, "template": template } });
+    make_current(&mut set, pass.object, sets.next_revision());
+    set_replicas(&mut set, pass.object, replicas);
+    pass.create(Resource::ReplicaSet, set);
+    report_scaling(pass, 0, replicas);
+}
+
+fn update_set(pass: &mut Pass<'_>, sets: &Sets<'_>, set: &Object, replicas: i64) {
+    let (deployment, is_new, is_active) =
+        (pass.object, set.name() == sets.name, replicas > 0 || set.replicas() > 0);
+    let edit = |set: &mut Value| {
+        if is_new {
+            make_current(set, deployment, sets.next_revision());
+        }
+        if is_active {
+            set_replicas(set, deployment, replicas);
+        }
+    };
+    if (is_new || is_active) && pass.update(set, edit) {
+        report_scaling(pass, set.replicas(), replicas);
+    }
+}
+
+fn report_scaling(pass: &mut Pass<'_>, from: i64, to: i64) {
+    if from != to {
+        let direction = if to > from { "up" } else { "down" };
+        pass.event(
+            "ScalingReplicaSet",
+            format!("Scaled {direction} replica set {{name}} from {from} to {to}"),
+        );
+    }
+}
+
+fn set_replicas(set: &mut Value, deployment: &Object, replicas: i64) {
+    set["spec"].set("replicas", replicas);
+    let annotations = set["metadata"].ensure("annotations");
+    annotations.set(DESIRED, deployment.replicas().to_string());
+    annotations.set(MAX, Bounds::of(deployment).most.to_string());
+}
+
+/// Gives a ReplicaSet the Deployment's annotations and its latest revision.
+fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
+    set["spec"].set("minReadySeconds", number(deployment.spec(), "minReadySeconds"));
+    let annotations = set["metadata"].ensure("annotations");
+    for (key, value) in deployment.metadata().entries("annotations") {
+        if !NOT_COPIED.contains(&key.as_str()) {
+            annotations.set(key, value.clone());
+        }
+    }
+    if let Ok(former) = annotations.text(REVISION).parse::<i64>()
+        && former != revision
+    {
+        let history = format!("{},{former}", annotations.text(HISTORY));
+        let mut kept = history.trim_start_matches(',');
+        while kept.len() > HISTORY_BYTES_MAX {
+            kept = kept.split_once(',').unwrap_or_default().1;
+        }
+        annotations.set(HISTORY, kept);
+    }
+    annotations.set(REVISION, revision.to_string());
+}
+
+fn trim_history(pass: &mut Pass<'_>, sets: &Sets<'_>) {
+    let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit")).unwrap_or(0);
+    let mut old: Vec<_> = sets.old.iter().filter(|set| !set.is_deleted).collect();
+    old.sort_by_key(|set| revision(set));
+    for set in &old[..old.len().saturating_sub(limit)] {
+        if matches!(size(pass, set), Size { replicas: 0, active: 0, is_busy: false, .. }) {
+            pass.delete(Verb::Delete, set);
+        }
+    }
+}
+
+fn revision(set: &Object) -> i64 {
+    set.annotation(REVISION).and_then(|revision| revision.parse().ok()).unwrap_or(0)
+}
+
+fn template_of(object: &Object) -> Value {
+    let mut template = object.spec()["template"].clone();
+    template.ensure("metadata").ensure("labels").take_member(HASH);
+    template
+}

@@ -1,0 +1,82 @@
+//! The arithmetic of the two strategies.
+
+use api::json::Fields;
+
+use crate::object::{Object, Round, share};
+
+/// The counts of one ReplicaSet.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Size {
+    pub(super) replicas: i64,
+    pub(super) active: i64,
+    pub(super) available: i64,
+    /// Terminating pods count here.
+    pub(super) has_pods: bool,
+    /// Its controller may still be working towards an earlier count.
+    pub(super) is_busy: bool,
+}
+
+/// The limits that a strategy sets.
+pub(super) struct Bounds {
+    desired: i64,
+    pub(super) most: i64,
+    pub(super) least_available: i64,
+    recreates: bool,
+}
+
+impl Bounds {
+    pub(super) fn of(deployment: &Object) -> Self {
+        let (desired, strategy) = (deployment.replicas(), deployment.spec().member("strategy"));
+        let (rolling, recreates) =
+            (strategy.member("rollingUpdate"), strategy.text("type") == "Recreate");
+        let surge = share(&rolling["maxSurge"], desired, Round::Up);
+        // Both may be rounded to 0, which would allow no step.
+        let unavailable = share(&rolling["maxUnavailable"], desired, Round::Down)
+            .max(i64::from(surge == 0 && !recreates));
+        Self {
+            desired,
+            most: desired + surge,
+            least_available: (desired - unavailable).max(0),
+            recreates,
+        }
+    }
+
+    /// Takes one step towards the last ReplicaSet. Returns whether that one may exist yet.
+    pub(super) fn step(&self, sizes: &mut [Size]) -> bool {
+        let sum = |of: fn(&Size) -> i64| sizes.iter().map(of).sum::<i64>();
+        let room = self.most - sum(|size| size.replicas.max(size.active));
+        let spare = sum(|size| size.available) - self.least_available;
+        let [old @ .., new] = sizes else { return false };
+        if self.recreates {
+            let are_gone = old.iter().all(|old| old.replicas == 0 && !old.has_pods && !old.is_busy);
+            old.iter_mut().for_each(|old| old.replicas = 0);
+            if are_gone {
+                new.replicas = self.desired;
+            }
+            return are_gone;
+        }
+        if old.iter().any(|old| old.is_busy) {
+            return true;
+        }
+        let grown = (new.replicas + room.max(0)).min(self.desired);
+        if grown != new.replicas {
+            new.replicas = grown;
+        } else if !new.is_busy {
+            // Old pods that are not available may yet become so, and stay while they are needed.
+            let unavailable = |old: &Size| old.replicas - old.available;
+            let removable = spare + old.iter().map(unavailable).sum::<i64>();
+            shrink(old, removable, unavailable);
+            shrink(old, spare, |old| old.replicas);
+        }
+        true
+    }
+}
+
+/// Removes up to `total` replicas, from the oldest ReplicaSet on.
+fn shrink(old: &mut [Size], mut total: i64, most: impl Fn(&Size) -> i64) {
+    for size in old {
+        let removed = total.min(most(size)).max(0);
+        size.replicas -= removed;
+        total -= removed;
+    }
+}

@@ -1,0 +1,142 @@
+//! The counts and conditions of a Deployment.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use super::{Bounds, Sets};
+use crate::object::{Object, number};
+use crate::replica_set::REPLICA_FAILURE;
+use crate::{Pass, Verb, conditions, time};
+
+const PROGRESSING: &str = "Progressing";
+const COMPLETE: &str = "NewReplicaSetAvailable";
+const UPDATED: &str = "ReplicaSetUpdated";
+const PAUSED: &str = "DeploymentPaused";
+const TIMED_OUT: &str = "ProgressDeadlineExceeded";
+
+/// `asked` is the sum of the ReplicaSets' replicas, and `creates` whether this plan makes the new one.
+pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool) -> Value {
+    let (deployment, now) = (pass.object, pass.timestamp());
+    let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
+    let available = sum("availableReplicas");
+    let mut status = json!({
+        "observedGeneration": deployment.generation(),
+        "replicas": sum("replicas"),
+        "updatedReplicas": sets.new.map_or(0, |new| number(new.status(), "replicas")),
+        "readyReplicas": sum("readyReplicas"),
+        "availableReplicas": available,
+        "unavailableReplicas": (asked - available).max(0),
+        "terminatingReplicas": sum("terminatingReplicas"),
+        "conditions": deployment.status().items("conditions"),
+    });
+    if let Some(condition) = beginning(pass, sets, creates) {
+        set(&mut status, condition, &now);
+    }
+    let availability = match available >= Bounds::of(deployment).least_available {
+        true => conditions::new(
+            "Available",
+            true,
+            "MinimumReplicasAvailable",
+            "Deployment has minimum availability.",
+        ),
+        false => conditions::new(
+            "Available",
+            false,
+            "MinimumReplicasUnavailable",
+            "Deployment does not have minimum availability.",
+        ),
+    };
+    set(&mut status, availability, &now);
+    if deployment.spec()["progressDeadlineSeconds"] == i32::MAX {
+        conditions::remove(&mut status, PROGRESSING);
+    } else if !deployment.spec().flag("paused")
+        && !creates
+        && let Some(condition) = progress(pass, &sets.name, &status)
+    {
+        set(&mut status, condition, &now);
+    }
+    let failures = sets.all().map(|set| conditions::find(set.status(), REPLICA_FAILURE));
+    match failures.filter(|failure| !failure.is_null()).last() {
+        Some(failure) => set(&mut status, failure.clone(), &now),
+        None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
+    }
+    status
+}
+
+pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
+    ["replicas", "updatedReplicas", "availableReplicas"]
+        .iter()
+        .all(|field| number(status, field) == deployment.replicas())
+}
+
+/// The Progressing condition when a rollout begins, pauses or resumes.
+fn beginning(pass: &Pass<'_>, sets: &Sets<'_>, creates: bool) -> Option<Value> {
+    let (reason, name) =
+        (conditions::find(pass.object.status(), PROGRESSING).text("reason"), &sets.name);
+    let (status, reason, message) = match pass.failure {
+        _ if pass.object.spec().flag("paused") => {
+            (reason != TIMED_OUT).then(|| ("Unknown", PAUSED, "Deployment is paused".to_owned()))?
+        }
+        Some(failure) if creates && failure.verb == Verb::Create => (
+            "False",
+            "ReplicaSetCreateError",
+            format!("Failed to create new replica set {name:?}: {}", failure.message),
+        ),
+        _ if creates => {
+            ("True", "NewReplicaSetCreated", format!("Created new replica set {name:?}"))
+        }
+        _ if reason == PAUSED => {
+            ("Unknown", "DeploymentResumed", "Deployment is resumed".to_owned())
+        }
+        _ if reason.is_empty() && sets.new.is_some() => {
+            ("True", "FoundNewReplicaSet", format!("Found new replica set {name:?}"))
+        }
+        _ => return None,
+    };
+    Some(json!({ "type": PROGRESSING, "status": status, "reason": reason, "message": message }))
+}
+
+/// The Progressing condition when a rollout advances, ends or times out.
+fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
+    let (deployment, current) = (pass.object, conditions::find(status, PROGRESSING));
+    let growth = |field| number(status, field) - number(deployment.status(), field);
+    let has_advanced = growth("replicas") < growth("updatedReplicas")
+        || ["updatedReplicas", "readyReplicas", "availableReplicas"]
+            .into_iter()
+            .any(|field| growth(field) > 0);
+    let was_complete = current.text("reason") == COMPLETE;
+    let deadline =
+        time::after(&current["lastUpdateTime"], deployment.spec().int("progressDeadlineSeconds"));
+    let (reason, verb) = if was_complete && status["replicas"] == status["updatedReplicas"] {
+        return None;
+    } else if is_complete(deployment, status) {
+        (COMPLETE, "has successfully progressed")
+    } else if has_advanced {
+        (UPDATED, "is progressing")
+    }
+    // The timestamp is rounded down by up to a second.
+    else if !was_complete && pass.has_reached(deadline? + 1000) {
+        (TIMED_OUT, "has timed out progressing")
+    } else {
+        return None;
+    };
+    Some(conditions::new(
+        PROGRESSING,
+        reason != TIMED_OUT,
+        reason,
+        &format!("ReplicaSet {name:?} {verb}."),
+    ))
+}
+
+/// A Deployment's condition moves to the end when its reason changes, and with each advance.
+fn set(status: &mut Value, mut condition: Value, now: &Value) {
+    let (kind, reason) = (condition.text("type").to_owned(), condition.text("reason"));
+    if reason != UPDATED && conditions::find(status, &kind).text("reason") == reason {
+        return;
+    }
+    if let Some(old) = conditions::remove(status, &kind) {
+        status.push_item("conditions", old);
+    }
+    condition.set("lastUpdateTime", now.clone());
+    conditions::set(status, condition, now);
+}

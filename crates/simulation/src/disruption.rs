@@ -1,0 +1,81 @@
+//! The status of a PodDisruptionBudget, which evictions are checked against.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use serde_json::{Map, json};
+
+use crate::object::{Object, Resource, Round, count, share};
+use crate::{Cluster, Pass, conditions, time};
+
+/// For so long an evicted pod counts as gone although it is not yet deleted.
+/// The deletion follows within the same request.
+const EVICTION_SECONDS: i64 = 3;
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let (budget, spec) = (pass.object, pass.object.spec());
+    let pods = pass.cluster.selected_by(budget);
+    let mut disrupted = Map::new();
+    for pod in pods.iter().filter(|pod| !pod.is_deleted) {
+        let evicted = &budget.status()["disruptedPods"][pod.name()];
+        // A StatefulSet may have replaced the pod, under the same name, since the last run.
+        let is_same_pod = evicted.as_str() >= Some(pod.created()) && pod.status().has("startTime");
+        if is_same_pod
+            && time::after(evicted, Some(EVICTION_SECONDS))
+                .is_some_and(|end| !pass.has_reached(end))
+        {
+            disrupted.insert(pod.name().to_owned(), evicted.clone());
+        }
+    }
+    let healthy = count(&pods, |pod| {
+        pod.is_ready() && !pod.is_deleted && !disrupted.contains_key(pod.name())
+    });
+    let scale = match (spec.get("minAvailable"), spec.get("maxUnavailable")) {
+        (None, None) => Some(0),
+        (Some(least), _) if least.is_number() => Some(count(&pods, |_| true)),
+        _ => scale(pass.cluster, &pods),
+    };
+    pass.ignores(
+        scale.is_none(),
+        "the scale of an owner other than a Deployment, ReplicaSet or StatefulSet",
+    );
+    let expected = scale.unwrap_or(0);
+    let desired = match spec.get("maxUnavailable") {
+        Some(most) => (expected - share(most, expected, Round::Up)).max(0),
+        None => share(&spec["minAvailable"], expected, Round::Up),
+    };
+    let allowed = if expected > 0 { (healthy - desired).max(0) } else { 0 };
+    let mut status = json!({
+        "observedGeneration": budget.generation(),
+        "expectedPods": expected,
+        "desiredHealthy": desired,
+        "currentHealthy": healthy,
+        "disruptionsAllowed": allowed,
+        "disruptedPods": disrupted,
+        "conditions": budget.status().items("conditions"),
+    });
+    let reason = match (scale, allowed) {
+        (None, _) => "SyncFailed",
+        (_, 0) => "InsufficientPods",
+        _ => "SufficientPods",
+    };
+    let mut condition = conditions::new("DisruptionAllowed", allowed > 0, reason, "");
+    condition.set("observedGeneration", budget.generation());
+    condition.set("message", "");
+    conditions::set(&mut status, condition, &pass.timestamp());
+    pass.set_status(status);
+}
+
+/// The sum of the replicas of the pods' workloads; `None` if one has no known scale.
+fn scale(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
+    let mut replicas = BTreeMap::new();
+    for pod in pods.iter().filter(|pod| pod.controller().is_some()) {
+        let owner = cluster.controller_of(pod)?;
+        let owner = cluster
+            .controller_of(owner)
+            .filter(|owner| owner.id.resource == Resource::Deployment)
+            .unwrap_or(owner);
+        replicas.insert(owner.uid(), owner.spec().int("replicas")?);
+    }
+    Some(replicas.values().sum())
+}

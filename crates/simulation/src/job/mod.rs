@@ -1,0 +1,240 @@
+//! Runs the pods of a Job until it is complete or has failed.
+
+mod indexes;
+mod tally;
+
+use std::collections::BTreeSet;
+
+use api::json::Fields;
+use serde_json::Value;
+
+use self::tally::{FINALIZER, Tally, is_tracked, untrack};
+use crate::object::{Object, Resource, count, number};
+use crate::owner::sort_for_deletion;
+use crate::plan::BURST;
+use crate::{Pass, Verb, conditions, time};
+
+const SUCCEEDING: &str = "SuccessCriteriaMet";
+const FAILING: &str = "FailureTarget";
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let (job, spec) = (pass.object, pass.object.spec());
+    if !is_managed(job) || ending(job).is_some() || job.is_deleted {
+        return;
+    }
+    for field in ["podFailurePolicy", "successPolicy", "backoffLimitPerIndex", "maxFailedIndexes"] {
+        pass.ignores(spec.has(field), &format!("spec.{field}"));
+    }
+    let Some(pods) = pass.claim(Resource::Pod, |_| true) else { return };
+    let mut status = job.status().clone();
+    let tally = Tally::update(job, &pods, &mut status);
+    let active: Vec<_> = pods.iter().copied().filter(|pod| pod.is_active()).collect();
+    let terminating = count(&pods, |pod| pod.is_deleted && !pod.has_ended);
+    status.set("active", active.len());
+    status.set("ready", count(&active, |pod| pod.is_ready()));
+    status.set("terminating", terminating);
+    let verdict = verdict(pass, &status, &tally, &active);
+    let event = match &verdict {
+        Some(verdict) => finish(
+            pass,
+            &mut status,
+            verdict,
+            tally.counted.is_empty() && active.is_empty() && terminating == 0,
+        ),
+        None => suspend_or_resume(pass, &mut status),
+    };
+    // The status comes first: a pod may lose its finalizer only once it is counted.
+    if pass.set_status(status)
+        && let Some((reason, message)) = event
+    {
+        pass.event(reason, message);
+    }
+    tally.counted.iter().for_each(|pod| untrack(pass, pod));
+    if verdict.is_some() {
+        active.iter().for_each(|pod| pass.delete_pod(pod));
+    } else {
+        run_pods(pass, &tally, &pods, active);
+    }
+}
+
+/// The condition `SuccessCriteriaMet` or `FailureTarget`, once one of them holds.
+fn verdict(
+    pass: &mut Pass<'_>,
+    status: &Value,
+    tally: &Tally<'_>,
+    active: &[&Object],
+) -> Option<Value> {
+    if let Some(kind) =
+        [SUCCEEDING, FAILING].into_iter().find(|kind| conditions::holds(status, kind))
+    {
+        return Some(conditions::find(status, kind).clone());
+    }
+    let spec = pass.object.spec();
+    // Without its limits per index, such a Job would otherwise retry for ever.
+    let limit = number(spec, "backoffLimit").min(
+        spec.int("backoffLimitPerIndex")
+            .map_or(i64::MAX, |each| each * number(spec, "completions")),
+    );
+    let containers = active.iter().flat_map(|pod| pod.status().items("containerStatuses"));
+    let restarts: i64 = containers.map(|container| number(container, "restartCount")).sum();
+    let deadline = time::after(&status["startTime"], spec.int("activeDeadlineSeconds"))
+        .filter(|_| !spec.flag("suspend"));
+    let (kind, reason, message) = if tally.failed > limit || restarts >= limit.max(1) {
+        (FAILING, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
+    } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
+        (FAILING, "DeadlineExceeded", "Job was active longer than specified deadline")
+    } else if active.is_empty() && tally.succeeded >= spec.int("completions").unwrap_or(1) {
+        (SUCCEEDING, "CompletionsReached", "Reached expected number of succeeded pods")
+    } else {
+        return None;
+    };
+    Some(conditions::new(kind, true, reason, message))
+}
+
+/// The reason and message of a Normal event.
+type Note = Option<(&'static str, &'static str)>;
+
+/// Records the verdict, and ends the Job once all its pods have ended and are counted.
+fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: bool) -> Note {
+    let now = pass.timestamp();
+    status.set_absent("startTime", now.clone());
+    set_condition(status, verdict.clone(), &now);
+    if !is_settled {
+        return None;
+    }
+    let (succeeds, reason, message) =
+        (verdict["type"] == SUCCEEDING, verdict.text("reason"), verdict.text("message"));
+    set_condition(
+        status,
+        conditions::new(if succeeds { "Complete" } else { "Failed" }, true, reason, message),
+        &now,
+    );
+    if succeeds {
+        status.set("completionTime", now);
+        return Some(("Completed", "Job completed"));
+    }
+    pass.warn(
+        if reason == "DeadlineExceeded" { "DeadlineExceeded" } else { "BackoffLimitExceeded" },
+        message,
+    );
+    None
+}
+
+fn suspend_or_resume(pass: &Pass<'_>, status: &mut Value) -> Note {
+    let (suspends, now) = (pass.object.spec().flag("suspend"), pass.timestamp());
+    if suspends {
+        status.take_member("startTime");
+    } else {
+        status.set_absent("startTime", now.clone());
+    }
+    if suspends == conditions::holds(status, "Suspended") {
+        return None;
+    }
+    let (reason, message) =
+        if suspends { ("Suspended", "Job suspended") } else { ("Resumed", "Job resumed") };
+    set_condition(
+        status,
+        conditions::new("Suspended", suspends, &format!("Job{reason}"), message),
+        &now,
+    );
+    Some((reason, message))
+}
+
+fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
+    condition.set_absent("lastProbeTime", now.clone());
+    conditions::set(status, condition, now);
+}
+
+/// Creates and deletes pods until as many are active as should be.
+fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active: Vec<&Object>) {
+    let (job, spec) = (pass.object, pass.object.spec());
+    let remaining = match spec.int("completions") {
+        _ if spec.flag("suspend") => 0,
+        Some(completions) => completions - tally.succeeded,
+        None if tally.succeeded > 0 => count(&active, |_| true),
+        None => i64::MAX,
+    };
+    let wanted = usize::try_from(remaining.min(number(spec, "parallelism"))).unwrap_or(0);
+    sort_for_deletion(&mut active);
+    let (mut taken, mut kept) = (BTreeSet::new(), 0);
+    for pod in active.iter().rev() {
+        let is_needed = !indexes::are_used(job)
+            || indexes::of(job, pod)
+                .is_some_and(|index| !tally.completed.contains(&index) && taken.insert(index));
+        if is_needed && kept < wanted {
+            kept += 1;
+            // An adopted pod has no finalizer yet.
+            if !is_tracked(pod) {
+                pass.update(pod, |pod| pod["metadata"].push_item("finalizers", FINALIZER.into()));
+            }
+        } else {
+            // Without its finalizer it does not count as failed.
+            untrack(pass, pod);
+            pass.delete_pod(pod);
+        }
+    }
+    for pod in pods
+        .iter()
+        .filter(|pod| pod.is_deleted && !pod.has_ended && spec["podReplacementPolicy"] == "Failed")
+    {
+        kept += 1;
+        taken.extend(indexes::of(job, pod));
+    }
+    if kept >= wanted || retry_time(pods).is_some_and(|time| !pass.has_reached(time)) {
+        return;
+    }
+    let free = (0..).filter(|index| !tally.completed.contains(index) && !taken.contains(index));
+    for index in free.take(BURST.min(wanted - kept)) {
+        let mut pod = pass.new_pod(spec.member("template"));
+        pod["metadata"].push_item("finalizers", FINALIZER.into());
+        if indexes::are_used(job) {
+            indexes::assign(&mut pod, job, index);
+        }
+        pass.create_pod(pod);
+    }
+}
+
+/// The end of the back-off for the pods that have failed since the last success.
+fn retry_time(pods: &[&Object]) -> Option<time::Millis> {
+    let ends = |phase: &'static str| {
+        pods.iter()
+            .filter(move |pod| pod.status().text("phase") == phase)
+            .map(|pod| &pod.status()["containerStatuses"][0]["state"]["terminated"]["finishedAt"])
+            .filter_map(time::parse)
+    };
+    let last_failure = ends("Failed").max()?;
+    let last_success = ends("Succeeded").max();
+    Some(last_failure + time::backoff(count(ends("Failed"), |end| Some(end) > last_success)))
+}
+
+/// Removes the finalizer from a pod that no Job will count.
+pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
+    let pod = pass.object;
+    let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && ending(job).is_none());
+    if is_tracked(pod) && !pass.cluster.controller_of(pod).is_some_and(is_awaited) {
+        untrack(pass, pod);
+    }
+}
+
+/// Deletes a Job `ttlSecondsAfterFinished` after its end.
+pub(crate) fn expire(pass: &mut Pass<'_>) {
+    let job = pass.object;
+    let expiry = ending(job).and_then(|end| {
+        time::after(&end["lastTransitionTime"], job.spec().int("ttlSecondsAfterFinished"))
+    });
+    if !job.is_deleted && expiry.is_some_and(|expiry| pass.has_reached(expiry)) {
+        pass.delete(Verb::DeleteForeground, job);
+    }
+}
+
+fn is_managed(job: &Object) -> bool {
+    matches!(job.spec().text("managedBy"), "" | "kubernetes.io/job-controller")
+}
+
+/// The condition with which the Job has ended.
+pub(crate) fn ending(job: &Object) -> Option<&Value> {
+    ["Complete", "Failed"]
+        .into_iter()
+        .map(|kind| conditions::find(job.status(), kind))
+        .find(|condition| condition["status"] == "True")
+}

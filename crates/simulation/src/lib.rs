@@ -1,0 +1,127 @@
+//! Simulated nodes and workload controllers. No I/O and no clock.
+//!
+//! A [`Cluster`] holds the objects and says which of them a change affects. Each [`Controller`]
+//! turns one object into a [`Plan`]: writes, and a time to run again. The caller must put a plan's
+//! writes into the cluster before it runs the same controller on that object again.
+
+mod address;
+mod affected;
+mod cluster;
+mod conditions;
+mod daemon_set;
+mod deployment;
+mod disruption;
+mod job;
+mod kubelet;
+#[cfg(test)]
+mod model;
+mod node;
+mod object;
+mod owner;
+mod placement;
+mod plan;
+mod replica_set;
+mod revisions;
+mod scheduler;
+mod service;
+mod state;
+mod stateful_set;
+mod time;
+mod volume;
+
+pub use self::address::is_simulated_address;
+pub use self::cluster::Cluster;
+pub use self::node::{NODE_LABEL, NODES_MAX, new_node};
+pub use self::object::{Id, Resource};
+use self::plan::Pass;
+pub use self::plan::{Event, Failure, Plan, Verb, Write};
+pub use self::state::LOG_ANNOTATION;
+pub use self::time::{Millis, backoff};
+pub use self::volume::new_storage_class;
+
+/// The program that does a controller's work in a real cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Program {
+    /// kube-controller-manager
+    ControllerManager,
+    /// kube-scheduler
+    Scheduler,
+    /// The kubelet.
+    Kubelet,
+    /// The kubelet's heartbeat, which only kube-controller-manager reads.
+    Heartbeat,
+    /// A storage driver or a cloud provider.
+    Provider,
+}
+
+/// One control loop.
+#[derive(Debug)]
+pub struct Controller {
+    /// Its service account in `kube-system`, and the source of its events.
+    pub account: &'static str,
+    /// Its names in `--controllers`.
+    pub names: &'static [&'static str],
+    /// The resource whose objects it runs on.
+    pub resource: Resource,
+    /// The program that it stands in for.
+    pub program: Program,
+    sync: fn(&mut Pass<'_>),
+}
+
+macro_rules! controllers {
+    ($($program:ident $resource:ident $account:literal $names:tt $sync:path;)*) => {
+        &[$(Controller {
+            account: $account,
+            names: &$names,
+            resource: Resource::$resource,
+            program: Program::$program,
+            sync: $sync,
+        }),*]
+    };
+}
+
+/// Every controller.
+pub static CONTROLLERS: &[Controller] = controllers! {
+    Kubelet Pod "kubelet" [] kubelet::sync;
+    Kubelet Node "kubelet" [] node::register;
+    Heartbeat Node "kubelet" [] node::renew_lease;
+    Scheduler Pod "default-scheduler" ["scheduler"] scheduler::sync;
+    ControllerManager Node "node-controller" ["nodelifecycle", "node-lifecycle"] node::taint;
+    ControllerManager Pod "pod-garbage-collector" ["podgc", "pod-garbage-collector"] node::collect_pod;
+    ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
+    ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;
+    ControllerManager StatefulSet "statefulset-controller" ["statefulset"] stateful_set::sync;
+    ControllerManager DaemonSet "daemon-set-controller" ["daemonset"] daemon_set::sync;
+    ControllerManager Job "job-controller" ["job"] job::sync;
+    ControllerManager Pod "job-controller" ["job"] job::release_orphan;
+    ControllerManager Job "ttl-after-finished-controller" ["ttl-after-finished"] job::expire;
+    ControllerManager Claim "persistent-volume-binder" ["persistentvolume-binder"] volume::bind;
+    ControllerManager Volume "persistent-volume-binder" ["persistentvolume-binder"] volume::set_phase;
+    ControllerManager Service "endpointslice-controller" ["endpointslice"] service::sync_slices;
+    ControllerManager Service "endpoint-controller" ["endpoint", "endpoints"] service::sync_endpoints;
+    ControllerManager Endpoints "endpoint-controller" ["endpoint", "endpoints"] service::collect_endpoints;
+    ControllerManager Budget "disruption-controller" ["disruption"] disruption::sync;
+    Provider Claim "persistent-volume-provisioner" ["provisioner"] volume::provision;
+    Provider Volume "persistent-volume-provisioner" ["provisioner"] volume::reclaim;
+    Provider Service "service-controller" ["service", "service-lb"] service::balance;
+};
+
+impl Controller {
+    /// Decides what to do about one object. `failure` is the rejected write of its last plan.
+    #[must_use]
+    pub fn plan(&self, cluster: &Cluster, id: &Id, now: Millis, failure: Option<&Failure>) -> Plan {
+        let Some(object) = cluster.object(id) else { return Plan::default() };
+        let mut pass = Pass { cluster, object, now, failure, plan: Plan::default() };
+        (self.sync)(&mut pass);
+        if !pass.plan.writes.is_empty() || !pass.plan.warnings.is_empty() {
+            pass.plan.subject = object.reference();
+        }
+        pass.plan
+    }
+
+    /// Whether `--controllers` means this one by `name`.
+    #[must_use]
+    pub fn is_named(&self, name: &str) -> bool {
+        self.names.contains(&name.strip_suffix("-controller").unwrap_or(name))
+    }
+}

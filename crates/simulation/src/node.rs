@@ -1,0 +1,120 @@
+//! Makes nodes ready, and removes the pods of deleted ones.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::object::{Resource, number};
+use crate::{Millis, Pass, Verb, address, conditions, time};
+
+/// The most nodes that a server starts with.
+pub const NODES_MAX: u32 = 5000;
+/// The label of the nodes that the server starts with.
+pub const NODE_LABEL: &str = "simulation.apiserver.test/node";
+const NOT_READY: &str = "node.kubernetes.io/not-ready";
+const CORDONED: &str = "node.kubernetes.io/unschedulable";
+const LEASES: &str = "kube-node-lease";
+
+/// The ready node with this number, whose kubelet has this version.
+#[must_use]
+pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
+    let name = format!("node-{index}");
+    let mut status = json!({ "nodeInfo": {
+        "operatingSystem": "linux", "architecture": "amd64", "kubeletVersion": version,
+        "containerRuntimeVersion": "simulated://0",
+    } });
+    complete(&mut status, &name, &address::nth(index + 1), &time::format(now));
+    let labels = json!({
+        "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
+        NODE_LABEL: "true",
+    });
+    json!({ "metadata": { "name": name, "labels": labels }, "status": status })
+}
+
+/// Fills in what a node's status lacks. What a test has written stays.
+pub(crate) fn register(pass: &mut Pass<'_>) {
+    let mut status = pass.object.status().clone();
+    let Some(address) = address::assign(pass) else { return };
+    complete(&mut status, pass.object.name(), &address, &pass.timestamp());
+    pass.set_status(status);
+}
+
+fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
+    let resources =
+        json!({ "cpu": "32", "ephemeral-storage": "1Ti", "memory": "128Gi", "pods": "110" });
+    status.add_missing("capacity", &resources);
+    status.add_missing("allocatable", &status["capacity"].clone());
+    status.set_absent("addresses", json!([{ "type": "InternalIP", "address": address }, { "type": "Hostname", "address": name }]));
+    for (kind, reason) in [
+        ("MemoryPressure", "KubeletHasSufficientMemory"),
+        ("DiskPressure", "KubeletHasNoDiskPressure"),
+        ("PIDPressure", "KubeletHasSufficientPID"),
+        ("Ready", "KubeletReady"),
+    ] {
+        let present = conditions::find(status, kind);
+        // kube-controller-manager writes this reason if the server was down for a while.
+        if present.is_null() || present["reason"] == "NodeStatusUnknown" {
+            let mut condition = conditions::new(kind, kind == "Ready", reason, "");
+            condition.set("lastHeartbeatTime", now.clone());
+            conditions::set(status, condition, now);
+        }
+    }
+}
+
+/// Keeps the taints that follow from a node's readiness and from a cordon.
+pub(crate) fn taint(pass: &mut Pass<'_>) {
+    let node = pass.object;
+    let mut taints = node.spec().items("taints").to_vec();
+    for (key, is_wanted) in
+        [(NOT_READY, !node.is_ready()), (CORDONED, node.spec().flag("unschedulable"))]
+    {
+        let is_it = |taint: &Value| taint["key"] == key && taint["effect"] == "NoSchedule";
+        if !is_wanted {
+            taints.retain(|taint| !is_it(taint));
+        } else if !taints.iter().any(is_it) {
+            taints.push(json!({ "key": key, "effect": "NoSchedule" }));
+        }
+    }
+    pass.ignores(
+        taints.iter().any(|taint| taint["effect"] == "NoExecute"),
+        "eviction by a NoExecute taint",
+    );
+    pass.update(node, |node| node.ensure("spec").set("taints", taints));
+}
+
+pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
+    let node = pass.object;
+    let lease = pass.cluster.get(Resource::Lease, LEASES, node.name());
+    if lease
+        .and_then(|lease| time::after(&lease.spec()["renewTime"], Some(10)))
+        .is_some_and(|due| !pass.has_reached(due))
+    {
+        return;
+    }
+    let now = pass.timestamp().as_str().map(|now| now.replace('Z', ".000000Z"));
+    let spec =
+        json!({ "holderIdentity": node.name(), "leaseDurationSeconds": 40, "renewTime": now });
+    if let Some(lease) = lease {
+        pass.update(lease, |lease| lease.set("spec", spec));
+    } else {
+        let metadata = json!({ "namespace": LEASES, "name": node.name(), "ownerReferences": [node.as_owner()] });
+        pass.create(Resource::Lease, json!({ "metadata": metadata, "spec": spec }));
+    }
+    pass.plan.wake = Some(pass.now + 10_000);
+}
+
+/// Ends a pod that no kubelet will end. One that names a node which never existed waits for it.
+pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
+    let pod = pass.object;
+    let was_placed = !pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled");
+    if !(pod.is_deleted || was_placed) || pass.cluster.get(Resource::Node, "", pod.node()).is_some()
+    {
+        return;
+    }
+    if !pod.has_ended {
+        let mut status = pod.status().clone();
+        status.set("phase", "Failed");
+        pass.set_status(status);
+    } else if !pod.is_deleted || number(pod.metadata(), "deletionGracePeriodSeconds") > 0 {
+        pass.delete(Verb::DeleteNow, pod);
+    }
+}

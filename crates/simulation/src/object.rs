@@ -1,0 +1,270 @@
+//! The resources of the simulation, and an object with the facts that are read often.
+
+use std::sync::{Arc, OnceLock};
+
+use api::json::Fields;
+use api::selector::Selector;
+use kinds::admission::quota::{Amounts, Counted};
+use serde_json::{Value, json};
+
+use crate::{Millis, conditions, time};
+
+macro_rules! resources {
+    ($($name:ident $api_version:literal $kind:literal $plural:literal;)*) => {
+        /// A resource that the simulation reads.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+        #[non_exhaustive]
+        pub enum Resource { $(#[doc = $kind] $name),* }
+
+        const NAMES: &[(Resource, &str, &str, &str)] =
+            &[$((Resource::$name, $api_version, $kind, $plural)),*];
+    };
+}
+
+resources! {
+    Pod "v1" "Pod" "pods";
+    Node "v1" "Node" "nodes";
+    Namespace "v1" "Namespace" "namespaces";
+    Service "v1" "Service" "services";
+    Endpoints "v1" "Endpoints" "endpoints";
+    Claim "v1" "PersistentVolumeClaim" "persistentvolumeclaims";
+    Volume "v1" "PersistentVolume" "persistentvolumes";
+    ReplicaSet "apps/v1" "ReplicaSet" "replicasets";
+    Deployment "apps/v1" "Deployment" "deployments";
+    StatefulSet "apps/v1" "StatefulSet" "statefulsets";
+    DaemonSet "apps/v1" "DaemonSet" "daemonsets";
+    Revision "apps/v1" "ControllerRevision" "controllerrevisions";
+    Job "batch/v1" "Job" "jobs";
+    Lease "coordination.k8s.io/v1" "Lease" "leases";
+    EndpointSlice "discovery.k8s.io/v1" "EndpointSlice" "endpointslices";
+    Budget "policy/v1" "PodDisruptionBudget" "poddisruptionbudgets";
+    StorageClass "storage.k8s.io/v1" "StorageClass" "storageclasses";
+}
+
+impl Resource {
+    /// The resource of a kind.
+    #[must_use]
+    pub fn find(api_version: &str, kind: &str) -> Option<Self> {
+        NAMES.iter().find(|row| (row.2, row.1) == (kind, api_version)).map(|row| row.0)
+    }
+
+    /// Every resource.
+    pub fn all() -> impl Iterator<Item = Self> {
+        NAMES.iter().map(|row| row.0)
+    }
+
+    /// Its API group.
+    #[must_use]
+    pub fn group(self) -> &'static str {
+        self.api_version().split_once('/').unwrap_or_default().0
+    }
+
+    /// Its name in URLs.
+    #[must_use]
+    pub fn plural(self) -> &'static str {
+        NAMES[self as usize].3
+    }
+
+    pub(crate) fn api_version(self) -> &'static str {
+        NAMES[self as usize].1
+    }
+
+    pub(crate) fn kind(self) -> &'static str {
+        NAMES[self as usize].2
+    }
+
+    /// Names one of its objects.
+    #[must_use]
+    pub fn id(self, namespace: &str, name: &str) -> Id {
+        Id { resource: self, namespace: namespace.into(), name: name.into() }
+    }
+}
+
+/// Names an object.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Id {
+    /// Its resource.
+    pub resource: Resource,
+    /// Empty if it is cluster-scoped.
+    pub namespace: Arc<str>,
+    /// Its name.
+    pub name: Arc<str>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Object {
+    pub(crate) id: Id,
+    pub(crate) value: Value,
+    pub(crate) is_deleted: bool,
+    /// Whether it is a pod that has succeeded or failed.
+    pub(crate) has_ended: bool,
+    pub(crate) ready_since: Option<Millis>,
+    /// The pods that it selects.
+    pub(crate) selector: Option<Selector>,
+    requests: OnceLock<Amounts>,
+}
+
+impl Object {
+    pub(crate) fn new(id: Id, value: Value) -> Self {
+        let (spec, status) = (value.member("spec"), value.member("status"));
+        let selector = Some(spec.member("selector")).filter(|selector| !selector.is_null());
+        let ready = conditions::find(status, "Ready");
+        Self {
+            is_deleted: value.member("metadata").has("deletionTimestamp"),
+            has_ended: matches!(status.text("phase"), "Succeeded" | "Failed"),
+            ready_since: (ready.text("status") == "True")
+                .then(|| time::parse(ready.member("lastTransitionTime")).unwrap_or(0)),
+            selector: match id.resource {
+                Resource::Claim => None,
+                Resource::Service => selector
+                    .filter(|_| spec.text("type") != "ExternalName")
+                    .map(|labels| Selector::from_json(&json!({ "matchLabels": labels }))),
+                _ => selector.map(Selector::from_json),
+            },
+            requests: OnceLock::new(),
+            id,
+            value,
+        }
+    }
+
+    pub(crate) fn name(&self) -> &str {
+        &self.id.name
+    }
+
+    pub(crate) fn metadata(&self) -> &Value {
+        self.value.member("metadata")
+    }
+
+    pub(crate) fn spec(&self) -> &Value {
+        self.value.member("spec")
+    }
+
+    pub(crate) fn status(&self) -> &Value {
+        self.value.member("status")
+    }
+
+    pub(crate) fn uid(&self) -> &str {
+        self.metadata().text("uid")
+    }
+
+    pub(crate) fn created(&self) -> &str {
+        self.metadata().text("creationTimestamp")
+    }
+
+    pub(crate) fn generation(&self) -> i64 {
+        number(self.metadata(), "generation")
+    }
+
+    pub(crate) fn replicas(&self) -> i64 {
+        number(self.spec(), "replicas")
+    }
+
+    pub(crate) fn labels(&self) -> &Value {
+        self.metadata().member("labels")
+    }
+
+    pub(crate) fn annotation(&self, key: &str) -> Option<&str> {
+        self.metadata().member("annotations").member(key).as_str()
+    }
+
+    pub(crate) fn node(&self) -> &str {
+        self.spec().text("nodeName")
+    }
+
+    pub(crate) fn is_active(&self) -> bool {
+        !self.is_deleted && !self.has_ended
+    }
+
+    pub(crate) fn is_ready(&self) -> bool {
+        self.ready_since.is_some()
+    }
+
+    pub(crate) fn selects(&self, other: &Self) -> bool {
+        self.selector.as_ref().is_some_and(|selector| selector.matches(other.labels()))
+    }
+
+    /// The owner reference to its controller.
+    pub(crate) fn controller(&self) -> Option<&Value> {
+        self.metadata().items("ownerReferences").iter().find(|owner| owner.flag("controller"))
+    }
+
+    /// The owner reference that makes it the controller of another object.
+    pub(crate) fn as_owner(&self) -> Value {
+        let resource = self.id.resource;
+        json!({
+            "apiVersion": resource.api_version(), "kind": resource.kind(), "name": self.name(),
+            "uid": self.uid(), "controller": true, "blockOwnerDeletion": true,
+        })
+    }
+
+    /// An ObjectReference to it.
+    pub(crate) fn reference(&self) -> Value {
+        let Id { resource, namespace, name } = &self.id;
+        json!({
+            "apiVersion": resource.api_version(), "kind": resource.kind(),
+            "namespace": **namespace, "name": **name, "uid": self.uid(),
+        })
+    }
+
+    /// The names of a pod's PersistentVolumeClaims.
+    pub(crate) fn claims(&self) -> impl Iterator<Item = &str> {
+        self.spec().items("volumes").iter().filter_map(|volume| {
+            volume.member("persistentVolumeClaim").member("claimName").as_str()
+        })
+    }
+
+    /// What a pod needs of its node.
+    pub(crate) fn requests(&self) -> &Amounts {
+        self.requests.get_or_init(|| {
+            let usage = Counted { group: "", plural: "pods" }.usage(&self.value).into_iter();
+            usage
+                .filter_map(|(name, amount)| {
+                    Some((name.strip_prefix("requests.")?.to_owned(), amount))
+                })
+                .collect()
+        })
+    }
+}
+
+/// An integer field, in which absent means 0.
+pub(crate) fn number(of: &Value, field: &str) -> i64 {
+    of.int(field).unwrap_or(0)
+}
+
+/// How many items pass a test.
+pub(crate) fn count<T>(items: impl IntoIterator<Item = T>, test: impl FnMut(T) -> bool) -> i64 {
+    items.into_iter().map(test).map(i64::from).sum()
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Round {
+    Up,
+    Down,
+}
+
+/// A number, or a percentage of `total`.
+pub(crate) fn share(value: &Value, total: i64, round: Round) -> i64 {
+    let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.parse::<i32>().ok());
+    let rounding = if round == Round::Up { 99 } else { 0 };
+    percent.map_or(value.as_i64().unwrap_or(0), |percent| {
+        i64::from(percent).saturating_mul(total).saturating_add(rounding) / 100
+    })
+}
+
+/// FNV-1a, which is the same in every build: names must not change with an upgrade.
+pub(crate) fn hash(text: &str) -> u32 {
+    text.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193))
+}
+
+/// Ten characters for a name, from the alphabet of Kubernetes' template hashes.
+pub(crate) fn digest(text: &str) -> String {
+    format!("{:010}", hash(text))
+        .bytes()
+        .map(|digit| char::from(b"456789bcdf"[usize::from(digit - b'0')]))
+        .collect()
+}
+
+/// The start of a name, cut so that a suffix still fits.
+pub(crate) fn shortened(name: &str, length: usize) -> &str {
+    name.get(..length).map_or(name, |start| start.trim_end_matches('.'))
+}

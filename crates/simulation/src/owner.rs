@@ -1,0 +1,109 @@
+//! What all workload controllers do: adopt and release by selector, and make pods from a template.
+
+use std::sync::Arc;
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::cluster::Index;
+use crate::object::{Object, Resource, digest, shortened};
+use crate::{Pass, Verb};
+
+impl<'a> Pass<'a> {
+    /// The objects that this one controls. `None` if some must be adopted or released first.
+    pub(crate) fn claim(
+        &mut self,
+        resource: Resource,
+        is_member: impl Fn(&Object) -> bool,
+    ) -> Option<Vec<&'a Object>> {
+        let Self { cluster, object: owner, .. } = *self;
+        let belongs = |object: &&Object| owner.selects(object) && is_member(object);
+        let (owned, strays): (Vec<_>, Vec<_>) = cluster.owned(resource, owner).partition(belongs);
+        if owner.is_deleted {
+            return Some(owned);
+        }
+        let before = self.plan.writes.len();
+        let orphans = cluster.find(&Index::Orphans(resource, Arc::clone(&owner.id.namespace)));
+        for object in orphans.filter(|orphan| !orphan.is_deleted).filter(belongs).chain(strays) {
+            self.set_owner(object, &[owner], belongs(&object).then_some(owner));
+        }
+        (self.plan.writes.len() == before).then_some(owned)
+    }
+
+    /// Replaces an object's references to `former` owners by one to `owner`.
+    pub(crate) fn set_owner(
+        &mut self,
+        object: &Object,
+        former: &[&Object],
+        owner: Option<&Object>,
+    ) {
+        let present = object.metadata().items("ownerReferences");
+        let others = present
+            .iter()
+            .filter(|reference| former.iter().all(|owner| owner.uid() != reference.text("uid")));
+        let wanted: Vec<_> = others.cloned().chain(owner.map(Object::as_owner)).collect();
+        if wanted.len() != present.len()
+            || wanted.iter().any(|reference| !present.contains(reference))
+        {
+            self.update(object, |object| object["metadata"].set("ownerReferences", wanted));
+        }
+    }
+
+    /// The metadata of a new object that this one controls.
+    pub(crate) fn child_metadata(&self, labels: &Value) -> Value {
+        json!({ "namespace": *self.object.id.namespace, "labels": labels, "ownerReferences": [self.object.as_owner()] })
+    }
+
+    pub(crate) fn new_pod(&self, template: &Value) -> Value {
+        let given = template.member("metadata");
+        let mut metadata = self.child_metadata(given.member("labels"));
+        metadata.set("generateName", format!("{}-", shortened(self.object.name(), 252)));
+        for field in ["annotations", "finalizers"] {
+            metadata.set(field, given.member(field).clone());
+        }
+        json!({ "metadata": metadata, "spec": template.member("spec") })
+    }
+
+    pub(crate) fn create_pod(&mut self, pod: Value) {
+        self.create(Resource::Pod, pod).event("SuccessfulCreate", "Created pod: {name}");
+    }
+
+    pub(crate) fn delete_pod(&mut self, pod: &Object) {
+        self.delete(Verb::Delete, pod).event("SuccessfulDelete", "Deleted pod: {name}");
+    }
+
+    /// The name and hash for the ReplicaSet or ControllerRevision of the current template.
+    /// A name that another owner's object has is skipped.
+    pub(crate) fn template_name(&self, resource: Resource) -> (String, String) {
+        let mut template = self.object.spec().member("template").clone();
+        template.sort_all_objects();
+        let mut hash = digest(&template.to_string());
+        loop {
+            let name = format!("{}-{hash}", shortened(self.object.name(), 242));
+            let is_own = |found: &Object| {
+                found.controller().is_some_and(|owner| owner.text("uid") == self.object.uid())
+            };
+            if self.sibling(resource, &name).is_none_or(is_own) {
+                return (name, hash);
+            }
+            hash = digest(&hash);
+        }
+    }
+}
+
+/// Puts the pods first whose loss matters least.
+pub(crate) fn sort_for_deletion(pods: &mut [&Object]) {
+    pods.sort_by_cached_key(|&pod| {
+        let cost = pod
+            .annotation("controller.kubernetes.io/pod-deletion-cost")
+            .and_then(|cost| cost.parse().ok());
+        let is_running = pod.status().text("phase") == "Running";
+        (
+            !pod.node().is_empty(),
+            is_running,
+            pod.is_ready(),
+            cost.unwrap_or(0_i32),
+            std::cmp::Reverse((pod.ready_since, pod.created())),
+        )
+    });
+}

@@ -1,0 +1,228 @@
+//! What a controller decides, and the context in which it does.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Index};
+use crate::object::{Object, Resource, digest, shortened};
+use crate::time::{self, Millis};
+
+/// The most pods that one plan creates or deletes, so that it soon sees a change of mind.
+pub(crate) const BURST: usize = 500;
+/// Only so many writes of a plan get an event. Kubernetes drops events beyond a burst of this size.
+const EVENTS_MAX: usize = 25;
+
+/// What a controller wants done.
+#[derive(Debug, Default)]
+pub struct Plan {
+    /// In order. After one has failed, only those to a status are still made.
+    pub writes: Vec<Write>,
+    /// Warnings that hold until the object changes.
+    pub warnings: Vec<Event>,
+    /// When to run again even if nothing changes.
+    pub wake: Option<Millis>,
+    /// An ObjectReference to the object, for events.
+    pub subject: Value,
+    pub(crate) reserved: Option<Index>,
+}
+
+/// One request.
+#[derive(Debug)]
+pub struct Write {
+    /// What to do.
+    pub verb: Verb,
+    /// The resource of the object.
+    pub resource: Resource,
+    /// The object, whose uid and resourceVersion are preconditions.
+    pub object: Value,
+    /// The event for its success. `{name}` in the message stands for the written object's name.
+    pub event: Option<Event>,
+}
+
+/// The kind of a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verb {
+    /// Creates the object.
+    Create,
+    /// Replaces it.
+    Update,
+    /// Replaces its status.
+    UpdateStatus,
+    /// Creates this Binding.
+    Bind,
+    /// Deletes it with its own grace period.
+    Delete,
+    /// Deletes it with no grace period.
+    DeleteNow,
+    /// Deletes it after its dependents.
+    DeleteForeground,
+}
+
+/// An Event about a plan's object.
+#[derive(Debug)]
+pub struct Event {
+    /// Whether its type is `Warning`.
+    pub is_warning: bool,
+    /// Its reason.
+    pub reason: &'static str,
+    /// Its message.
+    pub message: String,
+}
+
+impl Event {
+    /// The Event object. Its name follows from its content, so that a repetition is found.
+    #[must_use]
+    pub fn object(&self, subject: &Value, source: &str, now: Millis) -> Value {
+        let Self { is_warning, reason, message } = self;
+        let suffix = digest(&format!("{}{reason}{message}", subject.text("uid")));
+        let name = format!("{}.{suffix}", shortened(subject.text("name"), 200));
+        let namespace =
+            if subject.is_blank("namespace") { "default" } else { subject.text("namespace") };
+        json!({
+            "metadata": { "namespace": namespace, "name": name },
+            "involvedObject": subject, "reason": reason, "message": message,
+            "type": if *is_warning { "Warning" } else { "Normal" },
+            "source": { "component": source }, "reportingComponent": source,
+            "firstTimestamp": time::format(now), "lastTimestamp": time::format(now), "count": 1,
+        })
+    }
+}
+
+/// A write that the server has rejected.
+#[derive(Debug, Clone)]
+pub struct Failure {
+    /// The kind of the write.
+    pub verb: Verb,
+    /// The server's message.
+    pub message: String,
+}
+
+impl Failure {
+    /// The event that reports it.
+    #[must_use]
+    pub fn event(&self) -> Event {
+        let (reason, doing) = match self.verb {
+            Verb::Create => ("FailedCreate", "creating"),
+            Verb::Update | Verb::UpdateStatus => ("FailedUpdate", "updating"),
+            Verb::Bind => ("FailedScheduling", "binding"),
+            Verb::Delete | Verb::DeleteNow | Verb::DeleteForeground => ("FailedDelete", "deleting"),
+        };
+        Event { is_warning: true, reason, message: format!("Error {doing}: {}", self.message) }
+    }
+}
+
+/// One run of a controller on one object.
+pub(crate) struct Pass<'a> {
+    pub(crate) cluster: &'a Cluster,
+    pub(crate) object: &'a Object,
+    pub(crate) now: Millis,
+    pub(crate) failure: Option<&'a Failure>,
+    pub(crate) plan: Plan,
+}
+
+impl<'a> Pass<'a> {
+    /// Another object in the same namespace.
+    pub(crate) fn sibling(&self, resource: Resource, name: &str) -> Option<&'a Object> {
+        self.cluster.get(resource, &self.object.id.namespace, name)
+    }
+
+    pub(crate) fn timestamp(&self) -> Value {
+        time::format(self.now)
+    }
+
+    /// Whether a time has come. If not, the controller runs again then.
+    pub(crate) fn has_reached(&mut self, time: Millis) -> bool {
+        if time > self.now {
+            self.plan.wake = Some(self.plan.wake.map_or(time, |wake| wake.min(time)));
+        }
+        time <= self.now
+    }
+
+    /// Whether a pod has been ready for the `minReadySeconds` of its owner.
+    pub(crate) fn is_available(&mut self, pod: &Object, owner: &Object) -> bool {
+        let seconds = owner.spec().int("minReadySeconds").unwrap_or(0);
+        pod.is_active()
+            && pod
+                .ready_since
+                .is_some_and(|since| seconds == 0 || self.has_reached(since + seconds * 1000))
+    }
+
+    pub(crate) fn write(&mut self, verb: Verb, resource: Resource, object: Value) -> &mut Self {
+        self.plan.writes.push(Write { verb, resource, object, event: None });
+        self
+    }
+
+    pub(crate) fn create(&mut self, resource: Resource, object: Value) -> &mut Self {
+        self.write(Verb::Create, resource, object)
+    }
+
+    /// Updates an object if `edit` changes it, and returns whether it does.
+    pub(crate) fn update(&mut self, object: &Object, edit: impl FnOnce(&mut Value)) -> bool {
+        let mut edited = object.value.clone();
+        edit(&mut edited);
+        let has_changed = !is_same(&edited, &object.value);
+        if has_changed {
+            self.write(Verb::Update, object.id.resource, edited);
+        }
+        has_changed
+    }
+
+    /// Replaces the object's own status if it differs, and returns whether it does.
+    pub(crate) fn set_status(&mut self, status: Value) -> bool {
+        let has_changed = !is_same(&status, self.object.status());
+        if has_changed {
+            let mut object = self.object.value.clone();
+            object.set("status", status);
+            self.write(Verb::UpdateStatus, self.object.id.resource, object);
+        }
+        has_changed
+    }
+
+    pub(crate) fn delete(&mut self, verb: Verb, object: &Object) -> &mut Self {
+        self.write(verb, object.id.resource, json!({ "metadata": object.reference() }))
+    }
+
+    /// Gives the last write a Normal event.
+    pub(crate) fn event(&mut self, reason: &'static str, message: impl Into<String>) {
+        if self.plan.writes.len() <= EVENTS_MAX
+            && let Some(write) = self.plan.writes.last_mut()
+        {
+            write.event = Some(Event { is_warning: false, reason, message: message.into() });
+        }
+    }
+
+    pub(crate) fn warn(&mut self, reason: &'static str, message: impl Into<String>) {
+        self.plan.warnings.push(Event { is_warning: true, reason, message: message.into() });
+    }
+
+    /// Warns of a setting that is ignored although it would change the outcome.
+    pub(crate) fn ignores(&mut self, is_set: bool, what: &str) {
+        if is_set {
+            self.warn("NotSimulated", format!("{what} is not simulated and has no effect"));
+        }
+    }
+}
+
+/// Compares as the server would after storing: an absent field equals 0 and an empty list or map.
+fn is_same(left: &Value, right: &Value) -> bool {
+    match (left, right) {
+        (Value::Object(own), Value::Object(other)) => {
+            own.iter().all(|(name, field)| is_same(field, right.member(name)))
+                && other.iter().all(|(name, field)| left.has(name) || is_zero(field))
+        }
+        (Value::Array(left), Value::Array(right)) => {
+            left.len() == right.len()
+                && left.iter().zip(right).all(|(left, right)| is_same(left, right))
+        }
+        (Value::Null, other) | (other, Value::Null) => is_zero(other),
+        _ => left == right,
+    }
+}
+
+fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(is_zero),
+        _ => value.is_null() || *value == 0,
+    }
+}

@@ -1,0 +1,60 @@
+//! Keeps the number of a ReplicaSet's pods.
+
+use api::json::Fields;
+use serde_json::json;
+
+use crate::object::{Resource, count};
+use crate::owner::sort_for_deletion;
+use crate::plan::BURST;
+use crate::{Pass, Verb, conditions};
+
+pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let set = pass.object;
+    let Some(mut pods) =
+        pass.claim(Resource::Pod, |pod| !pod.has_ended || pod.controller().is_some())
+    else {
+        return;
+    };
+    let terminating = count(&pods, |pod| pod.is_deleted && !pod.has_ended);
+    pods.retain(|pod| pod.is_active());
+    let template = set.spec().member("template");
+    let wanted =
+        if set.is_deleted { pods.len() } else { usize::try_from(set.replicas()).unwrap_or(0) };
+    for _ in (pods.len()..wanted).take(BURST) {
+        pass.create_pod(pass.new_pod(template));
+    }
+    if pods.len() > wanted {
+        sort_for_deletion(&mut pods);
+        pods.iter().take(BURST.min(pods.len() - wanted)).for_each(|pod| pass.delete_pod(pod));
+    }
+    let labeled = count(&pods, |pod| {
+        template
+            .member("metadata")
+            .entries("labels")
+            .all(|(key, value)| pod.labels().member(key) == value)
+    });
+    let mut status = json!({
+        "observedGeneration": set.generation(),
+        "replicas": pods.len(),
+        "fullyLabeledReplicas": labeled,
+        "readyReplicas": count(&pods, |pod| pod.is_ready()),
+        "availableReplicas": count(&pods, |pod| pass.is_available(pod, set)),
+        "terminatingReplicas": terminating,
+        "conditions": set.status().items("conditions"),
+    });
+    match pass.failure.filter(|failure| {
+        pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
+    }) {
+        None => drop(conditions::remove(&mut status, REPLICA_FAILURE)),
+        // Each attempt has another pod name in its message.
+        Some(_) if conditions::holds(&status, REPLICA_FAILURE) => {}
+        Some(failure) => {
+            let condition =
+                conditions::new(REPLICA_FAILURE, true, failure.event().reason, &failure.message);
+            conditions::set(&mut status, condition, &pass.timestamp());
+        }
+    }
+    pass.set_status(status);
+}

@@ -1,0 +1,75 @@
+//! The ControllerRevisions of StatefulSets and DaemonSets.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::object::{Object, Resource, number};
+use crate::{Pass, Verb};
+
+/// The label with which a pod names its revision.
+pub(crate) const POD_LABEL: &str = "controller-revision-hash";
+
+pub(crate) struct History<'a> {
+    /// Oldest first.
+    pub(crate) old: Vec<&'a Object>,
+    /// That of the current template.
+    pub(crate) latest: &'a Object,
+}
+
+impl<'a> History<'a> {
+    /// `None` if the latest revision must be written first. It gets its hash as `hash_label`.
+    pub(crate) fn of(pass: &mut Pass<'a>, hash_label: &str) -> Option<Self> {
+        let (owner, mut old) = (pass.object, pass.claim(Resource::Revision, |_| true)?);
+        old.sort_by_key(|revision| number(&revision.value, "revision"));
+        let next = old.last().map_or(1, |last| number(&last.value, "revision").saturating_add(1));
+        // `kubectl rollout undo` sends the data as a strategic merge patch.
+        let mut patch = owner.spec()["template"].clone();
+        patch.set("$patch", "replace");
+        let (name, hash) = pass.template_name(Resource::Revision);
+        if let Some(index) =
+            old.iter().rposition(|revision| revision.name() == name || *template(revision) == patch)
+        {
+            let latest = old.remove(index);
+            if index < old.len() {
+                pass.update(latest, |latest| latest.set("revision", next));
+            }
+            return Some(Self { old, latest });
+        }
+        if !owner.is_deleted {
+            patch.sort_all_objects();
+            let mut metadata = pass.child_metadata(&patch["metadata"]["labels"]);
+            metadata.set("name", name);
+            metadata.set("annotations", owner.metadata()["annotations"].clone());
+            metadata.ensure("labels").set(hash_label, hash);
+            let data = json!({ "spec": { "template": patch } });
+            pass.create(
+                Resource::Revision,
+                json!({ "metadata": metadata, "data": data, "revision": next }),
+            );
+        }
+        None
+    }
+
+    /// Deletes the unused revisions beyond `revisionHistoryLimit`.
+    pub(crate) fn trim(&self, pass: &mut Pass<'_>, is_used: impl Fn(&Object) -> bool) {
+        let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit"))
+            .unwrap_or(usize::MAX);
+        for revision in self
+            .old
+            .iter()
+            .rev()
+            .filter(|revision| !revision.is_deleted && !is_used(revision))
+            .skip(limit)
+        {
+            pass.delete(Verb::Delete, revision);
+        }
+    }
+}
+
+pub(crate) fn template(revision: &Object) -> &Value {
+    &revision.value["data"]["spec"]["template"]
+}
+
+pub(crate) fn of_pod(pod: &Object) -> &str {
+    pod.labels().text(POD_LABEL)
+}

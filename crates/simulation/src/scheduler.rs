@@ -1,0 +1,174 @@
+//! Binds a pod to the emptiest node that suits it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use api::json::Fields;
+use api::quantity::Quantity;
+use serde_json::json;
+
+use crate::cluster::Index;
+use crate::object::{Object, Resource};
+use crate::{Pass, Verb, conditions, placement, volume};
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let (pod, spec) = (pass.object, pass.object.spec());
+    if !pod.node().is_empty()
+        || !pod.is_active()
+        || spec.text("schedulerName") != "default-scheduler"
+        || !spec.is_blank("schedulingGates")
+    {
+        return;
+    }
+    warn_of_ignored(pass);
+    match claims(pass).and_then(|claims| Ok((choose(pass, &claims)?, claims))) {
+        Ok((node, claims)) => bind(pass, node, &claims),
+        Err(why) => {
+            let nodes = pass.cluster.list(Resource::Node, "").count();
+            let (mut status, message) =
+                (pod.status().clone(), format!("0/{nodes} nodes are available: {why}."));
+            conditions::set(
+                &mut status,
+                conditions::new("PodScheduled", false, "Unschedulable", &message),
+                &pass.timestamp(),
+            );
+            if pass.set_status(status) {
+                pass.warn("FailedScheduling", message);
+            }
+        }
+    }
+}
+
+/// Claims that wait for a consumer are told the node first, and the pod is bound after them.
+fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
+    let (pod, node) = (pass.object, node.name());
+    if claims.iter().all(|claim| volume::is_bound(claim)) {
+        let metadata =
+            json!({ "namespace": *pod.id.namespace, "name": pod.name(), "uid": pod.uid() });
+        let binding = json!({
+            "kind": "Binding", "apiVersion": "v1", "metadata": metadata,
+            "target": { "kind": "Node", "name": node },
+        });
+        let message = format!("Successfully assigned {}/{{name}} to {node}", pod.id.namespace);
+        pass.write(Verb::Bind, Resource::Pod, binding).event("Scheduled", message);
+        pass.plan.reserved = Some(Index::Running(node.to_owned()));
+    }
+    for claim in claims.iter().filter(|claim| {
+        !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE).is_none()
+    }) {
+        pass.update(claim, |claim| {
+            claim["metadata"].ensure("annotations").set(volume::SELECTED_NODE, node)
+        });
+    }
+}
+
+/// The pod's claims, or why it cannot be scheduled with them.
+fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
+    let claims = pass.object.claims().map(|name| match pass.sibling(Resource::Claim, name) {
+        None => Err(format!("persistentvolumeclaim {name:?} not found")),
+        Some(claim) if claim.is_deleted => {
+            Err(format!("persistentvolumeclaim {name:?} is being deleted"))
+        }
+        Some(claim)
+            if volume::is_bound(claim) || volume::waits_for_consumer(pass.cluster, claim) =>
+        {
+            Ok(claim)
+        }
+        Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
+    });
+    claims.collect()
+}
+
+fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String> {
+    let cluster = pass.cluster;
+    let repelled = placement::repelled_from(cluster, pass.object);
+    let selected = claims.iter().find_map(|claim| claim.annotation(volume::SELECTED_NODE));
+    let mut nodes: Vec<_> = cluster.list(Resource::Node, "").collect();
+    nodes.sort_by_cached_key(|node| {
+        (selected != Some(node.name()), cluster.find(&Index::Running(node.name().to_owned())).len())
+    });
+    let mut reasons = BTreeMap::<String, usize>::new();
+    for node in nodes {
+        let found = objections(pass, node, claims, &repelled);
+        if found.is_empty() {
+            return Ok(node);
+        }
+        found.into_iter().for_each(|reason| *reasons.entry(reason).or_default() += 1);
+    }
+    let mut reasons: Vec<_> =
+        reasons.iter().map(|(reason, nodes)| format!("{nodes} {reason}")).collect();
+    reasons.sort();
+    Err(if reasons.is_empty() {
+        "no nodes available to schedule pods".to_owned()
+    } else {
+        reasons.join(", ")
+    })
+}
+
+/// Why the pod cannot run on a node, by the first filter that objects.
+fn objections(
+    pass: &Pass<'_>,
+    node: &Object,
+    claims: &[&Object],
+    repelled: &BTreeSet<(&str, &str)>,
+) -> Vec<String> {
+    let spec = pass.object.spec();
+    let cordon = || json!({ "key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule" });
+    let reason = if node.spec().flag("unschedulable") && !placement::tolerates(spec, &cordon()) {
+        "were unschedulable"
+    } else if !placement::tolerates_node(spec, node, &placement::BLOCKING) {
+        "had untolerated taint(s)"
+    } else if !placement::selects_node(spec, node) {
+        "didn't match Pod's node affinity/selector"
+    } else if !claims.iter().all(|claim| volume::can_mount(pass.cluster, claim, node)) {
+        "didn't find available persistent volumes to bind"
+    } else if node
+        .metadata()
+        .entries("labels")
+        .any(|(key, value)| repelled.contains(&(key, value.as_str().unwrap_or_default())))
+    {
+        "didn't match pod anti-affinity rules"
+    } else {
+        return shortages(pass, node);
+    };
+    vec![format!("node(s) {reason}")]
+}
+
+fn shortages(pass: &Pass<'_>, node: &Object) -> Vec<String> {
+    let key = Index::Running(node.name().to_owned());
+    let allocatable = |resource: &str| Quantity::of(&node.status()["allocatable"][resource]);
+    let is_full = Quantity::of_count(pass.cluster.find(&key).len() + 1) > allocatable("pods");
+    let lacking = pass.object.requests().iter().filter(|&(resource, &requested)| {
+        let taken = pass.cluster.find(&key).filter_map(|pod| pod.requests().get(resource).copied());
+        requested > Quantity::ZERO && taken.fold(requested, Quantity::plus) > allocatable(resource)
+    });
+    lacking
+        .map(|(resource, _)| format!("Insufficient {resource}"))
+        .chain(is_full.then(|| "Too many pods".to_owned()))
+        .collect()
+}
+
+fn warn_of_ignored(pass: &mut Pass<'_>) {
+    let spec = pass.object.spec();
+    let spreads = spec
+        .items("topologySpreadConstraints")
+        .iter()
+        .any(|rule| rule["whenUnsatisfiable"] == "DoNotSchedule");
+    let mut ports = spec.items("containers").iter().flat_map(|container| container.items("ports"));
+    pass.ignores(spreads, "spec.topologySpreadConstraints");
+    pass.ignores(
+        spec["affinity"]["podAffinity"].has(placement::REQUIRED),
+        "spec.affinity.podAffinity",
+    );
+    pass.ignores(ports.any(|port| port.has("hostPort")), "a conflict over a hostPort");
+    pass.ignores(spec.has("resourceClaims"), "spec.resourceClaims");
+    pass.ignores(
+        spec.items("volumes").iter().any(|volume| volume.has("ephemeral")),
+        "spec.volumes[].ephemeral",
+    );
+    let is_waiting =
+        conditions::find(pass.object.status(), "PodScheduled")["reason"] == "Unschedulable";
+    pass.ignores(
+        is_waiting && spec.int("priority") > Some(0) && spec["preemptionPolicy"] != "Never",
+        "preemption by spec.priority",
+    );
+}

@@ -1,0 +1,246 @@
+//! Creates a StatefulSet's pods and claims in order, and updates and removes the pods in reverse.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::object::{Object, Resource, count, number};
+use crate::plan::BURST;
+use crate::revisions::{self, History};
+use crate::{Pass, Verb};
+
+struct Members<'a> {
+    set: &'a Object,
+    pods: BTreeMap<i64, &'a Object>,
+    ordinals: Range<i64>,
+    /// The revision before a rollout, and the one after it.
+    current: &'a Object,
+    update: &'a Object,
+    is_ordered: bool,
+}
+
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let (set, spec) = (pass.object, pass.object.spec());
+    let ordinal = |pod: &Object| {
+        pod.name().strip_prefix(set.name())?.strip_prefix('-')?.parse::<u32>().ok().map(i64::from)
+    };
+    let Some(pods) = pass.claim(Resource::Pod, |pod| ordinal(pod).is_some()) else { return };
+    let Some(history) = History::of(pass, "controller.kubernetes.io/hash") else { return };
+    let start = number(spec.member("ordinals"), "start");
+    let current =
+        history.old.iter().find(|revision| revision.name() == set.status().text("currentRevision"));
+    let members = Members {
+        set,
+        pods: pods.iter().filter_map(|&pod| Some((ordinal(pod)?, pod))).collect(),
+        ordinals: start..start + set.replicas(),
+        current: current.unwrap_or(&history.latest),
+        update: history.latest,
+        is_ordered: spec.text("podManagementPolicy") != "Parallel",
+    };
+    let unavailable = &spec["updateStrategy"]["rollingUpdate"]["maxUnavailable"];
+    pass.ignores(
+        !unavailable.is_null() && unavailable != 1,
+        "spec.updateStrategy.rollingUpdate.maxUnavailable",
+    );
+    if !set.is_deleted {
+        members.own_claims(pass);
+        if members.grow(pass) && members.shrink(pass) && members.rolls() {
+            members.roll(pass);
+        }
+        history.trim(pass, |revision| {
+            revision.id == members.current.id
+                || pods.iter().any(|pod| revisions::of_pod(pod) == revision.name())
+        });
+    }
+    let status = members.status(pass);
+    pass.set_status(status);
+}
+
+impl Members<'_> {
+    fn rolls(&self) -> bool {
+        self.set.spec()["updateStrategy"]["type"] == "RollingUpdate"
+    }
+
+    fn partition(&self) -> Option<i64> {
+        self.set.spec()["updateStrategy"]["rollingUpdate"].int("partition")
+    }
+
+    /// Creates missing pods and replaces ended ones. Returns whether the next phase may begin.
+    fn grow(&self, pass: &mut Pass<'_>) -> bool {
+        for ordinal in self.ordinals.clone() {
+            match self.pods.get(&ordinal) {
+                Some(pod) if pass.is_available(pod, self.set) => continue,
+                Some(pod) if pod.is_deleted => {}
+                Some(pod) if pod.has_ended => self.delete(pass, pod),
+                Some(_) => _ = self.create_claims(pass, ordinal),
+                None => self.create(pass, ordinal),
+            }
+            if self.is_ordered || pass.plan.writes.len() >= BURST {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Removes the pods outside the range. Returns whether the next phase may begin.
+    fn shrink(&self, pass: &mut Pass<'_>) -> bool {
+        let first_unavailable =
+            self.pods.values().find(|pod| !pass.is_available(pod, self.set)).map(|pod| &pod.id);
+        for (_, pod) in
+            self.pods.iter().rev().filter(|(ordinal, _)| !self.ordinals.contains(ordinal))
+        {
+            let may_go = !self.is_ordered
+                || pass.is_available(pod, self.set)
+                || first_unavailable == Some(&pod.id);
+            if may_go && !pod.is_deleted {
+                self.delete(pass, pod);
+            }
+            if self.is_ordered {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn roll(&self, pass: &mut Pass<'_>) {
+        for ordinal in
+            (self.ordinals.start + self.partition().unwrap_or(0)..self.ordinals.end).rev()
+        {
+            match self.pods.get(&ordinal) {
+                Some(pod) if pod.is_active() && revisions::of_pod(pod) != self.update.name() => {
+                    return self.delete(pass, pod);
+                }
+                Some(pod) if pass.is_available(pod, self.set) => {}
+                _ => return,
+            }
+        }
+    }
+
+    fn create(&self, pass: &mut Pass<'_>, ordinal: i64) {
+        if !self.create_claims(pass, ordinal) {
+            return;
+        }
+        let kept = self.partition().unwrap_or(number(self.set.status(), "currentReplicas"));
+        let revision = if self.rolls() && ordinal < self.ordinals.start + kept {
+            self.current
+        } else {
+            self.update
+        };
+        let (mut pod, name) =
+            (pass.new_pod(revisions::template(revision)), format!("{}-{ordinal}", self.set.name()));
+        pod["metadata"].set("name", &*name);
+        let labels = pod["metadata"].ensure("labels");
+        labels.set("statefulset.kubernetes.io/pod-name", &*name);
+        labels.set("apps.kubernetes.io/pod-index", ordinal.to_string());
+        labels.set(revisions::POD_LABEL, revision.name());
+        let spec = pod.ensure("spec");
+        spec.set("hostname", name);
+        spec.set("subdomain", self.set.spec().text("serviceName"));
+        let mut volumes: Vec<_> = self
+            .claims(ordinal)
+            .map(|(template, claim)| {
+                let name = &template["metadata"]["name"];
+                json!({ "name": name, "persistentVolumeClaim": { "claimName": claim } })
+            })
+            .collect();
+        for volume in spec.items("volumes") {
+            if volumes.iter().all(|claimed| claimed["name"] != volume["name"]) {
+                volumes.push(volume.clone());
+            }
+        }
+        spec.set("volumes", volumes);
+        pass.create(Resource::Pod, pod).event("SuccessfulCreate", self.message("create Pod"));
+    }
+
+    fn delete(&self, pass: &mut Pass<'_>, pod: &Object) {
+        pass.delete(Verb::Delete, pod).event("SuccessfulDelete", self.message("delete Pod"));
+    }
+
+    fn message(&self, action: &str) -> String {
+        format!("{action} {{name}} in StatefulSet {} successful", self.set.name())
+    }
+
+    /// Each claim template, with the name of its claim for one pod.
+    fn claims(&self, ordinal: i64) -> impl Iterator<Item = (&Value, String)> {
+        self.set.spec().items("volumeClaimTemplates").iter().map(move |template| {
+            (
+                template,
+                format!("{}-{}-{ordinal}", template["metadata"].text("name"), self.set.name()),
+            )
+        })
+    }
+
+    /// Returns false while a claim of an earlier pod is about to be deleted.
+    fn create_claims(&self, pass: &mut Pass<'_>, ordinal: i64) -> bool {
+        self.claims(ordinal).all(|(template, name)| {
+            if let Some(claim) = pass.sibling(Resource::Claim, &name) {
+                return !claim.is_deleted
+                    && claim.controller().is_none_or(|owner| owner["kind"] != "Pod");
+            }
+            let mut metadata = template["metadata"].clone();
+            metadata.set("name", name);
+            metadata.set("namespace", &*self.set.id.namespace);
+            for (key, value) in self.set.spec()["selector"].entries("matchLabels") {
+                metadata.ensure("labels").set(key, value.clone());
+            }
+            if self.deletes_claims("whenDeleted") {
+                metadata.push_item("ownerReferences", self.set.as_owner());
+            }
+            let claim = json!({ "metadata": metadata, "spec": template["spec"] });
+            pass.create(Resource::Claim, claim)
+                .event("SuccessfulCreate", self.message("create Claim"));
+            true
+        })
+    }
+
+    fn deletes_claims(&self, when: &str) -> bool {
+        self.set.spec()["persistentVolumeClaimRetentionPolicy"][when] == "Delete"
+    }
+
+    /// Expresses the retention policy as owner references, for the garbage collector.
+    fn own_claims(&self, pass: &mut Pass<'_>) {
+        for (ordinal, &pod) in &self.pods {
+            let goes_with_pod =
+                !self.ordinals.contains(ordinal) && self.deletes_claims("whenScaled");
+            let owner = if goes_with_pod {
+                Some(pod)
+            } else {
+                self.deletes_claims("whenDeleted").then_some(self.set)
+            };
+            for (_, name) in self.claims(*ordinal) {
+                let Some(claim) = pass.sibling(Resource::Claim, &name) else { continue };
+                if claim
+                    .controller()
+                    .is_none_or(|other| [pod.uid(), self.set.uid()].contains(&other.text("uid")))
+                {
+                    pass.set_owner(claim, &[pod, self.set], owner);
+                }
+            }
+        }
+    }
+
+    fn status(&self, pass: &mut Pass<'_>) -> Value {
+        let pods = || self.pods.values();
+        let of = |revision: &Object| {
+            count(pods(), |pod| !pod.is_deleted && revisions::of_pod(pod) == revision.name())
+        };
+        let (replicas, ready) = (count(pods(), |_| true), count(pods(), |pod| pod.is_ready()));
+        let is_rolled =
+            self.rolls() && [replicas, ready, of(self.update)] == [self.set.replicas(); 3];
+        let current = if is_rolled { self.update } else { self.current };
+        json!({
+            "observedGeneration": self.set.generation(),
+            "replicas": replicas,
+            "readyReplicas": ready,
+            "availableReplicas": count(pods(), |pod| pass.is_available(pod, self.set)),
+            "currentReplicas": of(current),
+            "updatedReplicas": of(self.update),
+            "currentRevision": current.name(),
+            "updateRevision": self.update.name(),
+            "collisionCount": number(self.set.status(), "collisionCount"),
+            "conditions": self.set.status().items("conditions"),
+        })
+    }
+}

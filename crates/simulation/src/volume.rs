@@ -1,0 +1,258 @@
+//! Binds claims to volumes, and stands in for the provisioner of every StorageClass.
+
+use std::cmp::Ordering;
+
+use api::json::Fields;
+use api::quantity::Quantity;
+use api::selector::Selector;
+use serde_json::{Value, json};
+
+use crate::cluster::{Cluster, Index};
+use crate::object::{Id, Object, Resource};
+use crate::{Pass, Verb, placement};
+
+pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
+const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
+const PROVISIONED_BY: &str = "pv.kubernetes.io/provisioned-by";
+const BOUND_BY_CONTROLLER: &str = "pv.kubernetes.io/bound-by-controller";
+const BIND_COMPLETED: &str = "pv.kubernetes.io/bind-completed";
+const IS_DEFAULT: &str = "storageclass.kubernetes.io/is-default-class";
+const BETA_CLASS: &str = "volume.beta.kubernetes.io/storage-class";
+const DRIVER: &str = "simulation.apiserver.test";
+
+/// The default StorageClass, unless one of `classes` is the default.
+#[must_use]
+pub fn new_storage_class(classes: &[Value]) -> Option<Value> {
+    let metadata = json!({ "name": "standard", "annotations": { IS_DEFAULT: "true" } });
+    (!classes.iter().any(is_default))
+        .then(|| json!({ "metadata": metadata, "provisioner": DRIVER }))
+}
+
+fn is_default(class: &Value) -> bool {
+    class["metadata"]["annotations"][IS_DEFAULT] == "true"
+}
+
+pub(crate) fn claim_of(volume: &Object) -> Option<Id> {
+    let claim = volume.spec().get("claimRef")?;
+    Some(Resource::Claim.id(claim.text("namespace"), claim.text("name")))
+}
+
+pub(crate) fn is_bound(claim: &Object) -> bool {
+    claim.status().text("phase") == "Bound"
+}
+
+pub(crate) fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
+    class(cluster, claim)
+        .is_some_and(|class| class.value["volumeBindingMode"] == "WaitForFirstConsumer")
+}
+
+/// Whether a claim has a volume that this node can reach, or will get one.
+pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> bool {
+    match own_volume(cluster, claim) {
+        Some(volume) => is_reachable(volume, node),
+        None => {
+            is_bound(claim)
+                || provisioner(cluster, claim).is_some()
+                || smallest_fit(cluster, claim, Some(node)).is_some()
+        }
+    }
+}
+
+pub(crate) fn bind(pass: &mut Pass<'_>) {
+    let (cluster, claim) = (pass.cluster, pass.object);
+    if claim.is_deleted {
+        return;
+    }
+    if let Some(volume) = own_volume(cluster, claim) {
+        return bind_to(pass, volume);
+    }
+    if claim.annotation(BIND_COMPLETED).is_some() {
+        pass.set_status(json!({ "phase": "Lost" }));
+        return pass.warn(
+            "ClaimLost",
+            "The claim's PersistentVolume is gone, or is bound to another claim",
+        );
+    }
+    let selected = claim.annotation(SELECTED_NODE);
+    if claim.spec().has("volumeName") || (selected.is_none() && waits_for_consumer(cluster, claim))
+    {
+        return;
+    }
+    if let Some(volume) = smallest_fit(
+        cluster,
+        claim,
+        selected.and_then(|node| cluster.get(Resource::Node, "", node)),
+    ) {
+        bind_to(pass, volume);
+    } else if let Some(provisioner) = provisioner(cluster, claim) {
+        pass.update(claim, |claim| {
+            claim["metadata"].ensure("annotations").set(PROVISIONER, provisioner)
+        });
+    } else if !claim.spec().has("storageClassName")
+        && class_name(claim).is_empty()
+        && let Some(default) = cluster
+            .list(Resource::StorageClass, "")
+            .filter(|class| is_default(&class.value))
+            .max_by_key(|class| class.created())
+    {
+        pass.update(claim, |claim| claim["spec"].set("storageClassName", default.name()));
+    } else if class(cluster, claim).is_none() && !class_name(claim).is_empty() {
+        pass.warn(
+            "ProvisioningFailed",
+            format!("storageclass.storage.k8s.io {:?} not found", class_name(claim)),
+        );
+    }
+}
+
+/// The volume is written first: of two claims that choose it, one gets a conflict.
+fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
+    let claim = pass.object;
+    if volume.spec()["claimRef"].is_blank("uid") {
+        pass.update(volume, |volume| {
+            if !volume["spec"].has("claimRef") {
+                volume["metadata"].ensure("annotations").set(BOUND_BY_CONTROLLER, "yes");
+            }
+            volume["spec"].set("claimRef", claim.reference());
+        });
+    } else if claim.annotation(BIND_COMPLETED).is_none() || !claim.spec().has("volumeName") {
+        pass.update(claim, |claim| {
+            if !claim["spec"].has("volumeName") {
+                claim["metadata"].ensure("annotations").set(BOUND_BY_CONTROLLER, "yes");
+            }
+            claim["metadata"].ensure("annotations").set(BIND_COMPLETED, "yes");
+            claim["spec"].set("volumeName", volume.name());
+        });
+    } else if is_bound(claim) {
+        pass.ignores(requested(claim) > capacity(volume), "volume expansion");
+    } else if is_bound(volume) {
+        let spec = volume.spec();
+        pass.set_status(json!({ "phase": "Bound", "accessModes": spec["accessModes"], "capacity": spec["capacity"] }));
+    }
+}
+
+pub(crate) fn set_phase(pass: &mut Pass<'_>) {
+    let volume = pass.object;
+    let claim = claim_of(volume).and_then(|claim| pass.cluster.object(&claim));
+    let phase = match volume.spec()["claimRef"].text("uid") {
+        "" => "Available",
+        uid if claim.is_some_and(|claim| {
+            claim.uid() == uid && ["", volume.name()].contains(&claim.spec().text("volumeName"))
+        }) =>
+        {
+            "Bound"
+        }
+        _ => "Released",
+    };
+    if volume.status().text("phase") != phase {
+        pass.set_status(json!({ "phase": phase }));
+    }
+}
+
+/// Acts on the annotation that kube-controller-manager also sets, as an external provisioner does.
+pub(crate) fn provision(pass: &mut Pass<'_>) {
+    let (cluster, claim, spec) = (pass.cluster, pass.object, pass.object.spec());
+    let Some((provisioner, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim))
+    else {
+        return;
+    };
+    if claim.is_deleted || spec.has("volumeName") || own_volume(cluster, claim).is_some() {
+        return;
+    }
+    pass.ignores(spec.has("dataSourceRef"), "spec.dataSource");
+    pass.ignores(class.value.has("allowedTopologies"), "allowedTopologies of the StorageClass");
+    let name = format!("pvc-{}", claim.uid());
+    let volume = json!({
+        "metadata": { "name": name, "annotations": { PROVISIONED_BY: provisioner } },
+        "spec": {
+            "capacity": { "storage": spec["resources"]["requests"]["storage"] },
+            "accessModes": spec["accessModes"],
+            "volumeMode": spec["volumeMode"],
+            "claimRef": claim.reference(),
+            "storageClassName": class.name(),
+            "persistentVolumeReclaimPolicy": class.value["reclaimPolicy"],
+            "mountOptions": class.value["mountOptions"],
+            "csi": { "driver": DRIVER, "volumeHandle": name },
+        },
+    });
+    pass.create(Resource::Volume, volume)
+        .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
+}
+
+pub(crate) fn reclaim(pass: &mut Pass<'_>) {
+    let (volume, policy) = (pass.object, pass.object.spec().text("persistentVolumeReclaimPolicy"));
+    if volume.status()["phase"] == "Released"
+        && volume.spec()["claimRef"].has("uid")
+        && !volume.is_deleted
+    {
+        pass.ignores(policy == "Recycle", "the reclaim policy Recycle");
+        if policy == "Delete" {
+            pass.delete(Verb::Delete, volume);
+        }
+    }
+}
+
+/// The volume that the claim names or that names the claim, if the two can be bound.
+fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
+    let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
+        "" => {
+            claim_of(volume)
+                .map_or(class_name(volume) == class_name(claim), |named| named == claim.id)
+                && fits(volume, claim)
+        }
+        uid => uid == claim.uid(),
+    };
+    match claim.spec().text("volumeName") {
+        "" => cluster.find(&Index::Claimed(claim.id.clone())).find(is_for_claim),
+        name => cluster.get(Resource::Volume, "", name).filter(is_for_claim),
+    }
+}
+
+fn smallest_fit<'a>(
+    cluster: &'a Cluster,
+    claim: &Object,
+    node: Option<&Object>,
+) -> Option<&'a Object> {
+    let selector = Selector::from_json(&claim.spec()["selector"]);
+    cluster
+        .find(&Index::Unbound(Resource::Volume))
+        .filter(|volume| class_name(volume) == class_name(claim) && fits(volume, claim))
+        .filter(|volume| {
+            selector.matches(volume.labels()) && node.is_none_or(|node| is_reachable(volume, node))
+        })
+        .min_by(|left, right| {
+            capacity(left).partial_cmp(&capacity(right)).unwrap_or(Ordering::Equal)
+        })
+}
+
+fn fits(volume: &Object, claim: &Object) -> bool {
+    let (offered, asked) = (volume.spec(), claim.spec());
+    !volume.is_deleted
+        && capacity(volume) >= requested(claim)
+        && offered["volumeMode"] == asked["volumeMode"]
+        && asked.items("accessModes").iter().all(|mode| offered.items("accessModes").contains(mode))
+}
+
+fn is_reachable(volume: &Object, node: &Object) -> bool {
+    placement::matches_node(&volume.spec()["nodeAffinity"]["required"], node)
+}
+
+fn capacity(volume: &Object) -> Quantity {
+    Quantity::of(&volume.spec()["capacity"]["storage"])
+}
+
+fn requested(claim: &Object) -> Quantity {
+    Quantity::of(&claim.spec()["resources"]["requests"]["storage"])
+}
+
+fn class_name(object: &Object) -> &str {
+    object.annotation(BETA_CLASS).unwrap_or(object.spec().text("storageClassName"))
+}
+
+fn class<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
+    cluster.get(Resource::StorageClass, "", class_name(claim))
+}
+
+fn provisioner<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a str> {
+    Some(class(cluster, claim)?.value.text("provisioner"))
+        .filter(|name| *name != "kubernetes.io/no-provisioner")
+}
