@@ -1,0 +1,96 @@
+"""pytest fixtures that start a Kubernetes API server."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import tempfile
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from importlib import metadata
+from pathlib import Path
+
+import pytest
+
+__all__ = ["ApiServer"]
+
+_STOP_SECONDS = 30
+
+
+@dataclass(frozen=True)
+class ApiServer:
+    """A running server."""
+
+    url: str
+    kubeconfig: Path
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addini("apiserver_flags", "Flags for every server that the apiserver fixtures start", type="args")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.addinivalue_line("markers", "apiserver(*flags): flags for the server of the apiserver fixture")
+
+
+@pytest.fixture
+def apiserver(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
+    """A new server for this test. KUBECONFIG points to it."""
+    # The nearest marker comes last, so that its flags win.
+    markers = reversed(list(request.node.iter_markers("apiserver")))
+    flags = [str(flag) for marker in markers for flag in marker.args]
+    with _serve([*request.config.getini("apiserver_flags"), *flags]) as server:
+        yield server
+
+
+@pytest.fixture(scope="session")
+def apiserver_session(pytestconfig: pytest.Config) -> Iterator[ApiServer]:
+    """One server for all tests of this process. KUBECONFIG points to it."""
+    with _serve(pytestconfig.getini("apiserver_flags")) as server:
+        yield server
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    fixtures = getattr(item, "fixturenames", ())
+    # Such a test would run against whatever KUBECONFIG names, without its flags.
+    if any(marker.name == "apiserver" for marker in item.own_markers) and "apiserver" not in fixtures:
+        pytest.fail("the apiserver marker needs the apiserver fixture; see also apiserver_flags", pytrace=False)
+
+
+def _binary() -> str:
+    """The wheel's own binary, which need not be on PATH."""
+    if named := os.environ.get("APISERVER_BINARY"):
+        return named
+    files = metadata.files("apiserver") or []
+    return next((str(file.locate()) for file in files if file.name == "apiserver"), "apiserver")
+
+
+@contextmanager
+def _serve(flags: Sequence[str]) -> Iterator[ApiServer]:
+    ready, announce = os.pipe()
+    # The shell ends with its input, so the server also stops if pytest is killed.
+    wait = f'printf "%s\\n" "$KUBECONFIG" "$KUBECACHEDIR" >/dev/fd/{announce}; read -r _'
+    with open(ready) as lines, tempfile.TemporaryFile("w+") as log, pytest.MonkeyPatch.context() as patch:
+        try:
+            command = [_binary(), "run", *flags, "--", "/bin/sh", "-c", wait]
+            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=log, stderr=log, pass_fds=[announce])
+        finally:
+            os.close(announce)
+        try:
+            kubeconfig, cache = (lines.readline().rstrip("\n") for _ in range(2))
+            if not kubeconfig:
+                log.seek(0)
+                pytest.fail(f"apiserver did not start:\n{log.read()}", pytrace=False)
+            patch.setenv("KUBECONFIG", kubeconfig)
+            patch.setenv("KUBECACHEDIR", cache)
+            yield ApiServer(re.findall(r"https://[^\s\"']+", Path(kubeconfig).read_text())[0], Path(kubeconfig))
+        finally:
+            try:
+                process.communicate(b"\n", timeout=_STOP_SECONDS)
+            finally:
+                process.kill()
+            # pytest shows this with a failed test.
+            log.seek(0)
+            print(log.read(), end="")
