@@ -182,7 +182,7 @@ impl Application<'_> {
             self.endpoint.subresource,
         );
         let mut entries = former.clone();
-        entries.follow_schema(self.endpoint.versions);
+        entries.follow_schema(self.endpoint, self.live);
         let last = entries.0.remove(&identity);
         entries.0.insert(identity.clone(), self.owned(last.as_ref()));
         let merged = merge(self.type_def, self.live, self.applied);

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 use super::conflict::{Conflict, Conflicts};
 use super::entries::{Entries, Identity, Operation, Owned};
 use super::metadata::{managed_fields, text};
-use super::versions::{Change, Versions};
+use super::versions::{Change, converted};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
 use crate::typed::{Comparison, validate_stored, with_whole_atomics};
@@ -37,8 +37,11 @@ pub(super) static NEVER_OWNED: LazyLock<FieldSet> = LazyLock::new(|| {
 
 impl Entries {
     /// A CRD can make a map or list atomic at any time. Owners of a part then own the whole.
-    pub(super) fn follow_schema(&mut self, versions: &dyn Versions) {
+    pub(super) fn follow_schema(&mut self, endpoint: &Endpoint<'_>, live: &Value) {
+        let versions = endpoint.versions;
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
+            // As in kube-apiserver, the write fails here if the live object does not fit a manager's version.
+            drop(converted(versions, live, endpoint.group_version, &owned.group_version));
             if let Some(type_def) = versions.type_def(&owned.group_version) {
                 owned.fields = with_whole_atomics(type_def, &owned.fields);
             }
@@ -106,7 +109,7 @@ impl Entries {
         if !(is_valid(old) && is_valid(new)) {
             return false;
         }
-        self.follow_schema(endpoint.versions);
+        self.follow_schema(endpoint, old);
         let mut change = Change::new(endpoint, old, new);
         // Updates are always forced, so this cannot fail.
         let _unused = self.take_over(&mut change, None, true);
