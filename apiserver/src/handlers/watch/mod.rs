@@ -230,9 +230,9 @@ impl Watcher {
             Ok(()) => match start {
                 Start::After(revision) if !wants_state => {
                     // A future revision is not an error: the watch waits for it.
-                    cache.subscribe_matching(filter.clone(), revision.min(cache.progress()))
+                    cache.subscribe_matching(filter, revision.min(cache.progress()))
                 }
-                _ => Ok(cache.subscribe_matching_with_state(filter.clone())),
+                _ => Ok(cache.subscribe_matching_with_state(filter)),
             },
             Err(error) => Err(error),
         };
@@ -263,8 +263,6 @@ impl Watcher {
             resets,
             events: subscription.events,
             next_bookmark,
-            filter,
-            last_taken: None,
         });
         let stream = Stream::new(self, pending, seats, live, faults);
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {

@@ -8,7 +8,7 @@ use api::status::Status;
 use bytes::Bytes;
 use rehearsal::{OpenWatch, Order, WatchEnd};
 use storage::Revision;
-use storage::cache::{Event, Filter, ReadError};
+use storage::cache::{Event, ReadError};
 use tokio::time::Instant;
 
 use super::{Framing, Pending, Watcher, refusal};
@@ -39,20 +39,6 @@ pub(super) struct Live {
     /// The cache's reset count when the watch began.
     pub(super) resets: u64,
     pub(super) next_bookmark: Option<Instant>,
-    pub(super) filter: Filter,
-    /// When the last batch was received from the cache.
-    pub(super) last_taken: Option<Instant>,
-}
-
-/// The minimum time between batches for a watch that shares its events with `peers` watches.
-/// Writing one event to each takes about a seventh of this, so without it a busy resource would
-/// keep the server writing single events. The first event after a pause never waits.
-fn batch_interval(peers: usize) -> Option<Duration> {
-    const FOR_EACH: Duration = Duration::from_micros(150);
-    const PEERS_MIN: usize = 20;
-    const MAX: Duration = Duration::from_millis(25);
-    let interval = FOR_EACH.saturating_mul(peers.try_into().unwrap_or(u32::MAX)).min(MAX);
-    (peers >= PEERS_MIN).then_some(interval)
 }
 
 /// The seats that a watch holds until its initial events are sent. Later events need no seat.
@@ -130,16 +116,6 @@ impl Stream {
 
     /// Queues a change, and those already waiting behind it.
     async fn take(&mut self, first: Arc<Event<Object>>) {
-        if let Some(live) = &mut self.live {
-            let interval = batch_interval(self.watcher.store.cache.peers(&live.filter));
-            if let Some((last, interval)) = live.last_taken.zip(interval)
-                && live.events.len() < BATCH_EVENTS
-                && last.elapsed() < interval
-            {
-                tokio::time::sleep_until(last + interval).await;
-            }
-            live.last_taken = Some(Instant::now());
-        }
         let mut next = Some(first);
         while let (Some(event), Some(live)) = (next, &mut self.live) {
             let has_room = self.pending.len() < BATCH_EVENTS;
