@@ -59,6 +59,11 @@ impl<T> Indexes<T> {
         sets.min_by_key(|keys| keys.len())
     }
 
+    /// Whether each attribute of the filter has its index already.
+    pub(super) fn covers(&self, filter: &Filter) -> bool {
+        filter.values.iter().all(|(attribute, _)| self.0.contains_key(attribute))
+    }
+
     fn has_room_for(&self, attribute: &Attribute) -> bool {
         let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
         !is_label(&attribute) || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX

@@ -195,7 +195,7 @@ impl<T> State<T> {
     /// The objects that match a filter.
     pub(super) fn select(&mut self, filter: &Filter, read: Read<T>, progress: Revision) -> List<T> {
         let prefix = filter.prefix.as_str();
-        let is_few = self.below(prefix).nth(SCANNED_MAX).is_none();
+        let is_few = !self.indexes.covers(filter) && self.below(prefix).nth(SCANNED_MAX).is_none();
         let keys = if is_few { None } else { self.indexes.candidates(filter, read, &self.objects) };
         let matches = |entry: &&Arc<Entry<T>>| filter.matches(entry, read);
         let entries = match keys {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
@@ -16,6 +17,10 @@ use crate::mvcc::stored_bytes;
 
 /// The maximum number of changes in one group commit.
 const GROUP_MAX: usize = 256;
+/// With so many changes in two groups in a row, several clients write at once.
+const CONCURRENT_MIN: usize = 5;
+const GATHER_PAUSE: Duration = Duration::from_micros(400);
+const GATHER_ROUNDS_MAX: usize = 5;
 
 /// The maximum number of chunks removed in one batch, which bounds the delay of waiting changes.
 const REMOVED_CHUNKS_MAX: u32 = 512;
@@ -78,7 +83,12 @@ impl<J: Journal> Writer<J> {
 
     fn serve(&mut self, requests: &mut mpsc::Receiver<Request>) {
         let mut waiting = Vec::with_capacity(GROUP_MAX);
+        let mut last = 0;
         while self.receive(requests, &mut waiting) {
+            if last + waiting.len() >= CONCURRENT_MIN {
+                gather(requests, &mut waiting);
+            }
+            last = waiting.len();
             self.handle(waiting.drain(..));
             self.remove_garbage();
             self.check_disk();
@@ -259,5 +269,18 @@ impl Group {
         }
         self.records.push(record);
         self.changes.push((change, reply));
+    }
+}
+
+/// Lets a group grow while changes keep arriving. A flush wakes sled's threads and syncs the file,
+/// which costs more than the rest of a write however little is flushed.
+fn gather(requests: &mut mpsc::Receiver<Request>, waiting: &mut Vec<Request>) {
+    for _ in 0..GATHER_ROUNDS_MAX {
+        let before = waiting.len();
+        std::thread::sleep(GATHER_PAUSE);
+        waiting.extend(std::iter::from_fn(|| requests.try_recv().ok()).take(GROUP_MAX - before));
+        if waiting.len() == before {
+            return;
+        }
     }
 }
