@@ -9,6 +9,7 @@ mod expand;
 mod limits;
 mod node;
 mod outline;
+mod plain_json;
 mod resolve;
 mod scalar;
 mod write;
@@ -55,6 +56,9 @@ impl RepeatedKeys {
 ///
 /// The message of kube-apiserver's parser.
 pub fn read(text: &[u8]) -> Result<Document, String> {
+    if let Some(tree) = plain_json::read(text) {
+        return Ok(Document { tree, repeated_keys: RepeatedKeys { lines: Vec::new() } });
+    }
     let read = decode(text).and_then(|text| expand::expand(&node::parse(&text)?.all));
     let (tree, repeated) = read.map_err(|error| error.go_message())?;
     let message =

@@ -1,0 +1,63 @@
+//! Reads JSON without the YAML parser, which is several times slower. Most clients apply JSON.
+
+use api::decode::{Tree, parse_json};
+
+use super::limits::DEPTH_MAX;
+
+/// With every character escaped, such a name still fits the 1,024 that YAML allows a key.
+const NAME_BYTES_MAX: usize = 160;
+
+/// `None` unless the text is JSON that means the same as YAML.
+pub(super) fn read(text: &[u8]) -> Option<Tree> {
+    let text = text.strip_suffix(b"\n").unwrap_or(text);
+    let is_plain = text.starts_with(b"{")
+        && text.iter().all(|byte| matches!(byte, b' '..=b'~'))
+        && !text.windows(3).any(|three| {
+            matches!(three, [b'\\', b'/', _] | [b'\\', b'u', b'd' | b'D'] | [b' ', b':', _])
+        });
+    let mut tree = is_plain.then(|| parse_json(text))?.ok()?;
+    sort(&mut tree, 1).then_some(tree)
+}
+
+/// Sorts fields as the YAML reader does. Returns false at anything that it reports or reads differently.
+fn sort(tree: &mut Tree, depth: usize) -> bool {
+    match tree {
+        _ if depth >= DEPTH_MAX => false,
+        Tree::Number(number) => number.is_i64(),
+        Tree::List(items) => items.iter_mut().all(|item| sort(item, depth + 1)),
+        Tree::Object(fields) => {
+            fields.sort_unstable_by(|left, right| left.0.cmp(&right.0));
+            fields.is_sorted_by(|left, right| left.0 < right.0)
+                && fields
+                    .iter_mut()
+                    .all(|(name, field)| name.len() <= NAME_BYTES_MAX && sort(field, depth + 1))
+        }
+        Tree::Null | Tree::Bool(_) | Tree::String(_) => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_is_read_as_the_yaml_parser_reads_it_or_is_left_to_it() {
+        for text in [
+            r#"{"b":[1,-2,null,true,{}],"a":{"<<":{"y":"no"},"1":"0x1","":"~"}}"#,
+            r#"{ "a": " x  # y: \" \\ \n \t \b \f \u003c \u0000 \u2028 " }"#,
+        ] {
+            let as_yaml = crate::yaml::parse(format!("---\n{text}").as_bytes());
+            assert_eq!(read(text.as_bytes()), Some(as_yaml.unwrap()), "{text}");
+        }
+        for text in [
+            r#"{"a":1,"a":2}"#,
+            r#"{"a":1.0}"#,
+            r#"{"a":"\/"}"#,
+            r#"{"a":"\ud83d\ude00"}"#,
+            "{a: 1}",
+            "{\"a\"\n:1}",
+        ] {
+            assert_eq!(read(text.as_bytes()), None, "{text}");
+        }
+    }
+}
