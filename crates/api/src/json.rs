@@ -230,6 +230,26 @@ pub fn min_size(value: &Value) -> usize {
     }
 }
 
+/// Whether two values are equal with their fields in the same order. Unlike `==` it hashes no name,
+/// so it is a quick first test for the parts of an object that a write has only copied.
+#[must_use]
+pub fn is_copy(left: &Value, right: &Value) -> bool {
+    match (left, right) {
+        (Value::Object(left), Value::Object(right)) => {
+            left.len() == right.len()
+                && left
+                    .iter()
+                    .zip(right)
+                    .all(|(left, right)| left.0 == right.0 && is_copy(left.1, right.1))
+        }
+        (Value::Array(left), Value::Array(right)) => {
+            left.len() == right.len()
+                && left.iter().zip(right).all(|(left, right)| is_copy(left, right))
+        }
+        _ => left == right,
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

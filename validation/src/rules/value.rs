@@ -107,6 +107,7 @@ impl<'a> Values<'a> {
             Kind::Int(_) => a.int() == b.int(),
             Kind::Float => a.float().to_bits() == b.float().to_bits(),
             Kind::Opaque | Kind::Unknown => a.0 == b.0,
+            Kind::Struct(_) if a.0.zip(b.0).is_some_and(|(a, b)| api::json::is_copy(a, b)) => true,
             Kind::Struct(fields) => fields.iter().all(|field| {
                 let of = |parent| self.field(&field.value_type, Some(parent), &field.name);
                 self.equal(&field.value_type, of(a), of(b))

@@ -3,6 +3,7 @@
 use api::status::Status;
 use api::strconv::parse_uint;
 use codec::raw::RawTexts;
+use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
@@ -36,9 +37,26 @@ impl From<CreateError> for Status {
 
 impl WriteContext<'_> {
     /// Stores a new object.
-    pub async fn create(&self, mut object: Value) -> Result<Written, Status> {
+    pub async fn create(&self, object: Value) -> Result<Written, Status> {
+        self.creating(object, false).await
+    }
+
+    #[inline(never)]
+    fn creating(&self, object: Value, is_applied: bool) -> BoxFuture<'_, Result<Written, Status>> {
+        if is_applied {
+            Box::pin(self.create_from_apply(object))
+        } else {
+            Box::pin(self.create_from_body(object))
+        }
+    }
+
+    async fn create_from_body(&self, mut object: Value) -> Result<Written, Status> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
+        // The status is dropped later, but field tracking sees it: if a list item in it lacks its
+        // key, the object gets no managedFields.
+        let managed_fields = self.managed_fields(None, &object);
+        metadata::set(&mut object, "managedFields", managed_fields);
         let raw = self.admit_new(&mut object, raw).await?;
         if metadata::text(&object, "name").is_empty() {
             if !metadata::text(&object, "generateName").is_empty() {
@@ -53,16 +71,19 @@ impl WriteContext<'_> {
 
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
     /// ignored, but must parse.
-    pub async fn create_applied(&self, mut object: Value) -> Result<Written, Status> {
+    pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
+        self.creating(object, true).await
+    }
+
+    async fn create_from_apply(&self, mut object: Value) -> Result<Written, Status> {
         let version = metadata::text(&object, "resourceVersion");
         if !version.is_empty() {
             parse_uint(version).map_err(Status::other)?;
             metadata::set(&mut object, "resourceVersion", Value::Null);
         }
-        let managed_fields = object["metadata"]["managedFields"].take();
+
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        metadata::set(&mut object, "managedFields", managed_fields);
         let raw = self.admit_new(&mut object, raw).await?;
         Ok(self.store_new(object, raw).await?)
     }
@@ -185,12 +206,7 @@ impl WriteContext<'_> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
             return Err(self.forbidden(object, why));
         }
-        self.clear_metadata(object)?;
-        // The status is dropped later, but field tracking sees it: if a list item in it lacks its
-        // key, the object gets no managedFields.
-        let managed_fields = self.managed_fields(None, object);
-        metadata::set(object, "managedFields", managed_fields);
-        Ok(())
+        self.clear_metadata(object)
     }
 
     /// Clears the metadata that neither clients nor webhooks may set, and sets the namespace.

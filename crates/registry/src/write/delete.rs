@@ -6,6 +6,7 @@ use api::status::{GroupResource, Status};
 use api::time::Timestamp;
 use auth::User;
 use codec::raw::RawTexts;
+use futures_util::future::BoxFuture;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::Error;
@@ -64,6 +65,27 @@ impl Deletion<'_> {
 
     /// Like [`Self::delete`], on behalf of `deleter` if there is one.
     pub async fn delete_for(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+        deleter: Option<Deleter<'_>>,
+    ) -> Result<Deleted, Status> {
+        self.deleting(key, name, options, deleter).await
+    }
+
+    #[inline(never)]
+    fn deleting<'a>(
+        &'a self,
+        key: &'a str,
+        name: &'a str,
+        options: &'a DeleteOptions,
+        deleter: Option<Deleter<'a>>,
+    ) -> BoxFuture<'a, Result<Deleted, Status>> {
+        Box::pin(self.admit_and_delete(key, name, options, deleter))
+    }
+
+    async fn admit_and_delete(
         &self,
         key: &str,
         name: &str,

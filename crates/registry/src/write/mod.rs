@@ -1,5 +1,8 @@
 //! Create, update and delete, for clients and controllers alike. Errors are the Status that the
 //! client gets.
+//!
+//! The long futures are boxed in functions that are not inlined. An `async fn` would be compiled
+//! again in each crate that awaits it.
 
 mod apply;
 mod binding;

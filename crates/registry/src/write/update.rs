@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use api::status::Status;
 use codec::raw::RawTexts;
+use futures_util::future::BoxFuture;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Value, json};
 use storage::Revision;
@@ -34,7 +35,7 @@ impl WriteContext<'_> {
             };
             let live = self.in_this_release(&existing.object);
             let updated = self.converting(|| propose(&live)).await??;
-            match self.store_changed(&key, &existing, live, updated).await {
+            match self.storing(&key, &existing, live, updated).await {
                 Ok(written) => return Ok(written),
                 // If the client set a resourceVersion, the retry rejects it.
                 Err(StoreError::Conflict) => {}
@@ -61,7 +62,18 @@ impl WriteContext<'_> {
         object
     }
 
-    pub(super) async fn store_changed(
+    #[inline(never)]
+    fn storing<'a>(
+        &'a self,
+        key: &'a str,
+        existing: &'a ObjectEntry,
+        old: Value,
+        updated: UpdatedObject,
+    ) -> BoxFuture<'a, Result<Written, StoreError>> {
+        Box::pin(self.store_changed(key, existing, old, updated))
+    }
+
+    async fn store_changed(
         &self,
         key: &str,
         existing: &ObjectEntry,
