@@ -178,7 +178,7 @@ mod tests {
     use super::*;
 
     fn parse(list: &[&str]) -> Vec<Controller> {
-        Controllers::parse(list, false).unwrap().0.into_iter().collect()
+        Controllers::parse(list, false).unwrap().built_in.into_iter().collect()
     }
 
     #[test]
@@ -196,7 +196,7 @@ mod tests {
         assert!(usual.has(Controller::ServiceAccount) && usual.has(Controller::ResourceQuota));
         assert!(!usual.has(Controller::GarbageCollector));
         let bare = Controllers::parse(&[], true).unwrap();
-        assert_eq!(bare.0.into_iter().collect::<Vec<_>>(), [Controller::Namespace]);
+        assert_eq!(bare.built_in.into_iter().collect::<Vec<_>>(), [Controller::Namespace]);
     }
 
     #[test]

@@ -64,7 +64,7 @@ pub struct Catalog {
     about: Arc<AboutServer>,
     pub(crate) has_other_releases: bool,
     /// Whether `--simulate-nodes` is on.
-    simulates: bool,
+    pub(crate) simulates: bool,
 }
 
 impl Catalog {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api::json::Fields;
 use api::selector::Selector;
+use features::Features;
 use serde_json::Value;
 
 use crate::object::{Id, Object, Resource};
@@ -43,6 +44,7 @@ type Objects = BTreeMap<Id, Arc<Object>>;
 /// The objects that controllers read.
 #[derive(Debug, Default)]
 pub struct Cluster {
+    pub(crate) features: Features,
     objects: Objects,
     index: BTreeMap<Index, Objects>,
     /// The node or address that an object is about to get.
@@ -50,6 +52,12 @@ pub struct Cluster {
 }
 
 impl Cluster {
+    /// An empty cluster of this release.
+    #[must_use]
+    pub fn new(features: Features) -> Self {
+        Self { features, ..Self::default() }
+    }
+
     /// Adds, replaces or removes an object. Returns the objects whose controllers must run.
     pub fn set(&mut self, id: &Id, value: Option<Value>) -> Vec<Id> {
         let new = value.map(|value| Arc::new(Object::new(id.clone(), value)));

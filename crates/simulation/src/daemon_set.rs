@@ -105,8 +105,11 @@ fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
     {
         let key = format!("node.kubernetes.io/{taint}");
         let toleration = json!({ "key": key, "operator": "Exists", "effect": effect });
-        if !spec.items("tolerations").contains(&toleration) {
-            spec.push_item("tolerations", toleration);
+        match spec.items_mut("tolerations").find(|given| {
+            ["key", "operator", "effect"].iter().all(|field| given[field] == toleration[field])
+        }) {
+            Some(given) => *given = toleration,
+            None => spec.push_item("tolerations", toleration),
         }
     }
     pod

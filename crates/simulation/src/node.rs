@@ -10,8 +10,7 @@ use crate::{Millis, Pass, Verb, address, conditions, time};
 pub const NODES_MAX: u32 = 5000;
 /// The label of the nodes that the server starts with.
 pub const NODE_LABEL: &str = "simulation.apiserver.test/node";
-const NOT_READY: &str = "node.kubernetes.io/not-ready";
-const CORDONED: &str = "node.kubernetes.io/unschedulable";
+
 const LEASES: &str = "kube-node-lease";
 
 /// The ready node with this number, whose kubelet has this version.
@@ -60,22 +59,31 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
     }
 }
 
-/// Keeps the taints that follow from a node's readiness and from a cordon.
+/// Keeps the taints that follow from a node's conditions and from a cordon.
 pub(crate) fn taint(pass: &mut Pass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
-    for (key, is_wanted) in
-        [(NOT_READY, !node.is_ready()), (CORDONED, node.spec().flag("unschedulable"))]
-    {
+    let has = |condition| conditions::holds(node.status(), condition);
+    for (name, is_wanted) in [
+        ("not-ready", !node.is_ready()),
+        ("unschedulable", node.spec().flag("unschedulable")),
+        ("memory-pressure", has("MemoryPressure")),
+        ("disk-pressure", has("DiskPressure")),
+        ("pid-pressure", has("PIDPressure")),
+        ("network-unavailable", has("NetworkUnavailable")),
+    ] {
+        let key = format!("node.kubernetes.io/{name}");
         let is_it = |taint: &Value| taint["key"] == key && taint["effect"] == "NoSchedule";
         if !is_wanted {
             taints.retain(|taint| !is_it(taint));
         } else if !taints.iter().any(is_it) {
-            taints.push(json!({ "key": key, "effect": "NoSchedule" }));
+            taints
+                .push(json!({ "key": key, "effect": "NoSchedule", "timeAdded": pass.timestamp() }));
         }
     }
     pass.ignores(
-        taints.iter().any(|taint| taint["effect"] == "NoExecute"),
+        conditions::find(node.status(), "Ready")["status"] == "False"
+            || taints.iter().any(|taint| taint["effect"] == "NoExecute"),
         "eviction by a NoExecute taint",
     );
     pass.update(node, |node| node.ensure("spec").set("taints", taints));

@@ -53,7 +53,7 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
         pass.plan.reserved = Some(Index::Running(node.to_owned()));
     }
     for claim in claims.iter().filter(|claim| {
-        !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE).is_none()
+        !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE) != Some(node)
     }) {
         pass.update(claim, |claim| {
             claim["metadata"].ensure("annotations").set(volume::SELECTED_NODE, node)
@@ -68,7 +68,8 @@ fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
         Some(claim) if claim.is_deleted => {
             Err(format!("persistentvolumeclaim {name:?} is being deleted"))
         }
-        Some(claim)
+        Some(claim) if is_taken(pass, claim) => Err("node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode".to_owned()),
+Some(claim)
             if volume::is_bound(claim) || volume::waits_for_consumer(pass.cluster, claim) =>
         {
             Ok(claim)
@@ -76,6 +77,13 @@ fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
         Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
     });
     claims.collect()
+}
+
+fn is_taken(pass: &Pass<'_>, claim: &Object) -> bool {
+    let mut users =
+        pass.cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
+    claim.spec()["accessModes"][0] == "ReadWriteOncePod"
+        && users.any(|pod| !pod.has_ended && pass.cluster.node_of(pod).is_some())
 }
 
 fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String> {

@@ -11,6 +11,8 @@ use crate::plan::BURST;
 use crate::revisions::{self, History};
 use crate::{Pass, Verb};
 
+const POD_NAME: &str = "statefulset.kubernetes.io/pod-name";
+
 struct Members<'a> {
     set: &'a Object,
     pods: BTreeMap<i64, &'a Object>,
@@ -45,6 +47,11 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         "spec.updateStrategy.rollingUpdate.maxUnavailable",
     );
     if !set.is_deleted {
+        for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
+            pass.update(pod, |edited| {
+                edited["metadata"].ensure("labels").set(POD_NAME, pod.name())
+            });
+        }
         members.own_claims(pass);
         if members.grow(pass) && members.shrink(pass) && members.rolls() {
             members.roll(pass);
@@ -132,7 +139,7 @@ impl Members<'_> {
             (pass.new_pod(revisions::template(revision)), format!("{}-{ordinal}", self.set.name()));
         pod["metadata"].set("name", &*name);
         let labels = pod["metadata"].ensure("labels");
-        labels.set("statefulset.kubernetes.io/pod-name", &*name);
+        labels.set(POD_NAME, &*name);
         labels.set("apps.kubernetes.io/pod-index", ordinal.to_string());
         labels.set(revisions::POD_LABEL, revision.name());
         let spec = pod.ensure("spec");

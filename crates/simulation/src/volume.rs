@@ -86,7 +86,9 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         bind_to(pass, volume);
     } else if let Some(provisioner) = provisioner(cluster, claim) {
         pass.update(claim, |claim| {
-            claim["metadata"].ensure("annotations").set(PROVISIONER, provisioner)
+            for key in [PROVISIONER, "volume.beta.kubernetes.io/storage-provisioner"] {
+                claim["metadata"].ensure("annotations").set(key, provisioner);
+            }
         });
     } else if !claim.spec().has("storageClassName")
         && class_name(claim).is_empty()

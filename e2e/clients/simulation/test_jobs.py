@@ -84,3 +84,17 @@ def test_a_finished_job_expires_with_its_pods(cluster: Cluster) -> None:
 def test_another_managers_job_is_left_alone(cluster: Cluster) -> None:
     cluster.create("jobs", "task", spec=job(managedBy="example.com/queue"))
     settles(lambda: (cluster.get(TASK)["status"], cluster.names("pods")), ({}, []))
+
+
+def test_a_deadline_of_zero_fails_before_any_pod(cluster: Cluster) -> None:
+    cluster.create("jobs", "task", spec=job("ready", activeDeadlineSeconds=0))
+    eventually(lambda: conditions(cluster.get(TASK)), failed("DeadlineExceeded"))
+    cluster.await_status(TASK, failed=0)
+
+
+def test_a_deleted_job_still_reports_its_pods(cluster: Cluster) -> None:
+    cluster.create("jobs", "task", {"finalizers": ["example.com/hold"]}, spec=job("ready"))
+    cluster.await_status(TASK, ready=1)
+    cluster.delete(TASK)
+    cluster.delete("pods")
+    cluster.await_status(TASK, active=0, ready=0)

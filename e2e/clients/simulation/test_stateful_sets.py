@@ -1,7 +1,7 @@
 """StatefulSets and volumes."""
 
 from cluster import Cluster, eventually, settles
-from objects import claim, first_seen, image, is_active, is_ready, owners, pod, totals, workload
+from objects import NODES, claim, first_seen, image, is_active, is_ready, owners, pod, totals, workload
 
 LOG = "statefulsets/log"
 CLAIMS = "persistentvolumeclaims"
@@ -128,3 +128,24 @@ def test_a_class_may_wait_for_a_consumer(cluster: Cluster) -> None:
     mount(cluster, "disk")
     cluster.await_status("pods/disk", phase="Running")
     cluster.await_status(f"{CLAIMS}/disk", phase="Bound")
+
+
+def test_parallel_pods_spread_over_local_volumes(cluster: Cluster) -> None:
+    local, mode = cluster.namespace, "WaitForFirstConsumer"
+    cluster.create("storageclasses", local, provisioner="kubernetes.io/no-provisioner", volumeBindingMode=mode)
+    common = {"accessModes": ["ReadWriteOnce"], "storageClassName": local, "capacity": {"storage": "1Gi"}}
+    for ordinal, node in enumerate(NODES):
+        term = {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]}
+        place = {"local": {"path": "/unused"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}
+        cluster.create("persistentvolumes", f"{local}-{node}", spec={**common, **place})
+        cluster.await_status(f"persistentvolumes/{local}-{node}", phase="Available")
+        cluster.create(CLAIMS, f"disk-log-{ordinal}", spec=claim(storageClassName=local))
+    deploy(cluster, 3, podManagementPolicy="Parallel", volumeClaimTemplates=DISK)
+
+
+def test_a_removed_name_label_comes_back(cluster: Cluster) -> None:
+    label = "statefulset.kubernetes.io/pod-name"
+    cluster.create("statefulsets", "named", spec=workload(replicas=1))
+    cluster.await_status("statefulsets/named", readyReplicas=1)
+    cluster.patch("pods/named-0", metadata={"labels": {label: None}})
+    eventually(lambda: cluster.names("pods", f"{label}=named-0"), ["named-0"])

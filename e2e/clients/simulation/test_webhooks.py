@@ -148,3 +148,12 @@ def test_a_simulated_api_service_is_unavailable_and_blocks_no_namespace(private:
     private.create("namespaces", "brief")
     private.delete("namespaces/brief")
     eventually(lambda: "brief" not in private.names("namespaces"))
+
+
+@pytest.mark.apiserver("--simulate-nodes=0")
+def test_without_the_flag_no_object_makes_a_webhook_allow(private: Cluster) -> None:
+    private.create("nodes", "node-0", {"labels": {"simulation.apiserver.test/node": "true"}})
+    private.create("services", "backend", spec={"ports": [{"port": 443}]})
+    private.create("endpoints", "backend", subsets=[{"addresses": [{"ip": "198.18.0.9"}], "ports": [{"port": 443}]}])
+    register(private, "Fail", service={"namespace": "default", "name": "backend"})
+    eventually(lambda: "are simulated" in private.refusal(*TRIAL))

@@ -50,7 +50,7 @@ impl Runner {
         Self {
             client: client.clone(),
             informer: Informer::new(client, |store| resource_of(store).is_some()),
-            cluster: Cluster::default(),
+            cluster: Cluster::new(*client.features()),
             queue: Queue::new(),
             tasks: JoinSet::new(),
             enabled,

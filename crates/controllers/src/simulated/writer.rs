@@ -74,7 +74,9 @@ impl Writer {
                     ..event
                 })),
                 Err(_) if has_failed => {}
-                Err(Status { reason: Some(Reason::Conflict | Reason::NotFound), .. }) => {
+                Err(Status { reason: Some(Reason::Conflict | Reason::NotFound), .. })
+                    if verb != Verb::Create =>
+                {
                     outcome = Outcome::Outdated
                 }
                 Err(Status { message, .. }) => {

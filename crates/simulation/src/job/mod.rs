@@ -6,6 +6,7 @@ mod tally;
 use std::collections::BTreeSet;
 
 use api::json::Fields;
+use features::Gate;
 use serde_json::Value;
 
 use self::tally::{FINALIZER, Tally, is_tracked, untrack};
@@ -19,7 +20,7 @@ const FAILING: &str = "FailureTarget";
 
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (job, spec) = (pass.object, pass.object.spec());
-    if !is_managed(job) || ending(job).is_some() || job.is_deleted {
+    if !is_managed(job) || ending(job).is_some() {
         return;
     }
     for field in ["podFailurePolicy", "successPolicy", "backoffLimitPerIndex", "maxFailedIndexes"] {
@@ -33,16 +34,29 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     status.set("active", active.len());
     status.set("ready", count(&active, |pod| pod.is_ready()));
     status.set("terminating", terminating);
+    if job.is_deleted {
+        pass.set_status(status);
+        return;
+    }
+    // The deadline counts from the latest start.
+    if !spec.flag("suspend")
+        && (!status.has("startTime") || (conditions::holds(&status, "Suspended")))
+    {
+        status.set("startTime", pass.timestamp());
+    }
     let verdict = verdict(pass, &status, &tally, &active);
-    let event = match &verdict {
-        Some(verdict) => finish(
+    let mut event = None;
+    if verdict.is_none() || !spec.flag("suspend") {
+        event = suspend_or_resume(pass, &mut status);
+    }
+    if let Some(verdict) = &verdict {
+        event = finish(
             pass,
             &mut status,
             verdict,
             tally.counted.is_empty() && active.is_empty() && terminating == 0,
-        ),
-        None => suspend_or_resume(pass, &mut status),
-    };
+        );
+    }
     // The status comes first: a pod may lose its finalizer only once it is counted.
     if pass.set_status(status)
         && let Some((reason, message)) = event
@@ -122,10 +136,8 @@ fn finish(pass: &mut Pass<'_>, status: &mut Value, verdict: &Value, is_settled: 
 
 fn suspend_or_resume(pass: &Pass<'_>, status: &mut Value) -> Note {
     let (suspends, now) = (pass.object.spec().flag("suspend"), pass.timestamp());
-    if suspends {
+    if suspends && pass.cluster.features.on(Gate::MutableSchedulingDirectivesForSuspendedJobs) {
         status.take_member("startTime");
-    } else {
-        status.set_absent("startTime", now.clone());
     }
     if suspends == conditions::holds(status, "Suspended") {
         return None;
