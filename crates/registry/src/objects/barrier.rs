@@ -10,6 +10,7 @@ use bytes::Bytes;
 use storage::{At, Change, Error, Guard, Key, Revision};
 
 use super::ObjectStore;
+use crate::write::Shapes;
 
 impl ObjectStore {
     /// A handle to this store that adds `guard` to each create and update.
@@ -20,6 +21,7 @@ impl ObjectStore {
             cache: Arc::clone(&self.cache),
             backend: Arc::clone(&self.backend),
             guard: Some((guard, AtomicBool::new(false))),
+            shapes: Shapes::default(),
         })
     }
 

@@ -11,6 +11,7 @@ use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
 use super::{Object, ObjectDecoder, stored};
 use crate::resources::{Resource, Resources, key_prefix};
+use crate::write::Shapes;
 use codec::raw::RawTexts;
 
 /// An object and its revision.
@@ -26,6 +27,7 @@ pub struct ObjectStore {
     pub(super) backend: Arc<dyn Backend>,
     /// The guard on all writes, and whether one has failed on it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
+    pub(crate) shapes: Shapes,
 }
 
 /// A write's preconditions on other keys.
@@ -73,11 +75,11 @@ impl ObjectStore {
         &self,
         key: &str,
         object: Value,
-        raw: &RawTexts,
+        (raw, fields): (&RawTexts, Option<&[u8]>),
         expected: Option<Revision>,
         conditions: Conditions,
     ) -> Result<ObjectEntry, Error> {
-        let value = stored::encode(&object, self.resource.layout, raw);
+        let value = stored::with_fields(stored::encode(&object, self.resource.layout, raw), fields);
         drop(object);
         self.put(key, value, expected, conditions).await
     }
@@ -191,6 +193,7 @@ impl StoreOpener {
             cache: self.caches.cache(resource.key_prefix(), decoder).await?,
             backend: Arc::clone(&self.backend),
             guard: None,
+            shapes: Shapes::default(),
         }))
     }
 }
@@ -220,6 +223,7 @@ impl Stores {
                 cache: caches.cache(resource.key_prefix(), decoder).await?,
                 backend: Arc::clone(backend),
                 guard: None,
+                shapes: Shapes::default(),
             }));
         }
         let (feed, caches) = caches.feed();

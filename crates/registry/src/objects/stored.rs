@@ -120,5 +120,16 @@ impl Decoder for ObjectDecoder {
     }
 }
 
+/// Puts `fields` in place of the empty `fieldsV1` of a built-in object. Its metadata comes first,
+/// and no label or annotation has an object as its value.
+pub(super) fn with_fields(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
+    const EMPTY: &[u8] = br#""fieldsV1":{}"#;
+    let filled = fields.and_then(|fields| {
+        let end = encoded.windows(EMPTY.len()).position(|window| window == EMPTY)? + EMPTY.len();
+        Some([&encoded[..end - 2], fields, &encoded[end..]].concat())
+    });
+    filled.map_or(encoded, Bytes::from)
+}
+
 #[cfg(test)]
 mod tests;

@@ -163,6 +163,10 @@ impl Strategy for BuiltIn {
         object
     }
 
+    fn status_writes_generate_name(&self) -> bool {
+        true
+    }
+
     fn marks_first(&self) -> bool {
         self.rules.marks_first()
     }

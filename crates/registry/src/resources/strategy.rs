@@ -113,6 +113,11 @@ pub trait Strategy: Send + Sync {
         None
     }
 
+    /// Whether a status update also writes `generateName`.
+    fn status_writes_generate_name(&self) -> bool {
+        false
+    }
+
     /// Whether an update of a missing object creates it.
     fn allows_create_on_update(&self) -> bool {
         false

@@ -55,18 +55,18 @@ impl WriteContext<'_> {
         self.prepare_create(&mut object)?;
         // The status is dropped later, but field tracking sees it: if a list item in it lacks its
         // key, the object gets no managedFields.
-        let managed_fields = self.managed_fields(None, &object);
-        metadata::set(&mut object, "managedFields", managed_fields);
+        let fields = self.track_new(&mut object);
+        let fields = fields.as_deref();
         let raw = self.admit_new(&mut object, raw).await?;
         if metadata::text(&object, "name").is_empty() {
             if !metadata::text(&object, "generateName").is_empty() {
-                return self.create_with_generated_name(object, raw).await;
+                return self.create_with_generated_name(object, raw, fields).await;
             }
             if self.resource.strategy.names_the_nameless() {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
-        Ok(self.store_new(object, raw).await?)
+        Ok(self.store_new(object, raw, fields).await?)
     }
 
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
@@ -85,13 +85,14 @@ impl WriteContext<'_> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
         let raw = self.admit_new(&mut object, raw).await?;
-        Ok(self.store_new(object, raw).await?)
+        Ok(self.store_new(object, raw, None).await?)
     }
 
     pub(super) async fn create_with_generated_name(
         &self,
         object: Value,
         raw: RawTexts,
+        fields: Option<&[u8]>,
     ) -> Result<Written, Status> {
         let start = generated_start(metadata::text(&object, "generateName"));
         let mut last = String::new();
@@ -99,7 +100,7 @@ impl WriteContext<'_> {
             let name = start.clone() + &random_suffix();
             let mut named = object.clone();
             metadata::set(&mut named, "name", json!(name));
-            match self.store_new(named, raw.clone()).await {
+            match self.store_new(named, raw.clone(), fields).await {
                 Err(CreateError::NameTaken(_)) => last = name,
                 created => return Ok(created?),
             }
@@ -107,11 +108,12 @@ impl WriteContext<'_> {
         Err(Status::generate_name_conflict(self.resource.group_resource(), &last))
     }
 
-    /// Validates and stores.
+    /// Validates and stores. `fields` is the result of [`Self::track_new`].
     async fn store_new(
         &self,
         mut object: Value,
         mut raw: RawTexts,
+        fields: Option<&[u8]>,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
         if let Some(recorder) = &self.options.recorder {
@@ -159,7 +161,8 @@ impl WriteContext<'_> {
         let created = loop {
             let spare = self.store.is_shared().then(|| stored.clone());
             let reserved = self.reserve_new(&request, &mut stored, unallocated.clone()).await?;
-            let created = self.store.write(&key, stored, &raw, None, reserved.conditions()).await;
+            let created =
+                self.store.write(&key, stored, (&raw, fields), None, reserved.conditions()).await;
             // Before the response is converted, which may wait for a webhook.
             reserved.settle(created.as_ref().err()).await;
             match (created, spare) {

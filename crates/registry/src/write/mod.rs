@@ -15,6 +15,7 @@ mod preconditions;
 mod raw;
 mod release;
 mod reservations;
+mod shapes;
 #[cfg(test)]
 mod tests;
 mod update;
@@ -39,6 +40,7 @@ pub use delete::{Deleted, Deleter, Deletion};
 pub use managed_fields::track_fields_of_unstored;
 pub use names::{generated_start, random_suffix};
 pub use raw::RawJson;
+pub(crate) use shapes::Shapes;
 
 /// The maximum nesting depth of an object, including managedFields. The parser accepts 127 levels,
 /// and must also read the object inside lists, Tables and reviews.

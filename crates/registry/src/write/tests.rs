@@ -156,7 +156,7 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
     let served = cluster.registry.served();
     let store = served.stores.find("", "pods").unwrap();
     let (key, raw) = (store.resource.key("ns", "a"), codec::raw::RawTexts::default());
-    store.write(&key, pod.clone(), &raw, None, (None, None)).await.unwrap();
+    store.write(&key, pod.clone(), (&raw, None), None, (None, None)).await.unwrap();
     for (field, value, is_accepted) in [
         ("finalizers", json!(["a.io/a", "a.io/b", "a.io/c"]), false),
         ("finalizers", json!(["a.io/c"]), false),
@@ -182,4 +182,42 @@ async fn an_object_that_breaks_a_newer_rule_can_lose_its_finalizers_and_nothing_
     assert_eq!(cluster.update(&smuggled, Subresource::NONE).await.unwrap_err().code, 422);
     cluster.update(&pod, Subresource::NONE).await.unwrap();
     assert_eq!(cluster.get(&pod).await, None);
+}
+
+#[tokio::test]
+async fn objects_of_equal_and_of_similar_shapes_get_the_managed_fields_of_a_dry_run() {
+    let mut cluster = TestCluster::start().await;
+    for (name, key, finalizer) in
+        [("aa", "k", "a/x"), ("bb", "k", "a/x"), ("cc", "l", "a/x"), ("dd", "k", "a/y")]
+    {
+        let mut sent = config_map(name);
+        sent["data"] = json!({ key: name });
+        sent["metadata"]["finalizers"] = json!([finalizer]);
+        sent["metadata"]["annotations"] = json!({ "fieldsV1": r#""fieldsV1":{}"# });
+        cluster.dry_run = true;
+        let expected = cluster.create(&sent).await.unwrap();
+        cluster.dry_run = false;
+        let stored = cluster.create(&sent).await.unwrap();
+        for field in ["managedFields", "annotations"] {
+            assert_eq!(stored["metadata"][field], expected["metadata"][field], "{name}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_pod_stays_marked_during_the_deletion_pause() {
+    let (mut cluster, pause) = (TestCluster::start().await, std::time::Duration::from_secs(2));
+    cluster.registry.hooks = Hooks::default().with_pod_deletion_pause(pause);
+    cluster.user = Some(auth::User::new("client").into());
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "a", "namespace": "ns" },
+        "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    cluster.create(&pod).await.unwrap();
+    let meanwhile = async {
+        tokio::time::sleep(pause / 2).await;
+        cluster.get(&pod).await
+    };
+    let options = DeleteOptions::default();
+    let (deleted, meanwhile) = tokio::join!(cluster.delete(&pod, &options), meanwhile);
+    assert_eq!(meanwhile.unwrap()["metadata"]["deletionTimestamp"], NOW);
+    assert!(matches!(deleted, Ok(Deleted::Gone(_))));
 }

@@ -184,7 +184,7 @@ impl WriteContext<'_> {
         drop(old);
         let updated = self
             .store
-            .write(key, stored, &raw, Some(existing.modified), reserved.conditions())
+            .write(key, stored, (&raw, None), Some(existing.modified), reserved.conditions())
             .await;
         reserved.settle(updated.as_ref().err()).await;
         Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
@@ -260,7 +260,8 @@ impl WriteContext<'_> {
                 .map(|field| (field, object["metadata"][field].clone()));
             let prefix = object["metadata"]["generateName"].clone();
             *object = self.subresource.put(object, live, also);
-            if self.subresource.is_status() && self.resource.is_typed() {
+            if self.subresource.is_status() && self.resource.strategy.status_writes_generate_name()
+            {
                 metadata::set(object, "generateName", prefix);
             }
             // A status that may change owners or finalizers keeps these too, for validation to reject them.

@@ -1,0 +1,104 @@
+//! Reuses the managedFields of new objects that have the same shape, such as the pods of one template.
+//!
+//! Their field set is as large as the rest of the object. It stays text: the object has an empty
+//! one until it is encoded for the store.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use codec::json::{levels, to_vec};
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+
+use super::{LEVELS_MAX, WriteContext};
+use crate::admission::Phase;
+use crate::objects::metadata;
+
+const SHAPES_MAX: usize = 16;
+const SHAPE_BYTES_MAX: usize = 16 << 10;
+
+/// The encoded `fieldsV1` of a new object's only manager.
+pub(super) type FieldsText = Arc<[u8]>;
+
+/// The managedFields of a resource's recent creates, by manager and shape.
+#[derive(Debug, Default)]
+pub(crate) struct Shapes(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
+
+impl WriteContext<'_> {
+    /// Sets the managedFields of a new object. Returns their field set if it is left out of the object.
+    pub(super) fn track_new(&self, object: &mut Value) -> Option<FieldsText> {
+        let (shape, Shapes(shapes)) = (self.shape(object), &self.store.shapes);
+        if let Some((mut entries, text)) =
+            shape.as_ref().and_then(|shape| shapes.lock().get(shape).cloned())
+        {
+            debug_assert_eq!(*text, to_vec(&self.managed_fields(None, object)[0]["fieldsV1"]));
+            entries[0]["time"] = self.registry.clock.timestamp().to_string().into();
+            metadata::set(object, "managedFields", entries);
+            return Some(text);
+        }
+        let mut entries = self.managed_fields(None, object);
+        let text = shape.filter(|_| entries.is_array() && levels(&entries) < LEVELS_MAX / 2).map(
+            |shape| {
+                let text = FieldsText::from(to_vec(&std::mem::replace(
+                    &mut entries[0]["fieldsV1"],
+                    json!({}),
+                )));
+                let mut shapes = shapes.lock();
+                if shapes.len() >= SHAPES_MAX {
+                    shapes.clear();
+                }
+                shapes.insert(shape, (entries.clone(), Arc::clone(&text)));
+                text
+            },
+        );
+        metadata::set(object, "managedFields", entries);
+        text
+    }
+
+    /// `None` if anything reads or converts the managedFields before they are stored.
+    fn shape(&self, object: &Value) -> Option<Vec<u8>> {
+        let request = self.attributes(metadata::text(object, "name"), None);
+        let is_shown = |phase| self.registry.admission.shows_object(phase, &request);
+        let is_plain = self.resource.is_typed()
+            && self.resource.is_stored_as_served()
+            && self.subresource.is_none()
+            && !self.options.dry_run
+            && object["metadata"]["managedFields"].is_null()
+            && !is_shown(Phase::Mutate)
+            && !is_shown(Phase::Validate);
+        let mut shape = is_plain.then(|| Vec::with_capacity(4096))?;
+        push_text(&mut shape, &self.options.manager)?;
+        push_text(&mut shape, self.resource.api_version())?;
+        push(&mut shape, object, false).map(|()| shape)
+    }
+}
+
+/// Appends all that a field set depends on; `None` if that is too much. In a list any value may be
+/// a key. Elsewhere it only matters whether a string is the zero value, `""` or the quantity `"0"`.
+fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
+    match value {
+        Value::Object(fields) => {
+            shape.push(b'{');
+            for (name, field) in fields {
+                push_text(shape, name)?;
+                push(shape, field, in_list)?;
+            }
+        }
+        Value::Array(items) => {
+            shape.push(b'[');
+            items.iter().try_for_each(|item| push(shape, item, true))?;
+        }
+        Value::String(text) if in_list || text.len() <= 1 => push_text(shape, text)?,
+        Value::String(_) => shape.push(b's'),
+        scalar => serde_json::to_writer(&mut *shape, scalar).ok()?,
+    }
+    shape.push(b';');
+    (shape.len() <= SHAPE_BYTES_MAX).then_some(())
+}
+
+/// No UTF-8 text contains the delimiter.
+fn push_text(shape: &mut Vec<u8>, text: &str) -> Option<()> {
+    (text.len() <= SHAPE_BYTES_MAX).then(|| {
+        [&[0xff], text.as_bytes(), &[0xff]].iter().for_each(|part| shape.extend_from_slice(part))
+    })
+}
