@@ -37,10 +37,19 @@ impl Call<'_> {
         &self,
         options: &WriteQuery,
         update: &WriteContext<'_>,
-    ) -> WriteContext<'_> {
+        object: &Value,
+    ) -> Result<WriteContext<'_>, Status> {
+        // Services are the only kind with both a status and create on update.
+        if !self.subresource.is_none() {
+            registry::errors::invalid(
+                &self.resource,
+                &self.name,
+                &kinds::services::unallocated(object),
+            )?;
+        }
         let context =
             self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
-        WriteContext { subresource: Subresource::NONE, ..context }
+        Ok(WriteContext { subresource: Subresource::NONE, ..context })
     }
 
     /// The target, user and options of this request's write.

@@ -28,7 +28,11 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     call.warn_of_orphans(&options);
     let key = call.resource.key(&call.namespace, &call.name);
     match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
-        Deleted::Gone(object) if !call.resource.described.returns_deleted_object => {
+        // The empty result of a dry run is returned for every kind.
+        Deleted::Gone(object)
+            if !call.resource.described.returns_deleted_object
+                && !object.metadata.name.is_empty() =>
+        {
             let details = Details {
                 uid: object.metadata.uid.clone(),
                 ..call.resource.group_resource().details(&call.name)

@@ -139,6 +139,14 @@ async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply
         if is_owned(live, &path) && !is_owned(&updated.object, &path) {
             set_replicas(&call.resource, &mut updated.object, json!(0));
         }
+        // An empty spec keeps the manager on the Scale, and so its entry on the object.
+        if scale["spec"] == json!({}) {
+            metadata::set(
+                &mut updated.object,
+                "managedFields",
+                live["metadata"]["managedFields"].clone(),
+            );
+        }
         forget_times(&mut updated.object, &path);
         Ok(UpdatedObject { uid: metadata::uid(&scale), ..updated })
     };
