@@ -5,6 +5,7 @@
 //! plugins implement [`admission::Plugin`].
 
 pub mod admission;
+mod binding;
 pub mod blocking;
 pub mod catalog;
 pub mod conversion;

@@ -5,7 +5,6 @@
 //! again in each crate that awaits it.
 
 mod apply;
-mod binding;
 mod conversions;
 mod create;
 mod delete;
@@ -148,7 +147,11 @@ impl<'c> WriteContext<'c> {
     }
 
     /// The write as admission sees it; `old` is the stored object.
-    fn attributes<'a>(&'a self, name: &'a str, old: Option<&'a Value>) -> Attributes<'a> {
+    pub(crate) fn attributes<'a>(
+        &'a self,
+        name: &'a str,
+        old: Option<&'a Value>,
+    ) -> Attributes<'a> {
         let operation = if old.is_some() { Operation::Update } else { Operation::Create };
         let name = if self.name.is_empty() { name } else { self.name };
         Attributes {

@@ -5,11 +5,11 @@ use features::{Features, Gate};
 use serde_json::{Value, json};
 use validation::field::{Error, ErrorList, Path};
 
-use super::{UpdatedObject, WriteContext, Written};
 use crate::Subresource;
 use crate::admission::Attributes;
 use crate::objects::metadata;
 use crate::resources::GroupVersionKind;
+use crate::write::{UpdatedObject, WriteContext, Written};
 
 const KINDS: [&str; 2] = ["Node", "<empty>"];
 const REFUSED: GroupResource<'static> = GroupResource { group: "", resource: "pods/binding" };
