@@ -129,7 +129,9 @@ pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
 /// Prepares an update for validation: restores the old status, and increments the generation if a
 /// field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
 pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
-    BuiltInKind::latest(group, kind, object).prepare_update(object, old);
+    let kind = BuiltInKind::latest(group, kind, object);
+    kind.prepare_update(object, old);
+    kind.on_read().into_iter().for_each(|on_read| on_read(object));
 }
 
 /// Prepares a subresource update for validation, and returns whether it may have changed the
