@@ -44,15 +44,15 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
                 old.annotation(state::ANNOTATION) != new.annotation(state::ANNOTATION)
             }) =>
         {
-            found.extend(cluster.list(Resource::Pod, name))
+            found.extend(cluster.list(Resource::Pod, name));
         }
         Resource::Job if has_changed(&|_, new| new.is_deleted || job::ending(new).is_some()) => {
-            found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)))
+            found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)));
         }
         Resource::Deployment | Resource::ReplicaSet | Resource::StatefulSet
             if has_changed(&|old, new| old.replicas() != new.replicas()) =>
         {
-            found.extend(cluster.list(Resource::Budget, namespace))
+            found.extend(cluster.list(Resource::Budget, namespace));
         }
         _ => {}
     }
@@ -78,7 +78,7 @@ fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Obj
             );
         }
         Resource::ReplicaSet | Resource::Revision if owner.is_none() => {
-            found.extend(cluster.selecting(object))
+            found.extend(cluster.selecting(object));
         }
         Resource::Service => found.extend(cluster.get(Resource::Endpoints, namespace, name)),
         Resource::Endpoints => found.extend(cluster.get(Resource::Service, namespace, name)),
@@ -91,7 +91,7 @@ fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Obj
             );
         }
         Resource::Volume if let Some(claim) = volume::claim_of(object) => {
-            found.extend(cluster.object(&claim))
+            found.extend(cluster.object(&claim));
         }
         Resource::Volume | Resource::StorageClass => found
             .extend(cluster.find(&Index::Unbound(Resource::Claim)).chain(cluster.unscheduled())),

@@ -241,10 +241,12 @@ impl Cluster {
                 keys.extend(placement::anti_affinity(object).first().map(|_| Index::Repelling));
             }
             Resource::Claim if object.status().text("phase") != "Bound" => {
-                keys.push(Index::Unbound(resource))
+                keys.push(Index::Unbound(resource));
             }
             Resource::Volume => {
-                keys.push(volume::claim_of(object).map_or(Index::Unbound(resource), Index::Claimed))
+                keys.push(
+                    volume::claim_of(object).map_or(Index::Unbound(resource), Index::Claimed),
+                );
             }
             _ => {}
         }

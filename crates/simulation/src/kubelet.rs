@@ -98,7 +98,7 @@ fn wanted(pass: &mut Pass<'_>) -> Option<State> {
             pass.warn(
                 "InvalidSimulationState",
                 format!("annotation {ANNOTATION} of the {place}: {why}"),
-            )
+            );
         })
         .ok()
 }

@@ -56,7 +56,7 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
         !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE) != Some(node)
     }) {
         pass.update(claim, |claim| {
-            claim["metadata"].ensure("annotations").set(volume::SELECTED_NODE, node)
+            claim["metadata"].ensure("annotations").set(volume::SELECTED_NODE, node);
         });
     }
 }

@@ -49,7 +49,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
             pass.update(pod, |edited| {
-                edited["metadata"].ensure("labels").set(POD_NAME, pod.name())
+                edited["metadata"].ensure("labels").set(POD_NAME, pod.name());
             });
         }
         members.own_claims(pass);

@@ -77,7 +77,7 @@ impl Writer {
                 Err(Status { reason: Some(Reason::Conflict | Reason::NotFound), .. })
                     if verb != Verb::Create =>
                 {
-                    outcome = Outcome::Outdated
+                    outcome = Outcome::Outdated;
                 }
                 Err(Status { message, .. }) => {
                     let failure = Failure { verb, message };

@@ -136,10 +136,10 @@ pub(super) fn without<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Va
         match (path, value) {
             ([name], value) => drop(value.take_member(name)),
             ([EACH, rest @ ..], Value::Array(items)) => {
-                items.iter_mut().for_each(|item| remove(item, rest))
+                items.iter_mut().for_each(|item| remove(item, rest));
             }
             ([name, rest @ ..], value) => {
-                value.get_mut(name).into_iter().for_each(|field| remove(field, rest))
+                value.get_mut(name).into_iter().for_each(|field| remove(field, rest));
             }
             ([], _) => {}
         }

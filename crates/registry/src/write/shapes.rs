@@ -99,6 +99,6 @@ fn push(shape: &mut Vec<u8>, value: &Value, in_list: bool) -> Option<()> {
 /// No UTF-8 text contains the delimiter.
 fn push_text(shape: &mut Vec<u8>, text: &str) -> Option<()> {
     (text.len() <= SHAPE_BYTES_MAX).then(|| {
-        [&[0xff], text.as_bytes(), &[0xff]].iter().for_each(|part| shape.extend_from_slice(part))
+        [&[0xff], text.as_bytes(), &[0xff]].iter().for_each(|part| shape.extend_from_slice(part));
     })
 }
