@@ -129,7 +129,7 @@ impl Model {
         }
         match verb {
             Verb::Bind => {
-                self.edit(&id, |pod| pod["spec"]["nodeName"] = object["target"]["name"].clone())
+                self.edit(&id, |pod| pod["spec"]["nodeName"] = object["target"]["name"].clone());
             }
             Verb::Update | Verb::UpdateStatus => self.edit(&id, |live| *live = object),
             _ => self.delete(&id, verb == Verb::Delete),
@@ -192,7 +192,7 @@ impl Model {
         for _ in 0..3 {
             image = self.rng.u8(..3).to_string();
             self.edit(id, |object| {
-                object["spec"]["template"]["spec"]["containers"][0].set("image", &*image)
+                object["spec"]["template"]["spec"]["containers"][0].set("image", &*image);
             });
             let steps = self.rng.usize(..200);
             self.run(steps, check);
@@ -268,7 +268,7 @@ fn stateful_sets_and_daemon_sets_replace_one_pod_at_a_time() {
         let resource = if seed % 2 == 0 { Resource::StatefulSet } else { Resource::DaemonSet };
         let id = model.workload(resource, json!({ "replicas": 4 }));
         model.roll(&id, &|model| {
-            assert!(model.ready() >= 3 && model.pods(|_| true) <= 4, "seed {seed}")
+            assert!(model.ready() >= 3 && model.pods(|_| true) <= 4, "seed {seed}");
         });
     }
 }

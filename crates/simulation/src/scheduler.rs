@@ -4,11 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use api::quantity::Quantity;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::cluster::Index;
 use crate::object::{Object, Resource};
 use crate::{Pass, Verb, conditions, placement, volume};
+
+const CLAIM_TAKEN: &str =
+    "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode";
 
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (pod, spec) = (pass.object, pass.object.spec());
@@ -68,8 +71,8 @@ fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
         Some(claim) if claim.is_deleted => {
             Err(format!("persistentvolumeclaim {name:?} is being deleted"))
         }
-        Some(claim) if is_taken(pass, claim) => Err("node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode".to_owned()),
-Some(claim)
+        Some(claim) if is_taken(pass, claim) => Err(CLAIM_TAKEN.to_owned()),
+        Some(claim)
             if volume::is_bound(claim) || volume::waits_for_consumer(pass.cluster, claim) =>
         {
             Ok(claim)
@@ -127,6 +130,8 @@ fn objections(
         "had untolerated taint(s)"
     } else if !placement::selects_node(spec, node) {
         "didn't match Pod's node affinity/selector"
+    } else if lacks_host_port(pass, node) {
+        "didn't have free ports for the requested pod ports"
     } else if !claims.iter().all(|claim| volume::can_mount(pass.cluster, claim, node)) {
         "didn't find available persistent volumes to bind"
     } else if node
@@ -139,6 +144,30 @@ fn objections(
         return shortages(pass, node);
     };
     vec![format!("node(s) {reason}")]
+}
+
+fn lacks_host_port(pass: &Pass<'_>, node: &Object) -> bool {
+    fn host_ports(pod: &Object) -> impl Iterator<Item = &Value> {
+        let sidecars = pod
+            .spec()
+            .items("initContainers")
+            .iter()
+            .filter(|container| container["restartPolicy"] == "Always");
+        let containers = pod.spec().items("containers").iter().chain(sidecars);
+        containers
+            .flat_map(|container| container.items("ports"))
+            .filter(|port| port.has("hostPort"))
+    }
+    let is_wildcard = |port: &Value| matches!(port.text("hostIP"), "" | "0.0.0.0");
+    host_ports(pass.object).any(|wanted| {
+        let others = pass.cluster.find(&Index::Running(node.name().to_owned()));
+        others.flat_map(host_ports).any(|taken| {
+            let is_same = |field| wanted[field] == taken[field];
+            is_same("hostPort")
+                && is_same("protocol")
+                && (is_same("hostIP") || is_wildcard(wanted) || is_wildcard(taken))
+        })
+    })
 }
 
 fn shortages(pass: &Pass<'_>, node: &Object) -> Vec<String> {
@@ -161,13 +190,11 @@ fn warn_of_ignored(pass: &mut Pass<'_>) {
         .items("topologySpreadConstraints")
         .iter()
         .any(|rule| rule["whenUnsatisfiable"] == "DoNotSchedule");
-    let mut ports = spec.items("containers").iter().flat_map(|container| container.items("ports"));
     pass.ignores(spreads, "spec.topologySpreadConstraints");
     pass.ignores(
         spec["affinity"]["podAffinity"].has(placement::REQUIRED),
         "spec.affinity.podAffinity",
     );
-    pass.ignores(ports.any(|port| port.has("hostPort")), "a conflict over a hostPort");
     pass.ignores(spec.has("resourceClaims"), "spec.resourceClaims");
     pass.ignores(
         spec.items("volumes").iter().any(|volume| volume.has("ephemeral")),

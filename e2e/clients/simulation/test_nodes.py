@@ -51,6 +51,16 @@ def test_anti_affinity_allows_one_pod_per_node(cluster: Cluster) -> None:
     settles(lambda: hosts(cluster), ["", "", *NODES])
 
 
+def test_a_host_port_is_given_once_per_node(cluster: Cluster) -> None:
+    for protocol in ("TCP", "UDP"):
+        template = pod(app=protocol)
+        template["spec"]["containers"][0]["ports"] = [{"containerPort": 53, "hostPort": 53, "protocol": protocol}]
+        cluster.create("replicasets", protocol.lower(), spec=workload(template, replicas=4))
+    settles(lambda: [hosts(cluster, "TCP"), hosts(cluster, "UDP")], [["", *NODES]] * 2)
+    eventually(lambda: "3 node(s) didn't have free ports" in cluster.events("FailedScheduling"))
+    assert cluster.events("NotSimulated") == ""
+
+
 def test_gates_and_other_schedulers_are_respected(cluster: Cluster) -> None:
     cluster.create("pods", "custom", **pod(schedulerName="custom"))
     cluster.create("pods", "held", **pod(schedulingGates=[{"name": "example.com/quota"}]))
