@@ -143,7 +143,9 @@ pub fn prepare_part_update(
     now: &str,
 ) -> bool {
     let kind = BuiltInKind::latest(group, kind, object);
-    kind.drop_disabled(object, old) | kind.prepare_subresource(subresource, object, old, now)
+    let has_changed =
+        kind.drop_disabled(object, old) | kind.prepare_subresource(subresource, object, old, now);
+    kind.on_read().inspect(|on_read| on_read(object)).is_some() || has_changed
 }
 
 /// The pod that results from writing `sent` to the `resize` subresource of `live`.
