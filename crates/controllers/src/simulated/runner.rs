@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use registry::objects::{Object, ObjectStore};
+use serde_json::Value;
 use simulation::{CONTROLLERS, Cluster, Failure, Id, Millis, Plan, Program, Resource};
 use storage::EventKind;
 use tokio::task::JoinSet;
@@ -111,7 +112,7 @@ impl Runner {
         let id = resource_of(store)?.id(&object.metadata.namespace, &object.metadata.name);
         let affected = self
             .cluster
-            .set(&id, exists.then(|| object.value_without_managed_fields(&store.resource)));
+            .set(&id, exists.then(|| without_managed_fields(object.value(&store.resource))));
         self.enqueue(affected);
         Some(id)
     }
@@ -209,4 +210,10 @@ impl Runner {
 fn resource_of(store: &ObjectStore) -> Option<Resource> {
     Resource::find(store.resource.api_version(), &store.resource.kind.kind)
         .filter(|_| store.resource.is_typed())
+}
+
+/// No controller reads them, and they would double the memory of each object.
+fn without_managed_fields(mut object: Value) -> Value {
+    registry::objects::metadata::set(&mut object, "managedFields", Value::Null);
+    object
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use storage::{At, Change, Error, Guard, Key, Revision};
 
 use super::ObjectStore;
-use crate::write::Shapes;
+use super::Shapes;
 
 impl ObjectStore {
     /// A handle to this store that adds `guard` to each create and update.

@@ -4,6 +4,7 @@ mod barrier;
 mod cached_metadata;
 mod field_values;
 pub mod metadata;
+mod shapes;
 mod store;
 mod stored;
 
@@ -22,6 +23,7 @@ use self::field_values::FieldValues;
 use crate::resources::{Layout, Resource};
 
 pub use cached_metadata::CachedMetadata;
+pub(crate) use shapes::{FieldsText, Shapes};
 pub use store::{ObjectEntry, ObjectStore, StoreOpener, Stores};
 pub use stored::ObjectDecoder;
 
@@ -138,28 +140,6 @@ impl Object {
         metadata.resource_version = revision.to_string();
         let fields = FieldValues::read(resource.fields.cached(), &members);
         Some(Self { version_at: Some(version_at), fields, ..Self::of(metadata, layout, json) })
-    }
-
-    /// [`Self::value`] for a reader that needs no managedFields.
-    #[must_use]
-    pub fn value_without_managed_fields(&self, resource: &Resource) -> Value {
-        let mut text = self.with_head(self.head(resource));
-        let cut = || {
-            let whole = std::str::from_utf8(&text).ok()?;
-            let entries = Members::parse(std::str::from_utf8(&self.metadata.json).ok()?)?
-                .get("managedFields")?;
-            // Counted from the end, because the head and the resourceVersion come before it.
-            let behind =
-                self.json.as_ptr_range().end.addr().checked_sub(entries.as_ptr().addr())?;
-            let start = whole.len().checked_sub(behind)?;
-            whole.get(start..)?.starts_with(entries).then_some(start..start + entries.len())
-        };
-        if let Some(range) = cut() {
-            text.splice(range, *b"[]");
-        }
-        let mut value = resource.to_served(api::json::parse(&text).unwrap_or_default());
-        metadata::set(&mut value, "managedFields", Value::Null);
-        value
     }
 
     /// Whether reading has changed it from what is stored.

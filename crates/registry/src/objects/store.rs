@@ -9,9 +9,9 @@ use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
+use super::Shapes;
 use super::{Object, ObjectDecoder, stored};
 use crate::resources::{Resource, Resources, key_prefix};
-use crate::write::Shapes;
 use codec::raw::RawTexts;
 
 /// An object and its revision.

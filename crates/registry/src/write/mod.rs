@@ -39,7 +39,6 @@ pub use delete::{Deleted, Deleter, Deletion};
 pub use managed_fields::track_fields_of_unstored;
 pub use names::{generated_start, random_suffix};
 pub use raw::RawJson;
-pub(crate) use shapes::Shapes;
 
 /// The maximum nesting depth of an object, including managedFields. The parser accepts 127 levels,
 /// and must also read the object inside lists, Tables and reviews.

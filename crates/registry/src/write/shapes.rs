@@ -3,34 +3,22 @@
 //! Their field set is as large as the rest of the object. It stays text: the object has an empty
 //! one until it is encoded for the store.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use codec::json::{levels, to_vec};
-use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::{LEVELS_MAX, WriteContext};
 use crate::admission::Phase;
-use crate::objects::metadata;
+use crate::objects::{FieldsText, metadata};
 
-const SHAPES_MAX: usize = 16;
 const SHAPE_BYTES_MAX: usize = 16 << 10;
-
-/// The encoded `fieldsV1` of a new object's only manager.
-pub(super) type FieldsText = Arc<[u8]>;
-
-/// The managedFields of a resource's recent creates, by manager and shape.
-#[derive(Debug, Default)]
-pub(crate) struct Shapes(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
 
 impl WriteContext<'_> {
     /// Sets the managedFields of a new object. Returns their field set if it is left out of the object.
     pub(super) fn track_new(&self, object: &mut Value) -> Option<FieldsText> {
-        let (shape, Shapes(shapes)) = (self.shape(object), &self.store.shapes);
-        if let Some((mut entries, text)) =
-            shape.as_ref().and_then(|shape| shapes.lock().get(shape).cloned())
-        {
+        let (shape, shapes) = (self.shape(object), &self.store.shapes);
+        if let Some((mut entries, text)) = shape.as_ref().and_then(|shape| shapes.get(shape)) {
             debug_assert_eq!(*text, to_vec(&self.managed_fields(None, object)[0]["fieldsV1"]));
             entries[0]["time"] = self.registry.clock.timestamp().to_string().into();
             metadata::set(object, "managedFields", entries);
@@ -43,11 +31,7 @@ impl WriteContext<'_> {
                     &mut entries[0]["fieldsV1"],
                     json!({}),
                 )));
-                let mut shapes = shapes.lock();
-                if shapes.len() >= SHAPES_MAX {
-                    shapes.clear();
-                }
-                shapes.insert(shape, (entries.clone(), Arc::clone(&text)));
+                shapes.insert(shape, entries.clone(), Arc::clone(&text));
                 text
             },
         );

@@ -1,0 +1,30 @@
+//! The managedFields of a resource's recent creates, by manager and shape.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde_json::Value;
+
+const SHAPES_MAX: usize = 16;
+
+/// The encoded `fieldsV1` of a new object's only manager.
+pub(crate) type FieldsText = Arc<[u8]>;
+
+/// For each shape, the entries with an empty field set, and that set.
+#[derive(Debug, Default)]
+pub(crate) struct Shapes(Mutex<BTreeMap<Vec<u8>, (Value, FieldsText)>>);
+
+impl Shapes {
+    pub(crate) fn get(&self, shape: &[u8]) -> Option<(Value, FieldsText)> {
+        self.0.lock().get(shape).cloned()
+    }
+
+    pub(crate) fn insert(&self, shape: Vec<u8>, entries: Value, text: FieldsText) {
+        let mut shapes = self.0.lock();
+        if shapes.len() >= SHAPES_MAX {
+            shapes.clear();
+        }
+        shapes.insert(shape, (entries, text));
+    }
+}
