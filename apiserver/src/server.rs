@@ -159,10 +159,13 @@ pub(crate) async fn start_with(
     let about_server =
         AboutServer::new(&keys, &url, pki::reachable(address)).with_keys_at(jwks_uri);
     let has_other_releases = store::note_release(&*backend, features.release()).await;
+    let simulates = config.controllers.simulates();
+    let was_simulated = store::note_simulation(&*backend, simulates).await;
     let catalog = Catalog::open(&backend, resources, about_server).await;
     let catalog = catalog
         .map_err(|error| error.to_string())?
-        .with_simulation(config.controllers.simulates())
+        .with_simulation(simulates)
+        .with_simulated_store(was_simulated)
         .with_other_releases(has_other_releases || (!is_new && features.changes_fields()));
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
@@ -225,6 +228,7 @@ pub(crate) async fn start_with(
         backend,
         strict_transport_security,
         extends_tokens: settings.extends_tokens,
+        write_response_pause: settings.write_response_pause,
     });
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
     Box::pin(populate(&server, settings, &pki, cas, address.port(), plan)).await?;

@@ -78,6 +78,8 @@ pub struct Server {
     pub(crate) strict_transport_security: Option<http::HeaderValue>,
     /// Whether the tokens that kubelets mount into pods last a year.
     pub(crate) extends_tokens: bool,
+    /// `--write-response-pause`
+    pub(crate) write_response_pause: Duration,
 }
 
 impl Server {

@@ -19,6 +19,8 @@ pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
 const EVENTS_EXPIRE_SINCE: &str = "eventsExpireSince";
 /// The field of the installation note that lists the Kubernetes releases that used the store.
 const RELEASES: &str = "releases";
+/// The field of the installation note that says that the store may hold simulated pods.
+const SIMULATED: &str = "simulated";
 /// Names a file that says how the disk fails, for tests of the program (`storage::fault`).
 const FAULTS_VARIABLE: &str = "APISERVER_STORAGE_FAULTS";
 /// etcd may be starting at the same time.
@@ -111,6 +113,23 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
         );
     }
     releases.len() > 1
+}
+
+/// Notes that this server `simulates` nodes, and returns whether any has on this store. It is not
+/// read from an object, because whoever may write that could then keep webhooks from being called.
+pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> bool {
+    let mut was_simulated = simulates;
+    update_note(backend, |note| {
+        was_simulated |= note.contains_key(SIMULATED);
+        note.extend(simulates.then(|| (SIMULATED.to_owned(), true.into())));
+    })
+    .await;
+    if was_simulated && !simulates {
+        tracing::warn!(
+            "the store was used with --simulate-nodes: calls to Services with simulated pods fail"
+        );
+    }
+    was_simulated
 }
 
 /// The Unix second since which Events expire in this store. Earlier releases kept them for ever, so

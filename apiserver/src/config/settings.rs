@@ -17,6 +17,8 @@ pub(crate) struct Settings {
     pub(crate) event_ttl: Duration,
     /// `--pod-deletion-pause`
     pub(crate) pod_deletion_pause: Duration,
+    /// `--write-response-pause`
+    pub(crate) write_response_pause: Duration,
     /// Whether the server writes its address into the endpoints of the Service `kubernetes`.
     pub(crate) keeps_endpoints: bool,
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.
@@ -54,6 +56,7 @@ impl From<Config> for Settings {
             keeps_endpoints: true,
             event_ttl: Self::EVENT_TTL,
             pod_deletion_pause: Duration::ZERO,
+            write_response_pause: Duration::ZERO,
             strict_transport_security: Vec::new(),
             serves_http2: true,
             jwks_uri: None,

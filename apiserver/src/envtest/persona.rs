@@ -34,6 +34,7 @@ impl Persona {
         match (self, flag) {
             (Self::KubeApiserver, "storage-backend") => Some("memory"),
             (Self::KubeApiserver, "pod-deletion-pause") => Some("10ms"),
+            (Self::KubeApiserver, "write-response-pause") => Some("1ms"),
             // A bare kube-apiserver has no controllers, and tests do that work themselves.
             (Self::KubeApiserver, "controllers") => Some("-namespace-controller"),
             _ => None,

@@ -492,6 +492,13 @@ async fn serve_objects(
     place: Place,
 ) -> Result<Reply, Failure> {
     let is_long = place.may_block(request.body.announced_bytes());
+    let is_write = !request.parts.method.is_safe() && !matches!(place, Place::Review(_));
     let serving = pin!(handlers::serve(server, request, place));
-    if is_long { blocking::drive(serving).await } else { serving.await }
+    let reply = if is_long { blocking::drive(serving).await } else { serving.await }?;
+    // Operators' tests expect their informers to have a write by the time that the next request is
+    // served, as they usually do with the slower kube-apiserver.
+    if is_write && !server.write_response_pause.is_zero() {
+        tokio::time::sleep(server.write_response_pause).await;
+    }
+    Ok(reply)
 }

@@ -43,6 +43,13 @@ pub(super) static SETTINGS_FLAGS: &[Flag] = &[
         "0s",
         "How long a pod that is deleted with no grace period stays after getting its deletionTimestamp; 10ms under envtest",
     ),
+    flag(
+        STORAGE,
+        "write-response-pause",
+        Kind::Duration,
+        "0s",
+        "How long the response to a write waits, so that informers get its event first; 1ms under envtest",
+    ),
     flag(ADMISSION, "allow-privileged", Kind::Bool, "true", "Accept privileged containers"),
     flag(
         SERVING,
@@ -85,6 +92,7 @@ pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings 
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         event_ttl: reader.duration("event-ttl"),
         pod_deletion_pause: reader.duration("pod-deletion-pause"),
+        write_response_pause: reader.duration("write-response-pause"),
         audit_webhook: audit_flags::webhook(reader),
         encryption,
         allows_privileged: reader.boolean("allow-privileged"),
@@ -113,7 +121,8 @@ pub(super) fn into_config(settings: Settings) -> Config {
         extends_tokens,
         // Already in `without_effect`, where it ends the start.
         egress_selectors: _,
-        pod_deletion_pause: _,
+        pod_deletion_pause,
+        write_response_pause,
     } = settings;
     let given = [
         ("event-ttl", event_ttl != Settings::EVENT_TTL),
@@ -125,6 +134,8 @@ pub(super) fn into_config(settings: Settings) -> Config {
         ("strict-transport-security-directives", !strict_transport_security.is_empty()),
         ("disable-http2-serving", !serves_http2),
         ("service-account-jwks-uri", jwks_uri.is_some()),
+        ("pod-deletion-pause", !pod_deletion_pause.is_zero()),
+        ("write-response-pause", !write_response_pause.is_zero()),
     ];
     let given = given.into_iter().filter_map(|(flag, is_set)| is_set.then_some(flag));
     config.without_effect.extend(given);

@@ -212,3 +212,18 @@ async fn without_a_reconciler_the_server_writes_no_endpoints() {
         assert_eq!(admin.get("/api/v1/namespaces/default/endpoints/kubernetes").await.0, code);
     }
 }
+
+#[tokio::test]
+async fn a_write_is_visible_during_the_pause_before_its_response() {
+    let flags = ["--write-response-pause=1h", "--request-timeout=2h"];
+    let server = TestServer::builder().flags(flags).start().await.unwrap();
+    let mut writer = Client::connect(server.kubeconfig()).await;
+    let mut reader = Client::connect(server.kubeconfig()).await;
+    let object = json!({ "metadata": { "name": "a" } });
+    tokio::select! {
+        biased;
+        response = writer.call("POST", "/api/v1/namespaces", &object) => panic!("{response:?}"),
+        () = crate::wait_for_code(&mut reader, "/api/v1/namespaces/a", 200) => {}
+    }
+    assert_eq!(reader.call("POST", "/api/v1/namespaces", &object).await.0, 409);
+}

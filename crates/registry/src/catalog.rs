@@ -65,6 +65,7 @@ pub struct Catalog {
     pub(crate) has_other_releases: bool,
     /// Whether `--simulate-nodes` is on.
     pub(crate) simulates: bool,
+    was_simulated: bool,
 }
 
 impl Catalog {
@@ -94,10 +95,11 @@ impl Catalog {
             about,
             has_other_releases: false,
             simulates: false,
+            was_simulated: false,
         })
     }
 
-    /// Sets whether the store may hold objects that were written as another release .
+    /// Sets whether the store may hold objects that were written as another release.
     #[must_use]
     pub fn with_other_releases(self, has_other_releases: bool) -> Self {
         Self { has_other_releases, ..self }
@@ -109,13 +111,16 @@ impl Catalog {
         Self { simulates, ..self }
     }
 
-    /// Whether pods are simulated. They outlast a restart without the flag, and other replicas see them.
+    /// Says whether any server has simulated nodes on this store.
+    #[must_use]
+    pub fn with_simulated_store(self, was_simulated: bool) -> Self {
+        Self { was_simulated, ..self }
+    }
+
+    /// Whether pods are simulated. They outlast a restart without the flag.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
-        self.simulates
-            || self.peek().stores.peek("", "nodes", "", "node-0").is_some_and(|node| {
-                node.object.metadata.labels.contains_key(simulation::NODE_LABEL)
-            })
+        self.simulates || self.was_simulated
     }
 
     /// Also serves a built-in kind that has its own backend.

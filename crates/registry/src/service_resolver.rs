@@ -24,7 +24,7 @@ impl Services for Catalog {
     }
 
     fn has_simulated_pod(&self, namespace: &str, name: &str, port: u16) -> bool {
-        // Only the flag lets a webhook be skipped: anyone who may write a Node can give it the label.
+        // Only the flag lets a webhook be skipped.
         self.simulates && matches!(self.backend(namespace, name, port), Ok(Backend::Simulated))
     }
 }

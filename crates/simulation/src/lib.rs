@@ -31,7 +31,7 @@ mod volume;
 
 pub use self::address::is_simulated_address;
 pub use self::cluster::Cluster;
-pub use self::node::{NODE_LABEL, NODES_MAX, new_node};
+pub use self::node::{NODES_MAX, new_node};
 pub use self::object::{Id, Resource};
 use self::plan::Pass;
 pub use self::plan::{Event, Failure, Plan, Verb, Write};

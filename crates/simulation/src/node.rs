@@ -8,8 +8,6 @@ use crate::{Millis, Pass, Verb, address, conditions, time};
 
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
-/// The label of the nodes that the server starts with.
-pub const NODE_LABEL: &str = "simulation.apiserver.test/node";
 
 const LEASES: &str = "kube-node-lease";
 
@@ -24,7 +22,7 @@ pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
     complete(&mut status, &name, &address::nth(index + 1), &time::format(now));
     let labels = json!({
         "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
-        NODE_LABEL: "true",
+
     });
     json!({ "metadata": { "name": name, "labels": labels }, "status": status })
 }

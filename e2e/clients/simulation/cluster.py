@@ -17,6 +17,7 @@ from urllib.parse import quote
 import pytest
 from objects import STATE, Json, condition, counts, image, is_ready
 
+BINARY = os.environ["APISERVER_BINARY"]
 # Only a failing test waits so long. The real pod garbage collector needs a minute.
 PATIENCE_SECONDS = int(os.environ.get("PATIENCE_SECONDS", "180"))
 
@@ -183,3 +184,16 @@ class Cluster:
 
 def versions(items: dict[str, Json]) -> set[str]:
     return {item["metadata"]["resourceVersion"] for item in items.values()}
+
+
+@contextmanager
+def serving(directory: Path, *flags: str, program: str | Path = BINARY) -> Iterator[Cluster]:
+    kubeconfig = directory / "kubeconfig"
+    kubeconfig.unlink(missing_ok=True)
+    places = [f"--data-dir={directory}", f"--kubeconfig-out={kubeconfig}"]
+    with running(program, "--simulate-nodes=3", "--bind-address=127.0.0.1", "--secure-port=0", *places, *flags) as run:
+        eventually(lambda: kubeconfig.exists() or run.poll() is not None)
+        eventually(lambda: Cluster(kubeconfig).refusal("GET", "/readyz"), "")
+        yield Cluster(kubeconfig)
+        run.terminate()
+        assert run.wait(PATIENCE_SECONDS) == 0

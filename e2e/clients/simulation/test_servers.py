@@ -1,31 +1,14 @@
 """The flag with other flags, stores and ways to start."""
 
-import os
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from cluster import PATIENCE_SECONDS, Cluster, eventually, running, settles
+from cluster import BINARY, PATIENCE_SECONDS, Cluster, eventually, running, serving, settles
 from objects import NODES, claim, first_seen, job, pod, workload
-
-BINARY = os.environ["APISERVER_BINARY"]
-
-
-@contextmanager
-def serving(directory: Path, *flags: str, program: str | Path = BINARY) -> Iterator[Cluster]:
-    kubeconfig = directory / "kubeconfig"
-    kubeconfig.unlink(missing_ok=True)
-    places = [f"--data-dir={directory}", f"--kubeconfig-out={kubeconfig}"]
-    with running(program, "--simulate-nodes=3", "--bind-address=127.0.0.1", "--secure-port=0", *places, *flags) as run:
-        eventually(lambda: kubeconfig.exists() or run.poll() is not None)
-        eventually(lambda: Cluster(kubeconfig).refusal("GET", "/readyz"), "")
-        yield Cluster(kubeconfig)
-        run.terminate()
-        assert run.wait(PATIENCE_SECONDS) == 0
 
 
 def test_nodes_and_a_storage_class_are_there_at_the_start(private: Cluster) -> None:

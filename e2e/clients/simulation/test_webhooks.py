@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
-from cluster import Cluster, eventually
+from cluster import Cluster, eventually, serving
 from objects import POD_CREATION, Json, condition, pod, workload
 
 # A cluster IP that is dialled by mistake must not be another machine's.
@@ -83,13 +83,18 @@ def injector(private: Cluster, tmp_path: Path) -> Iterator[Injector]:
         server.shutdown()
 
 
+def simulated_service(cluster: Cluster) -> Json:
+    """A reference to a Service with the ready simulated pod `backend`."""
+    eventually(lambda: cluster.names("serviceaccounts"), ["default"])
+    cluster.create("pods", "backend", **pod())
+    cluster.create("services", "backend", spec={"selector": {"app": "shop"}, "ports": [{"port": 443}]})
+    eventually(lambda: "addresses" in cluster.get("endpoints/backend")["subsets"][0])
+    return {"namespace": "default", "name": "backend"}
+
+
 @pytest.fixture
 def service(private: Cluster) -> Json:
-    """A reference to a Service with the ready simulated pod `backend`."""
-    private.create("pods", "backend", **pod())
-    private.create("services", "backend", spec={"selector": {"app": "shop"}, "ports": [{"port": 443}]})
-    eventually(lambda: "addresses" in private.get("endpoints/backend")["subsets"][0])
-    return {"namespace": "default", "name": "backend"}
+    return simulated_service(private)
 
 
 def test_a_webhook_by_url_changes_a_replica_sets_pods(private: Cluster, injector: Injector) -> None:
@@ -151,9 +156,18 @@ def test_a_simulated_api_service_is_unavailable_and_blocks_no_namespace(private:
 
 
 @pytest.mark.apiserver("--simulate-nodes=0")
-def test_without_the_flag_no_object_makes_a_webhook_allow(private: Cluster) -> None:
-    private.create("nodes", "node-0", {"labels": {"simulation.apiserver.test/node": "true"}})
-    private.create("services", "backend", spec={"ports": [{"port": 443}]})
-    private.create("endpoints", "backend", subsets=[{"addresses": [{"ip": "198.18.0.9"}], "ports": [{"port": 443}]}])
+def test_without_the_flag_no_node_keeps_a_webhook_from_being_called(private: Cluster, tmp_path: Path) -> None:
+    with serving(tmp_path) as other:
+        node = other.get("nodes/node-0")
+    private.create("nodes", "node-0", {"labels": node["metadata"]["labels"]}, status=node["status"])
+    private.create("services", "backend", spec={"selector": {"app": "shop"}, "ports": [{"port": 443}]})
     register(private, "Fail", service={"namespace": "default", "name": "backend"})
-    eventually(lambda: "are simulated" in private.refusal(*TRIAL))
+    eventually(lambda: "refused" in private.refusal(*TRIAL))
+
+
+def test_after_a_restart_without_the_flag_calls_to_simulated_pods_fail(tmp_path: Path) -> None:
+    with serving(tmp_path) as cluster:
+        register(cluster, "Fail", service=simulated_service(cluster))
+    with serving(tmp_path, "--simulate-nodes=0") as cluster:
+        cluster.delete("nodes/node-0")
+        eventually(lambda: "are simulated" in cluster.refusal(*TRIAL))

@@ -115,7 +115,8 @@ impl Deletion<'_> {
                 return Err(self.decodable_conflict(key, name));
             }
             self.check_preconditions(&entry, name, options)?;
-            // kube-apiserver then skips an update, but goes on with the empty result of it.
+            // kube-apiserver does not store an object that loses its last finalizer, and continues with an
+            // empty object: a resourceVersion precondition fails, and a dry run returns that object.
             let skips_update = deleter.is_some() && self.removes_last_finalizer(&entry, options);
             if skips_update && options.resource_version.is_some() {
                 let skipped =
@@ -230,7 +231,7 @@ impl Deletion<'_> {
                         Err(Error::NoSpace) => {}
                         marked => revision = marked?.modified,
                     }
-                    if deleter.is_some_and(|by| !by.of_collection) {
+                    if waits.is_none() && deleter.is_some_and(|by| !by.of_collection) {
                         self.registry.hooks.before_removal(self.resource).await;
                     }
                 }
