@@ -37,19 +37,10 @@ impl Call<'_> {
         &self,
         options: &WriteQuery,
         update: &WriteContext<'_>,
-        object: &Value,
-    ) -> Result<WriteContext<'_>, Status> {
-        // Services are the only kind with both a status and create on update.
-        if !self.subresource.is_none() {
-            registry::errors::invalid(
-                &self.resource,
-                &self.name,
-                &kinds::services::unallocated(object),
-            )?;
-        }
+    ) -> WriteContext<'_> {
         let context =
             self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
-        Ok(WriteContext { subresource: Subresource::NONE, ..context })
+        WriteContext { subresource: Subresource::NONE, ..context }
     }
 
     /// The target, user and options of this request's write.

@@ -282,7 +282,7 @@ async fn apply(
     };
     let create = || async {
         let object = apply(None)?.object;
-
+        let context = call.creating(options, &context);
         context.authorize_create_of(&object).await?;
         let uid = metadata::text(applied, "uid");
         if !uid.is_empty() {
@@ -292,7 +292,7 @@ async fn apply(
             );
             return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
         }
-        call.creating(options, &context, &object)?.create_applied(object).await
+        context.create_applied(object).await
     };
     let create = (call.subresource.is_none() || call.resource.strategy.allows_create_on_update())
         .then_some(create);

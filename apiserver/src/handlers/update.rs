@@ -40,9 +40,9 @@ async fn put(
         Ok(UpdatedObject { object: object.clone(), applied: false, uid: uid.clone() })
     };
     let create = || async {
+        let context = call.creating(options, context);
         context.check_uid(&Value::Null, uid.as_deref())?;
         context.authorize_create_of(object).await?;
-        let context = call.creating(options, context, object)?;
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
         context.create(new).await

@@ -272,16 +272,6 @@ fn exhausted(what: &str) -> Refused {
     Refused::Exhausted(format!("failed to allocate {what}: range is full"))
 }
 
-/// The errors of a Service that is created without allocation, as by a write to its status.
-#[must_use]
-pub fn unallocated(service: &Value) -> ErrorList {
-    let spec = service.member("spec");
-    let missing = ["clusterIPs", "ipFamilies", "ipFamilyPolicy"]
-        .into_iter()
-        .filter(|field| spec.text("type") != "ExternalName" && spec.is_blank(field));
-    missing.map(|field| Error::required(&Path::new("spec").child(field), "")).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
