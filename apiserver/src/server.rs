@@ -160,7 +160,8 @@ pub(crate) async fn start_with(
         AboutServer::new(&keys, &url, pki::reachable(address)).with_keys_at(jwks_uri);
     let has_other_releases = store::note_release(&*backend, features.release()).await;
     let simulates = config.controllers.simulates();
-    let was_simulated = store::note_simulation(&*backend, simulates).await;
+    let was_simulated =
+        store::note_simulation(&*backend, simulates).await.map_err(|error| error.to_string())?;
     let catalog = Catalog::open(&backend, resources, about_server).await;
     let catalog = catalog
         .map_err(|error| error.to_string())?

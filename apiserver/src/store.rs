@@ -96,11 +96,12 @@ pub(crate) async fn note_installation(
 /// Adds a release to the installation note, and returns whether another one has used the store.
 pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
     // A store without the field is from before there was a choice.
-    let mut releases = BTreeSet::from(["1.37".to_owned()]);
-    update_note(backend, |note| {
-        if let Some(Ok(noted)) = note.get(RELEASES).cloned().map(serde_json::from_value) {
-            releases = noted;
-        }
+    let only_first = || BTreeSet::from(["1.37".to_owned()]);
+    let mut releases = only_first();
+    // After a failure the next start tries again.
+    let _noted = update_note(backend, |note| {
+        let noted = note.get(RELEASES).and_then(|noted| serde_json::from_value(noted.clone()).ok());
+        releases = noted.unwrap_or_else(only_first);
         if releases.insert(release.to_string()) {
             note.insert(RELEASES.to_owned(), releases.iter().cloned().collect());
         }
@@ -117,26 +118,26 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
 
 /// Notes that this server `simulates` nodes, and returns whether any has on this store. It is not
 /// read from an object, because whoever may write that could then keep webhooks from being called.
-pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> bool {
+pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> Result<bool, Error> {
     let mut was_simulated = simulates;
     update_note(backend, |note| {
         was_simulated |= note.contains_key(SIMULATED);
         note.extend(simulates.then(|| (SIMULATED.to_owned(), true.into())));
     })
-    .await;
+    .await?;
     if was_simulated && !simulates {
         tracing::warn!(
             "the store was used with --simulate-nodes: calls to Services with simulated pods fail"
         );
     }
-    was_simulated
+    Ok(was_simulated)
 }
 
 /// The Unix second since which Events expire in this store. Earlier releases kept them for ever, so
 /// theirs get a whole lifetime from the first start of this one.
 pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 {
     let mut since = None;
-    update_note(backend, |note| {
+    let _noted = update_note(backend, |note| {
         since = note.entry(EVENTS_EXPIRE_SINCE).or_insert(now.into()).as_i64();
     })
     .await;
@@ -144,26 +145,33 @@ pub(crate) async fn events_expire_since(backend: &dyn Backend, now: i64) -> i64 
 }
 
 /// Reads the installation note, and writes it back if `update` changes it.
-async fn update_note(backend: &dyn Backend, update: impl FnOnce(&mut Map<String, Value>)) {
-    let key = Key::new(INSTALLATION_KEY);
-    let Ok(stored) = backend.get(&key, At::Latest).await.map(|read| read.value) else { return };
-    let before: Map<_, _> = stored
-        .as_ref()
-        .and_then(|stored| serde_json::from_slice(&stored.value).ok())
-        .unwrap_or_default();
-    let mut note = before.clone();
-    update(&mut note);
-    if note == before {
-        return;
-    }
-    let value = Value::Object(note).to_string().into();
-    // After a failure the next start tries again.
-    let _noted = backend
-        .commit(match stored {
+async fn update_note(
+    backend: &dyn Backend,
+    mut update: impl FnMut(&mut Map<String, Value>),
+) -> Result<(), Error> {
+    loop {
+        let key = Key::new(INSTALLATION_KEY);
+        let stored = backend.get(&key, At::Latest).await?.value;
+        let before: Map<_, _> = stored
+            .as_ref()
+            .and_then(|stored| serde_json::from_slice(&stored.value).ok())
+            .unwrap_or_default();
+        let mut note = before.clone();
+        update(&mut note);
+        if note == before {
+            return Ok(());
+        }
+        let value = Value::Object(note).to_string().into();
+        let change = match stored {
             Some(stored) => Change::Update { key, value, expected: stored.modified },
             None => Change::Create { key, value },
-        })
-        .await;
+        };
+        match backend.commit(change).await {
+            // Another replica is starting too.
+            Err(storage::Error::Conflict(_) | storage::Error::KeyExists { .. }) => {}
+            noted => return Ok(noted.map(drop)?),
+        }
+    }
 }
 
 /// The keys of a store that is or was shared. Of replicas that start together, the first sets them.
