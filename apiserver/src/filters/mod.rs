@@ -467,7 +467,7 @@ async fn dispatch(
                 let watching = server.metrics.requests.watching(endpoint, Instant::now());
                 *request.record.watching.lock() = Some(watching);
             }
-            if !matches!(request.info.verb.as_str(), "create" | "update" | "patch") {
+            if !matches!(request.info.verb.as_str(), "create" | "update" | "patch" | "delete") {
                 return serve_objects(server, request, place).await;
             }
             let (server, record) = (Arc::clone(server), Arc::clone(&request.record));

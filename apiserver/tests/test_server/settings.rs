@@ -227,3 +227,25 @@ async fn a_write_is_visible_during_the_pause_before_its_response() {
     }
     assert_eq!(reader.call("POST", "/api/v1/namespaces", &object).await.0, 409);
 }
+
+#[tokio::test]
+async fn a_delete_that_times_out_after_marking_a_pod_still_removes_it() {
+    let flags = ["--pod-deletion-pause=4s", "--disable-admission-plugins=ServiceAccount"];
+    let server = TestServer::builder().controllers([""; 0]).flags(flags).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let pods = "/api/v1/namespaces/default/pods";
+    let pod = json!({ "metadata": { "name": "a" }, "spec": { "containers": [{ "name": "c", "image": "i" }] } });
+    assert_eq!(admin.call("POST", pods, &pod).await.0, 201);
+    assert_eq!(admin.call("DELETE", &format!("{pods}/a?timeout=2s"), &json!({})).await.0, 504);
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    crate::wait_until_gone(&mut admin, &format!("{pods}/a")).await;
+}
+
+#[tokio::test]
+async fn a_write_to_the_status_creates_a_missing_service() {
+    let server = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let service = json!({ "metadata": { "name": "a" }, "spec": { "ports": [{ "port": 80 }] } });
+    let status = "/api/v1/namespaces/default/services/a/status";
+    assert_eq!(admin.call("PUT", status, &service).await.0, 201);
+}
