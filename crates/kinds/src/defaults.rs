@@ -89,6 +89,12 @@ impl BuiltInKind {
         self.row.on_read
     }
 
+    fn apply_on_read(&self, object: &mut Value) {
+        if let Some(on_read) = self.on_read() {
+            on_read(object);
+        }
+    }
+
     /// Whether the first delete only sets the deletionTimestamp.
     #[must_use]
     pub fn marks_first(&self) -> bool {
@@ -123,7 +129,7 @@ pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<Strin
 pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
     let kind = BuiltInKind::latest(group, kind, object);
     kind.prepare_create(object);
-    kind.on_read().into_iter().for_each(|on_read| on_read(object));
+    kind.apply_on_read(object);
 }
 
 /// Prepares an update for validation: restores the old status, and increments the generation if a
@@ -131,7 +137,7 @@ pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
 pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
     let kind = BuiltInKind::latest(group, kind, object);
     kind.prepare_update(object, old);
-    kind.on_read().into_iter().for_each(|on_read| on_read(object));
+    kind.apply_on_read(object);
 }
 
 /// Prepares a subresource update for validation, and returns whether it may have changed the
@@ -145,7 +151,8 @@ pub fn prepare_part_update(
     let kind = BuiltInKind::latest(group, kind, object);
     let has_changed =
         kind.drop_disabled(object, old) | kind.prepare_subresource(subresource, object, old, now);
-    kind.on_read().inspect(|on_read| on_read(object)).is_some() || has_changed
+    kind.apply_on_read(object);
+    has_changed || kind.on_read().is_some()
 }
 
 /// The pod that results from writing `sent` to the `resize` subresource of `live`.

@@ -22,7 +22,6 @@ pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
     complete(&mut status, &name, &address::nth(index + 1), &time::format(now));
     let labels = json!({
         "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
-
     });
     json!({ "metadata": { "name": name, "labels": labels }, "status": status })
 }

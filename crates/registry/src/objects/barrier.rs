@@ -9,8 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use bytes::Bytes;
 use storage::{At, Change, Error, Guard, Key, Revision};
 
-use super::ObjectStore;
-use super::Shapes;
+use super::{ObjectStore, Shapes};
 
 impl ObjectStore {
     /// A handle to this store that adds `guard` to each create and update.

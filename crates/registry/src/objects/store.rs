@@ -9,8 +9,7 @@ use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
-use super::Shapes;
-use super::{Object, ObjectDecoder, stored};
+use super::{Object, ObjectDecoder, Shapes, stored};
 use crate::resources::{Resource, Resources, key_prefix};
 use codec::raw::RawTexts;
 
