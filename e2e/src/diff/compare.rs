@@ -217,6 +217,10 @@ fn causes(reference: &BTreeSet<Cause>, candidate: &BTreeSet<Cause>, found: &mut 
 fn objects(at: &str, a: Option<&Value>, b: Option<&Value>, found: &mut Vec<Difference>) {
     match (a, b) {
         _ if a == b => {}
+        (Some(a), Some(b)) if [a, b].into_iter().any(has_unsorted_finalizers) => {
+            let [a, b] = [a, b].map(with_sorted_finalizers);
+            objects(at, Some(&a), Some(&b), found);
+        }
         (Some(Value::Array(a)), Some(Value::Array(b)))
             if at.ends_with("/metadata/managedFields") =>
         {
@@ -251,6 +255,21 @@ fn objects(at: &str, a: Option<&Value>, b: Option<&Value>, found: &mut Vec<Diffe
             found.push(Difference::new(Class::Object, at, &text(a), &text(b)));
         }
     }
+}
+
+/// Deleting a Namespace leaves its finalizers in the order of a Go map.
+fn has_unsorted_finalizers(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    object["status"]["phase"] == "Terminating"
+        && !items(&metadata["finalizers"]).is_sorted_by_key(Value::to_string)
+}
+
+fn with_sorted_finalizers(object: &Value) -> Value {
+    let mut object = object.clone();
+    if let Some(Value::Array(finalizers)) = object.pointer_mut("/metadata/finalizers") {
+        finalizers.sort_by_key(Value::to_string);
+    }
+    object
 }
 
 #[cfg(test)]

@@ -12,14 +12,21 @@ const SETTLE_SECONDS: f64 = 0.3;
 
 pub(super) fn case(name: &str, about: &str, finding: &Finding) -> Value {
     let Finding { view, difference, exchange, object, history, .. } = finding;
-    let captured = json!({"uid": "/metadata/uid", "rv": "/metadata/resourceVersion"});
+
     let mut steps = Vec::new();
     for (index, sent) in history.iter().enumerate() {
         let is_last = index + 1 == history.len();
-        let step = match view {
+        let mut step = match view {
             View::Response if is_last => differing_step(exchange, difference),
             _ => status_step(&sent.request, sent.code),
         };
+        let mut captured = json!({"uid": "/metadata/uid", "rv": "/metadata/resourceVersion"});
+        // An update repeats the stored time, which is another in each replay.
+        if let Some(time @ Value::String(_)) = step.pointer_mut("/body/metadata/deletionTimestamp")
+        {
+            *time = "${deleted}".into();
+            captured["deleted"] = "/metadata/deletionTimestamp".into();
+        }
         if step.to_string().contains("${") || (is_last && *view == View::Events) {
             steps.push(json!({"method": "GET", "path": object, "capture": captured}));
         }
