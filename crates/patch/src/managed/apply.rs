@@ -14,9 +14,9 @@ use super::metadata::{copy_without_managed_fields, managed_fields, text, with_ma
 use super::ownership::NEVER_OWNED;
 use super::versions::{Change, converted};
 use super::{BEFORE_FIRST_APPLY, Endpoint, Writer};
-use crate::fieldset::FieldSet;
+use crate::fieldset::{FieldSet, equal};
 use crate::strategic::restore;
-use crate::typed::{Duplicates, compare, field_set, merge, remove, validate, with_named_fields};
+use crate::typed::{Duplicates, field_set, merge, remove, validate, with_named_fields};
 
 /// Why an apply failed. The variant determines the HTTP status.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -197,9 +197,8 @@ impl Application<'_> {
 
         let mut change = Change::new(self.endpoint, self.live, &pruned);
         entries.take_over(&mut change, Some(&identity), force).map_err(ApplyError::Conflict)?;
-        // Changes to reset fields count here, because the caller resets them only later.
-        let is_same = change.into_comparison().is_same()
-            && compare(self.type_def, self.live, &pruned).is_same();
+        // A new order of a list counts here, and so do changes to reset fields, which the caller resets only later.
+        let is_same = equal(self.live, &pruned);
         Self::strip(&mut entries, &identity);
         if !is_same && let Some(owned) = entries.0.get_mut(&identity) {
             owned.time = Some(self.writer.now);
@@ -275,11 +274,16 @@ impl Application<'_> {
     fn pruned(&self, merged: &Value, entries: &Entries, last: &Owned) -> Option<Value> {
         let (own, version) = (self.endpoint.group_version, last.group_version.as_str());
         let type_def = self.endpoint.versions.type_def(version)?;
-        let merged = self.converted(merged, own, version)?;
+        let merged = self.converted(
+            "failed to convert merged object to last applied version: ",
+            merged,
+            own,
+            version,
+        )?;
         let removed = remove(type_def, &merged, &with_named_fields(type_def, &last.fields));
         let kept = self.with_owned(&merged, removed, version, entries);
         let kept = with_dangling(type_def, &merged, &kept, &last.fields);
-        Some(self.converted(&kept, version, own)?.into_owned())
+        Some(self.converted("", &kept, version, own)?.into_owned())
     }
 
     /// Restores the fields that any manager owns, one API version at a time, `version` first.
@@ -293,10 +297,15 @@ impl Application<'_> {
         for (other, fields) in first.into_iter().chain(by_version) {
             let with_owned = || {
                 let type_def = self.endpoint.versions.type_def(other)?;
-                let merged = self.converted(merged, version, other)?;
-                let kept = self.converted(&kept, version, other)?;
+                let step = |which| {
+                    format!(
+                        "failed add back owned items: failed to convert {which} object at version {other}: "
+                    )
+                };
+                let merged = self.converted(&step("merged"), merged, version, other)?;
+                let kept = self.converted(&step("pruned"), &kept, version, other)?;
                 let kept = with_fields(type_def, &merged, &kept, &fields);
-                Some(self.converted(&kept, other, version)?.into_owned())
+                Some(self.converted("", &kept, other, version)?.into_owned())
             };
             if let Some(with_owned) = with_owned() {
                 kept = with_owned;
@@ -305,8 +314,21 @@ impl Application<'_> {
         kept
     }
 
-    fn converted<'v>(&self, object: &'v Value, from: &str, to: &str) -> Option<Cow<'v, Value>> {
-        converted(self.endpoint.versions, object, from, to)
+    /// Converts during a step of pruning.
+    fn converted<'v>(
+        &self,
+        step: &str,
+        object: &'v Value,
+        from: &str,
+        to: &str,
+    ) -> Option<Cow<'v, Value>> {
+        converted(
+            self.endpoint.versions,
+            &format!("failed to prune fields: {step}"),
+            object,
+            from,
+            to,
+        )
     }
 }
 

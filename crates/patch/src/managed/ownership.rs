@@ -41,7 +41,7 @@ impl Entries {
         let versions = endpoint.versions;
         for owned in self.0.values_mut().filter(|_| !versions.is_typed()) {
             // As in kube-apiserver, the write fails here if the live object does not fit a manager's version.
-            drop(converted(versions, live, endpoint.group_version, &owned.group_version));
+            drop(converted(versions, "", live, endpoint.group_version, &owned.group_version));
             if let Some(type_def) = versions.type_def(&owned.group_version) {
                 owned.fields = with_whole_atomics(type_def, &owned.fields);
             }

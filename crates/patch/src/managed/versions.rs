@@ -20,6 +20,11 @@ pub trait Versions {
     /// the entries of that version.
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value>;
 
+    /// Like [`Self::convert`], with the start of the error message for this step of a write.
+    fn convert_in_step(&self, _step: &str, object: &Value, from: &str, to: &str) -> Option<Value> {
+        self.convert(object, from, to)
+    }
+
     /// Whether objects are decoded into a fixed type, which drops unknown fields and `null`.
     fn is_typed(&self) -> bool {
         true
@@ -53,6 +58,7 @@ impl Versions for OneVersion<'_> {
 /// Converts an object to version `to`, dropping managedFields; `None` if that is not served.
 pub(super) fn converted<'v>(
     versions: &dyn Versions,
+    step: &str,
     object: &'v Value,
     from: &str,
     to: &str,
@@ -63,7 +69,7 @@ pub(super) fn converted<'v>(
     versions.type_def(to)?;
     let object = copy_without_managed_fields(object);
     if !versions.is_typed() {
-        return versions.convert(&object, from, to).map(Cow::Owned);
+        return versions.convert_in_step(step, &object, from, to).map(Cow::Owned);
     }
     let canonical = decode_value(versions.type_def(from)?, object).ok()?;
     versions.convert(&canonical, from, to).map(Cow::Owned)
@@ -109,8 +115,13 @@ impl<'a> Change<'a> {
 
     fn compared(&self, group_version: &str) -> Option<Comparison> {
         let type_def = self.versions.type_def(group_version)?;
-        let [old, new] = [self.old, self.new]
-            .map(|object| converted(self.versions, object, self.group_version, group_version));
+        let steps = [
+            ("failed to convert old object: ", self.old),
+            ("failed to convert new object: ", self.new),
+        ];
+        let [old, new] = steps.map(|(step, object)| {
+            converted(self.versions, step, object, self.group_version, group_version)
+        });
         let mut comparison = compare_objects(type_def, &*old?, &*new?);
         // A custom resource's endpoint knows the reset fields of its own version only.
         if self.versions.is_typed() || group_version == self.group_version {

@@ -129,6 +129,10 @@ impl Versions for ResourceVersions<'_> {
     }
 
     fn convert(&self, object: &Value, from: &str, to: &str) -> Option<Value> {
+        self.convert_in_step("", object, from, to)
+    }
+
+    fn convert_in_step(&self, step: &str, object: &Value, from: &str, to: &str) -> Option<Value> {
         if self.written.crd_versions.is_empty() {
             return Some(self.find(to)?.to_served(self.find(from)?.to_stored(object.clone())));
         }
@@ -142,7 +146,7 @@ impl Versions for ResourceVersions<'_> {
             }
         };
         if let Err(why) = validate(self.type_def(to)?, &converted, Duplicates::Allowed) {
-            self.fail(&why);
+            self.fail(&format!("{step}{why}"));
         }
         Some(converted)
     }
