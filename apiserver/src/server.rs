@@ -180,8 +180,9 @@ pub(crate) async fn start_with(
     let metrics = Arc::new(metrics.started_at(clock.now()));
     let mut access = Access::new(config, &keys, &catalog)?;
     access.authenticator.tokens.extend(tokens);
-    let (dynamic, quota_locks) =
-        (DynamicAdmission::with_credentials(credentials), QuotaLocks::default());
+    let dynamic = DynamicAdmission::with_credentials(credentials);
+    let quota_locks =
+        QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
     let services = ServiceNetwork::new(config.service_networks.clone(), config.service_node_ports);
     let gates = Gates { declarative_beta: features.enforces_beta_tags() };
     let registry = Registry {

@@ -30,21 +30,31 @@ const BARRED_PAUSE: Duration = Duration::from_millis(100);
 /// Serializes charging and recounting in a namespace, so that `status.used` is never behind the
 /// objects. Clones share the locks.
 #[derive(Debug, Clone)]
-pub struct QuotaLocks([Arc<Mutex<()>>; LOCKS]);
+pub struct QuotaLocks {
+    locks: [Arc<Mutex<()>>; LOCKS],
+    is_recounted: bool,
+}
 
 impl Default for QuotaLocks {
     fn default() -> Self {
-        Self(std::array::from_fn(|_| Arc::default()))
+        Self::new(true)
     }
 }
 
 impl QuotaLocks {
+    /// `is_recounted` says whether this server runs the quota controller. If not, a create whose name is
+    /// taken stays charged, as in kube-apiserver.
+    #[must_use]
+    pub fn new(is_recounted: bool) -> Self {
+        Self { locks: std::array::from_fn(|_| Arc::default()), is_recounted }
+    }
+
     /// Waits for the lock of a namespace.
     pub async fn lock(&self, namespace: &str) -> OwnedMutexGuard<()> {
         let sum = namespace
             .bytes()
             .fold(0_usize, |sum, byte| sum.wrapping_mul(31).wrapping_add(usize::from(byte)));
-        Arc::clone(&self.0[sum % LOCKS]).lock_owned().await
+        Arc::clone(&self.locks[sum % LOCKS]).lock_owned().await
     }
 
     /// The key of the barrier that does between replicas what the lock does within one.
@@ -136,6 +146,7 @@ impl Plugin for ResourceQuota {
                 guard,
                 namespace: namespace.to_owned(),
                 charges: Vec::new(),
+                is_recounted: self.0.is_recounted,
                 lock,
             });
             for (name, delta) in due {
@@ -179,12 +190,17 @@ struct Charged {
     guard: Option<Guard>,
     namespace: String,
     charges: Vec<(String, Amounts)>,
+    is_recounted: bool,
     lock: OwnedMutexGuard<()>,
 }
 
 impl Reservation for Charged {
     fn guard(&self) -> Option<Guard> {
         self.guard.clone()
+    }
+
+    fn outlives_taken_name(&self) -> bool {
+        !self.is_recounted
     }
 
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {

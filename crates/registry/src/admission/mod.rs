@@ -119,6 +119,11 @@ pub trait Reservation: Send {
         None
     }
 
+    /// Whether it is committed even if the create fails because the name is taken.
+    fn outlives_taken_name(&self) -> bool {
+        false
+    }
+
     /// Called after the object is stored.
     fn commit(self: Box<Self>, _registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(async {})

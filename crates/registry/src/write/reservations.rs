@@ -28,10 +28,20 @@ impl<'c> WriteContext<'c> {
         if !hooks.has_hook(self) || !admission.shows_object(Phase::Validate, request) {
             return Ok(None);
         }
-        let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
+
         let before = object.get("spec").cloned();
-        hooks.allocate(&Self { options, ..*self }, object, None).await?;
+        self.preview_allocation(object, None).await?;
         Ok(before.filter(|before| *before != object["spec"]))
+    }
+
+    /// Fills in what the object would be allocated, without holding it.
+    pub(super) async fn preview_allocation(
+        &self,
+        object: &mut Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
+        self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
     }
 
     /// Like [`Self::reserve`]. If another write took what was allocated tentatively, it allocates
@@ -78,7 +88,7 @@ impl<'c> WriteContext<'c> {
 
 impl Reserved<'_> {
     pub(super) async fn cancel(self) {
-        self.finish(false).await;
+        self.finish(|_| false).await;
     }
 
     pub(super) fn conditions(&self) -> (Option<storage::Fence>, Option<storage::Guard>) {
@@ -89,15 +99,21 @@ impl Reserved<'_> {
     /// Ends the reservations after the write. If it is unknown whether that was made, they are
     /// kept: a leak is repaired later, but nothing may be given twice.
     pub(super) async fn settle(self, failure: Option<&storage::Error>) {
-        if !matches!(failure, Some(storage::Error::ReadOnly(_))) {
-            self.finish(failure.is_none()).await;
+        match failure {
+            Some(storage::Error::ReadOnly(_)) => {}
+            Some(storage::Error::KeyExists(_)) => {
+                self.finish(|held| held.outlives_taken_name()).await;
+            }
+            Some(_) => self.cancel().await,
+            None => self.finish(|_| true).await,
         }
     }
 
     /// Ends the reservations, the last one first.
-    async fn finish(self, is_stored: bool) {
+    async fn finish(self, is_kept: fn(&dyn Reservation) -> bool) {
         for held in self.held.into_iter().rev() {
-            if is_stored { held.commit(self.registry) } else { held.cancel(self.registry) }.await;
+            if is_kept(&*held) { held.commit(self.registry) } else { held.cancel(self.registry) }
+                .await;
         }
         self.recorder.iter().for_each(|recorder| recorder.set_committing(false));
     }
