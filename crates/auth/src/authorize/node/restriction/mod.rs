@@ -107,7 +107,11 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
             if write.old.is_null()
                 && (write.operation, write.subresource) != (Operation::Create, "") =>
         {
-            Err(Refusal::NotFound("pods", write.name.to_owned()))
+            // kube-apiserver looks up the pod of an eviction in an informer, whose errors use the singular.
+            Err(Refusal::NotFound(
+                if write.subresource.is_empty() { "pods" } else { "pod" },
+                write.name.to_owned(),
+            ))
         }
         (("", "pods"), "") => pod(node, write, lookup),
         (("", "pods"), "status") => pod_status(node, write),
@@ -205,7 +209,7 @@ fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
         return Err(why.into());
     }
     let found = lookup.find("", "nodes", "", node);
-    let found = found.ok_or_else(|| Refusal::NotFound("nodes", node.to_owned()))?;
+    let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let (claimed, actual) = (text(&owner["uid"]), text(&found["metadata"]["uid"]));
     if claimed != actual {
@@ -318,7 +322,7 @@ fn claim_status(quoted: &str, write: &Write<'_>) -> Result<(), Refusal> {
     if kept(write.old) == kept(write.object) {
         return Ok(());
     }
-    let why = "is not allowed to update fields other than status.capacity and status.conditions";
+    let why = "is not allowed to update fields other than status.quantity and status.conditions";
     Err(format!("node {quoted} {why}").into())
 }
 

@@ -185,7 +185,7 @@ fn tokens_are_for_pods_of_the_node() {
     for (node, bound, why) in [
         ("n1", Value::Null, "node requested token not bound to a pod"),
         ("n1", pod("p", ""), "node requested token with a pod binding without a uid"),
-        ("n1", pod("q", "up"), "pods q not found"),
+        ("n1", pod("q", "up"), "pod q not found"),
         ("n2", pod("p", "up"), "node requested token bound to a pod scheduled on a different node"),
     ] {
         assert_eq!(ask(node, bound), Err(why.to_owned()));

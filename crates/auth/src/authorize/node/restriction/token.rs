@@ -21,7 +21,7 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         return Err(why.to_owned().into());
     }
     let pod = lookup.find("", "pods", write.namespace, text("name"));
-    let pod = pod.ok_or_else(|| Refusal::NotFound("pods", text("name").to_owned()))?;
+    let pod = pod.ok_or_else(|| Refusal::NotFound("pod", text("name").to_owned()))?;
     if pod["metadata"]["uid"] != text("uid") {
         let why = format!(
             "the UID in the bound object reference ({}) does not match the UID in record. The \
