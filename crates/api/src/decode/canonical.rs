@@ -363,8 +363,8 @@ fn canonical_member(field: &Field, value: Option<Value>) -> Option<Value> {
     match field.presence {
         Presence::Optional => value,
         Presence::OmitZero => {
-            // Some rules tell an empty list, or map of bytes or schemas, from an absent one.
-            let keeps_empty = matches!(&field.shape, Shape::Map(entry) if matches!(**entry, Shape::Bytes | Shape::Json(_) | Shape::Struct(_)));
+            // Some rules, and managedFields, tell an empty list or map from an absent one.
+            let keeps_empty = matches!(field.shape, Shape::Map(_));
             value.filter(|value| keeps_empty || value.is_array() || !is_empty(&field.shape, value))
         }
         Presence::Always => Some(value.unwrap_or_else(|| field.shape.zero())),
