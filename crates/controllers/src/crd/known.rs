@@ -229,7 +229,10 @@ impl CrdCache {
         loop {
             let (_, name) = self.unsettled.pop_first()?;
             let Some(CachedCrd { summary, .. }) = self.get(&name) else { continue };
-            if !metadata::is_being_deleted(summary) && self.with_names(summary, "").is_some() {
+            // As in kube-apiserver, the conditions of a CRD that has all its names are left alone.
+            if *definition::accepted_names(summary) != summary["spec"]["names"]
+                && self.with_names(summary, "").is_some()
+            {
                 return Some(name);
             }
         }
