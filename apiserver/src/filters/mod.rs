@@ -467,7 +467,10 @@ async fn dispatch(
                 let watching = server.metrics.requests.watching(endpoint, Instant::now());
                 *request.record.watching.lock() = Some(watching);
             }
-            if !matches!(request.info.verb.as_str(), "create" | "update" | "patch" | "delete") {
+            if !matches!(
+                request.info.verb.as_str(),
+                "create" | "update" | "patch" | "delete" | "deletecollection"
+            ) {
                 return serve_objects(server, request, place).await;
             }
             let (server, record) = (Arc::clone(server), Arc::clone(&request.record));

@@ -16,7 +16,7 @@ use registry::objects::metadata;
 use registry::write::Conversions;
 use registry::write::RawJson;
 use registry::write::WriteContext;
-use registry::write::WriteOptions;
+use registry::write::{WriteOptions, Written};
 
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
@@ -41,6 +41,19 @@ impl Call<'_> {
         let context =
             self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
         WriteContext { subresource: Subresource::NONE, ..context }
+    }
+
+    /// Creates an object whose managedFields are already set.
+    pub(super) async fn create_tracked(
+        &self,
+        context: &WriteContext<'_>,
+        object: Value,
+    ) -> Result<Written, Status> {
+        if !self.subresource.is_none() {
+            let errors = self.resource.strategy.validate_create_by_status(&object);
+            registry::errors::invalid(&self.resource, &self.name, &errors)?;
+        }
+        context.create_applied(object).await
     }
 
     /// The target, user and options of this request's write.

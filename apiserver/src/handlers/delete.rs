@@ -4,6 +4,7 @@ use api::status::{Details, Status};
 use codec::{accept, body};
 use registry::conversion;
 use registry::options::DeleteOptions;
+use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
 
@@ -30,8 +31,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
         // The empty result of a dry run is returned for every kind.
         Deleted::Gone(object)
-            if !call.resource.described.returns_deleted_object
-                && !object.metadata.name.is_empty() =>
+            if !returns_deleted_object(&call.resource) && !object.metadata.name.is_empty() =>
         {
             let details = Details {
                 uid: object.metadata.uid.clone(),
@@ -65,14 +65,16 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.
         call.check_namespaced()?;
-        call.warn_of_orphans(&options);
     }
+    call.warn_of_orphans(&options);
     for entry in page.entries.iter() {
         let name = &entry.object.metadata.name;
         // The request succeeds, as on kube-apiserver, but what the cluster needs stays.
         if call.resource.strategy.deletion_refusal(name).is_some() {
             continue;
         }
+        // An abandoned request ends here, between two deletions.
+        tokio::task::yield_now().await;
         let deletion = call.deletion();
         match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
             Ok(_) => {}
@@ -123,4 +125,10 @@ impl Call<'_> {
     pub(super) fn deletion(&self) -> Deletion<'_> {
         Deletion { registry: &self.server.registry, resource: &self.resource, store: &self.store }
     }
+}
+
+/// A Namespace is returned although OpenAPI announces a Status.
+fn returns_deleted_object(resource: &Resource) -> bool {
+    resource.described.returns_deleted_object
+        || (&*resource.kind.group, &*resource.kind.kind) == ("", "Namespace")
 }

@@ -92,7 +92,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         warnings.into_inner().into_iter().for_each(|warning| call.request.record.warn(warning));
     }
     let written = written?;
-    call.presenter(accepted)?.object(200, &written)
+    call.respond(200, &written, accepted)
 }
 
 /// Sorts an applied document's keys, as kube-apiserver's audit log does for YAML.
@@ -292,12 +292,13 @@ async fn apply(
             );
             return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
         }
-        context.create_applied(object).await
+        call.create_tracked(&context, object).await
     };
-    let create = (call.subresource.is_none() || call.resource.strategy.allows_create_on_update())
-        .then_some(create);
+    let create = (call.subresource.is_none()
+        || call.resource.strategy.is_created_by_status_apply())
+    .then_some(create);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
-    call.presenter(accepted)?.object(code, &written)
+    call.respond(code, &written, accepted)
 }
 
 /// Rejects duplicate keys or warns about them, according to `fieldValidation`.

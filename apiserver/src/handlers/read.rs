@@ -47,7 +47,7 @@ pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
         }
     };
     let entry = call.entry(freshness).await?;
-    call.presenter(accepted)?.object(200, &entry.object)
+    call.respond(200, &entry.object, accepted)
 }
 
 /// The error message for a malformed resource version.
@@ -106,6 +106,19 @@ impl Call<'_> {
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
         Presenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
+    }
+
+    /// The response with the object that was read or updated.
+    pub(super) fn respond(
+        &self,
+        code: u16,
+        object: &Object,
+        accepted: Accepted,
+    ) -> Result<Reply, Status> {
+        let whole =
+            if self.subresource.is_none() { None } else { object.undecorated(&self.resource) };
+        let whole = whole.map(|value| Object::unstored(value, self.resource.layout));
+        self.presenter(accepted)?.object(code, whole.as_ref().unwrap_or(object))
     }
 
     /// Rejects a field selector on a field that the resource does not support.

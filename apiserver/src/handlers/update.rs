@@ -25,7 +25,7 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     context.check_name(&object)?;
     call.check_name()?;
     let (code, written) = put(&call, &options, &context, &object).await?;
-    call.presenter(accepted)?.object(code, &written)
+    call.respond(code, &written, accepted)
 }
 
 /// Updates the object, or creates it if the resource allows create on update.
@@ -40,12 +40,15 @@ async fn put(
         Ok(UpdatedObject { object: object.clone(), applied: false, uid: uid.clone() })
     };
     let create = || async {
-        let context = call.creating(options, context);
-        context.check_uid(&Value::Null, uid.as_deref())?;
-        context.authorize_create_of(object).await?;
+        let creating = call.creating(options, context);
+        creating.check_uid(&Value::Null, uid.as_deref())?;
+        creating.authorize_create_of(object).await?;
         let mut new = object.clone();
         metadata::set(&mut new, "resourceVersion", Value::Null);
-        context.create(new).await
+        if call.subresource.is_none() {
+            return creating.create(new).await;
+        }
+        call.create_tracked(&creating, context.track_fields(None, new)).await
     };
     let creates = context.resource.strategy.allows_create_on_update();
     update_or_create(context, propose, creates.then_some(create)).await

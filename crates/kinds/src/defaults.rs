@@ -5,8 +5,10 @@
 
 use api::json::Fields;
 use serde_json::Value;
+use validation::field::ErrorList;
 
 use crate::BuiltInKind;
+use crate::common::Errors;
 use crate::common::checks::is_same;
 use crate::common::metadata::STATUS_METADATA;
 use crate::common::retired;
@@ -81,6 +83,20 @@ impl BuiltInKind {
     #[must_use]
     pub fn tells_empty_from_absent(&self) -> bool {
         self.row.tells_empty_from_absent
+    }
+
+    /// Whether an apply to the status creates a missing object.
+    #[must_use]
+    pub fn is_created_by_status_apply(&self) -> bool {
+        self.row.create_on_update || self.row.created_by_status_apply
+    }
+
+    /// The further errors of an object that a write to its status creates.
+    #[must_use]
+    pub fn validate_create_by_status(&self, object: &Value) -> ErrorList {
+        let mut errors = Errors { features: self.features, ..Errors::default() };
+        (self.row.validate_create_by_status)(&mut errors, object);
+        errors.list
     }
 
     /// What a read changes in a stored object, if anything.
@@ -231,6 +247,12 @@ pub fn generates_name(group: &str, kind: &str) -> bool {
 pub fn finish_decoding(group: &str, kind: &str, object: &mut Value) -> Result<(), String> {
     groups::find(group, kind).map_or(Ok(()), |kind| (kind.finish_decoding)(object))?;
     conversion_error(group, kind, object).map_or(Ok(()), Err)
+}
+
+/// Where kube-apiserver keeps a kind in etcd, if not under its plural.
+#[must_use]
+pub fn etcd_folder(group: &str, kind: &str) -> Option<&'static str> {
+    groups::find(group, kind)?.etcd_folder
 }
 
 #[cfg(test)]

@@ -52,6 +52,12 @@ pub(crate) struct Kind {
     pub(crate) unconditional_update: bool,
     /// Whether an update may create the object.
     pub(crate) create_on_update: bool,
+    /// Whether an apply to the status creates the object, although an update does not.
+    pub(crate) created_by_status_apply: bool,
+    /// The further rules for an object that a write to its status creates.
+    pub(crate) validate_create_by_status: fn(&mut Errors, &Value),
+    /// Where kube-apiserver keeps the objects in etcd, if not under the plural.
+    pub(crate) etcd_folder: Option<&'static str>,
     /// The fields that hold raw JSON.
     pub(crate) raw: &'static [RawMember],
     /// How a write to `status` is validated. A test requires it of every kind that has one.
@@ -129,6 +135,9 @@ impl Kind {
             generation: None,
             unconditional_update: true,
             create_on_update: false,
+            etcd_folder: None,
+            created_by_status_apply: false,
+            validate_create_by_status: |_, _| {},
             raw: &[],
             validate_status: None,
             subresources: &[],
@@ -199,6 +208,9 @@ impl Kind {
         early_warnings(value: fn(&Value, &mut Warnings)) => early_warnings = value;
         selector_error(value: fn(&str) -> String) => selector_error = value;
         renamed_fields(value: &'static [(&'static str, &'static str)]) => renamed_fields = value;
+        created_by_status_apply() => created_by_status_apply = true;
+        create_by_status_rules(rules: fn(&mut Errors, &Value)) => validate_create_by_status = rules;
+        etcd_folder(folder: &'static str) => etcd_folder = Some(folder);
         lenient_generate_name() => lenient_generate_name = true;
         no_namespace_selector() => selects_namespace = false;
         tells_empty_from_absent() => tells_empty_from_absent = true;

@@ -3,6 +3,7 @@
 use api::status::Status;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
+use serde_json::Value;
 
 use super::super::Call;
 use super::super::options::Write;
@@ -12,8 +13,12 @@ use crate::response::Reply;
 /// Binds the pod named in the path, or in the body if the path has no name.
 pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
     let kind = GroupVersionKind::new("", "v1", "Binding");
-    let Asked { object: binding, options, accepted } = call.asked(&kind, Write::Create).await?;
+    let Asked { object: mut binding, options, accepted } = call.asked(&kind, Write::Create).await?;
     call.check_given_namespace(&binding)?;
+    // Only the subresource keeps the UID as a precondition.
+    if call.name.is_empty() {
+        metadata::set(&mut binding, "uid", Value::Null);
+    }
     let named = metadata::text(&binding, "name");
     if !call.name.is_empty() && call.name != named {
         return Err(Status::bad_request("name in URL does not match name in Binding object"));

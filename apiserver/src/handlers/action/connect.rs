@@ -153,7 +153,11 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
             super::simulated_log::of(&pod, &call.request.query)
         }
         (node, _) => {
-            check_node(call, node)?;
+            // For a log, kube-apiserver reports the missing node as a pod.
+            check_node(call, node).map_err(|status| match (status.code, connect) {
+                (404, Connect::Log) => Status::not_found(call.resource.group_resource(), node),
+                _ => status,
+            })?;
             Err(Status::other(format!("error dialing backend: {NO_CONNECTIONS}")))
         }
     }

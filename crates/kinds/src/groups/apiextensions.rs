@@ -13,6 +13,7 @@ use crate::kind::{Column, Deletion, Kind, Names, SPEC, Table, Warnings};
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions")
+        .etcd_folder("apiextensions.k8s.io/customresourcedefinitions")
         .table(&CUSTOM_RESOURCE_DEFINITION)
         .table_before(Change::CrdColumns, &GENERIC)
         .warnings(crd)

@@ -16,6 +16,7 @@ use crate::kind::{Column, Kind, Names, Table};
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiregistration.k8s.io", "APIService", "apiservices")
+        .etcd_folder("apiregistration.k8s.io/apiservices")
         .table(&API_SERVICE)
         .rules(create_api_service)
         .names(Names::PathSegment)

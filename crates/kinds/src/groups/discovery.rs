@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use api::json::Fields;
+use features::Change;
 use serde_json::Value;
 use validation::field::{Error, Path};
 use validation::format;
@@ -84,7 +85,14 @@ fn validate_slice(errors: &mut Errors, slice: &Value) {
     }
     // Reported last: kube-apiserver checks this with validation tags, which run last.
     for (index, endpoint) in endpoints.iter().enumerate() {
-        checks::required(errors, endpoint, &Path::new("endpoints").index(index), "addresses");
+        if endpoint.is_blank("addresses") {
+            let detail = if errors.features.has(Change::BetaValidationTags) {
+                ""
+            } else {
+                "must contain at least 1 address"
+            };
+            errors.push(Error::required(&path.index(index).child("addresses"), detail));
+        }
     }
 }
 

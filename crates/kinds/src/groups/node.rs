@@ -48,7 +48,9 @@ fn create_runtime_class(errors: &mut Errors, class: &Value) {
             ));
         }
     }
-    if checks::required(errors, class, &Path::default(), "handler") {
+    if !errors.features.has(Change::BetaValidationTags)
+        || checks::required(errors, class, &Path::default(), "handler")
+    {
         let handler = class.text("handler");
         let violations = format::dns_label(handler, Unit::Bytes);
         checks::each_message(errors, &Path::new("handler"), handler, violations);

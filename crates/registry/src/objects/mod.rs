@@ -176,6 +176,16 @@ impl Object {
         stored
     }
 
+    /// A built-in object with its defaults and with the stored fields that reads hide. Writes start
+    /// from this, and subresources show it. `None` if reading has changed nothing.
+    #[must_use]
+    pub fn undecorated(&self, resource: &Resource) -> Option<Value> {
+        let mut object = (resource.is_typed() && self.is_outdated()).then(|| self.as_stored())?;
+        resource.apply_defaults(&mut object);
+        resource.drop_empty(&mut object);
+        Some(object)
+    }
+
     /// The value of a selectable field of the storage version, if it was read with the object.
     #[must_use]
     pub fn field(&self, name: &str) -> Option<&str> {

@@ -110,6 +110,14 @@ impl Strategy for BuiltIn {
         defaults::allows_create_on_update(&self.group, &self.kind)
     }
 
+    fn is_created_by_status_apply(&self) -> bool {
+        self.rules.is_created_by_status_apply()
+    }
+
+    fn validate_create_by_status(&self, object: &Value) -> ErrorList {
+        self.rules.validate_create_by_status(object)
+    }
+
     fn dropped_fields(&self, object: &Value) -> Vec<(String, Gate)> {
         self.rules.dropped_fields(object)
     }

@@ -120,7 +120,8 @@ pub(crate) fn selectable_text(
             at("source.component").filter(|text| *text != "").or_else(|| at("reportingComponent"))
         }
         "status.successful" => at("status.succeeded"),
-        "status.podIPs" => at("status.podIPs.0.ip"),
+        // kube-apiserver accepts the selector, but never gives the field a value.
+        "status.podIPs" => None,
         other => at(other),
     };
     let zero = match field {

@@ -123,6 +123,16 @@ pub trait Strategy: Send + Sync {
         false
     }
 
+    /// Whether an apply to the status creates a missing object.
+    fn is_created_by_status_apply(&self) -> bool {
+        self.allows_create_on_update()
+    }
+
+    /// The further errors of an object that a write to its status creates.
+    fn validate_create_by_status(&self, _object: &Value) -> ErrorList {
+        ErrorList::default()
+    }
+
     /// Fills in defaults that the type does not declare.
     fn fill_defaults(&self, _object: &mut Value) {}
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::status::{GroupResource, Status};
+use api::status::Status;
 use api::time::Timestamp;
 use auth::User;
 use codec::raw::RawTexts;
@@ -11,6 +11,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::Error;
 
+use super::preconditions::{precondition_failure, storage_conflict};
 use crate::admission::{Attributes, Operation, Recorder};
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::options::{DeleteOptions, Propagation};
@@ -102,6 +103,7 @@ impl Deletion<'_> {
             ..Attributes::new(self.registry, self.resource, Operation::Delete, namespace, name)
         };
         self.registry.admission.restrict_async(&request, &Value::Null).await?;
+        let conflict = |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
         for _ in 0..CONFLICT_TRIES {
             let found = self.store.cache.get(key, storage::cache::Freshness::Consistent).await;
             let Some(entry) = found.map_err(|error| errors::read(&error))? else {
@@ -112,22 +114,27 @@ impl Deletion<'_> {
                 conversion::decoded(self.resource, &entry.object)?;
             }
             if options.only_unreadable {
-                return Err(self.decodable_conflict(key, name));
+                // Every cached object counts as decodable.
+                return Err(conflict(
+                    "unsafe deletion is not allowed because the object is decodable from storage",
+                ));
             }
             self.check_preconditions(&entry, name, options)?;
             // kube-apiserver does not store an object that loses its last finalizer, and continues with an
             // empty object: a resourceVersion precondition fails, and a dry run returns that object.
             let skips_update = deleter.is_some() && self.removes_last_finalizer(&entry, options);
-            if skips_update && options.resource_version.is_some() {
-                let skipped =
-                    DeleteOptions { resource_version: Some(String::new()), ..options.clone() };
-                self.check_preconditions(&entry, name, &skipped)?;
+            if skips_update
+                && !options.dry_run
+                && let Some(version) = &options.resource_version
+                && let Some(why) = precondition_failure("ResourceVersion", Some(""), version)
+            {
+                return Err(conflict(&why));
             }
             if self.registry.admission.handles_unstored(&request) {
                 let name = if deleter.is_some_and(|by| by.of_collection) { "" } else { name };
                 Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
             }
-            if skips_update && options.dry_run && self.resource.is_typed() {
+            if skips_update && options.dry_run {
                 return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
             }
             // A client that leaves between the two writes must not strand a marked pod.
@@ -141,6 +148,11 @@ impl Deletion<'_> {
             }
         }
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    /// A `deletecollection` bypasses the kind's own first step, so it leaves a CRD's objects stored.
+    fn marks_first(&self, deleter: Option<Deleter<'_>>) -> bool {
+        self.resource.strategy.marks_first() && deleter.is_none_or(|by| !by.of_collection)
     }
 
     /// Whether the propagation policy alone lets the object go at once.
@@ -168,20 +180,6 @@ impl Deletion<'_> {
         self.registry.admission.admit_unstored(&request, &Value::Null).await.map(drop)
     }
 
-    /// The 409 for an unsafe deletion. Every cached object counts as decodable.
-    fn decodable_conflict(&self, key: &str, name: &str) -> Status {
-        // kube-apiserver's keys of built-in resources omit the group.
-        let group = format!("/{}/", self.resource.kind.group);
-        let omits_group = self.resource.is_typed() && !self.resource.kind.group.is_empty();
-        let key = if omits_group { key.replacen(&group, "/", 1) } else { key.to_owned() };
-        let why = format!(
-            "StorageError: invalid object, Code: 4, Key: {key}, ResourceVersion: 0, \
-             AdditionalErrorMsg: unsafe deletion is not allowed because the object is decodable \
-             from storage"
-        );
-        Status::conflict(self.resource.group_resource(), name, &why)
-    }
-
     async fn try_delete(
         &self,
         key: &str,
@@ -190,7 +188,10 @@ impl Deletion<'_> {
         deleter: Option<Deleter<'_>>,
     ) -> Result<Deleted, Error> {
         let strategy = &self.resource.strategy;
-        let mut object = entry.object.value(self.resource);
+        let mut object = entry
+            .object
+            .undecorated(self.resource)
+            .unwrap_or_else(|| entry.object.value(self.resource));
         let raw = entry.object.raw();
         let waits = object["metadata"]["deletionGracePeriodSeconds"]
             .as_i64()
@@ -203,7 +204,8 @@ impl Deletion<'_> {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
         let before = metadata::finalizers(&object);
-        let only_marks = strategy.marks_first() && !metadata::is_being_deleted(&object);
+        let marks_first = self.marks_first(deleter);
+        let only_marks = marks_first && !metadata::is_being_deleted(&object);
         let finalizers = match strategy.finalizer().filter(|_| only_marks).map(str::to_owned) {
             Some(own) if before.contains(&own) => before.clone(),
             Some(own) => before.iter().cloned().chain([own]).collect(),
@@ -222,7 +224,7 @@ impl Deletion<'_> {
             let mut revision = entry.modified;
             if grace.is_some() {
                 metadata::set(&mut object, "finalizers", Value::Null);
-                self.mark_deleted(&mut object, 0);
+                self.mark_deleted(&mut object, 0, marks_first);
                 if !options.dry_run {
                     // Watchers see the mark on a kind with a grace period, even if that is 0.
                     let marked = self.resource.to_stored(object.clone());
@@ -241,6 +243,8 @@ impl Deletion<'_> {
                 metadata::set_resource_version(&mut object, gone.0);
                 self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
             }
+            let object =
+                if self.resource.is_typed() { strategy.read_stored(object) } else { object };
             return Ok(Deleted::Gone(self.unstored(object, raw)));
         }
         if !object["metadata"]["deletionGracePeriodSeconds"].is_null()
@@ -251,7 +255,7 @@ impl Deletion<'_> {
         }
         let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
         metadata::set(&mut object, "finalizers", finalizers);
-        self.mark_deleted(&mut object, grace.unwrap_or(0));
+        self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
         if options.dry_run {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
@@ -267,7 +271,7 @@ impl Deletion<'_> {
     }
 
     /// Sets the deletionTimestamp `grace` seconds ahead. An existing period can only shrink.
-    fn mark_deleted(&self, object: &mut Value, grace: i64) {
+    fn mark_deleted(&self, object: &mut Value, grace: i64, marks_first: bool) {
         let was = object["metadata"]["deletionGracePeriodSeconds"].as_i64();
         let begun = metadata::is_being_deleted(object);
         if begun && was.is_none_or(|was| was <= grace) {
@@ -284,16 +288,15 @@ impl Deletion<'_> {
         metadata::set(object, "deletionTimestamp", json!(at.to_string()));
 
         let strategy = &self.resource.strategy;
-        let held = strategy.marks_first() || strategy.holds(object);
+        let held = marks_first || strategy.holds(object);
         if !held {
             metadata::set(object, "deletionGracePeriodSeconds", json!(grace));
         }
         if begun {
             return;
         }
-        strategy.begin_deletion(object);
         if held {
-            return;
+            return strategy.begin_deletion(object);
         }
         if let Some(generation) = object["metadata"]["generation"].as_i64().filter(|g| *g > 0) {
             metadata::set(object, "generation", json!(generation + 1));
@@ -311,7 +314,7 @@ impl Deletion<'_> {
         finalizers_after(before, requested.or(orphans.then_some(Propagation::Orphan)))
     }
 
-    /// Checks the uid and resourceVersion. Unlike other conflicts, these name the kind, not the
+    /// Checks the uid and resourceVersion. Most of these conflicts name the kind, not the
     /// resource.
     pub fn check_preconditions(
         &self,
@@ -319,8 +322,20 @@ impl Deletion<'_> {
         name: &str,
         options: &DeleteOptions,
     ) -> Result<(), Status> {
-        let kind: GroupResource<'_> = self.resource.group_kind();
-        let uid = &entry.object.metadata.uid;
+        let kind = self.store.resource.group_kind();
+        let (uid, version) = (&entry.object.metadata.uid, entry.modified.to_string());
+        if self.resource.strategy.marks_first() {
+            let failure = precondition_failure("UID", options.uid.as_deref(), uid).or_else(|| {
+                precondition_failure(
+                    "ResourceVersion",
+                    options.resource_version.as_deref(),
+                    &version,
+                )
+            });
+            return failure.map_or(Ok(()), |why| {
+                Err(Status::conflict(self.resource.group_resource(), name, &why))
+            });
+        }
         if let Some(wanted) = options.uid.as_ref().filter(|wanted| *wanted != uid) {
             let why = format!(
                 "the UID in the precondition ({wanted}) does not match the UID in record ({uid}). \
@@ -328,7 +343,6 @@ impl Deletion<'_> {
             );
             return Err(Status::conflict(kind, name, &why));
         }
-        let version = entry.modified.to_string();
         if let Some(wanted) = options.resource_version.as_ref().filter(|wanted| **wanted != version)
         {
             let why = format!(

@@ -38,6 +38,7 @@ pub use conversions::Conversions;
 pub use delete::{Deleted, Deleter, Deletion};
 pub use managed_fields::track_fields_of_unstored;
 pub use names::{generated_start, random_suffix};
+pub use preconditions::precondition_failure;
 pub use raw::RawJson;
 
 /// The maximum nesting depth of an object, including managedFields. The parser accepts 127 levels,
@@ -263,9 +264,15 @@ impl<'c> WriteContext<'c> {
     }
 
     /// A custom resource goes to its storage version and back, as in a real write.
-    async fn dry_run_result(&self, object: Value, raw: RawTexts) -> Result<Written, Status> {
+    async fn dry_run_result(&self, mut object: Value, raw: RawTexts) -> Result<Written, Status> {
         if self.resource.is_typed() {
-            return Ok(self.unstored(self.resource.strategy.read_stored(object), raw));
+            let strategy = &self.resource.strategy;
+            if self.subresource.is_none() {
+                object = strategy.read_stored(object);
+            } else if strategy.changes_on_read() {
+                strategy.fill_defaults(&mut object);
+            }
+            return Ok(self.unstored(object, raw));
         }
         let stored = self.store.resource.read_stored(Box::pin(self.stored(object)).await?);
         let stored = Box::new(Object::unstored(stored, self.resource.layout));

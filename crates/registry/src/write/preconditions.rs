@@ -9,6 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 use super::{StoreError, WriteContext};
 use crate::errors;
 use crate::objects::metadata;
+use crate::resources::Resource;
 use api::strconv::parse_uint;
 
 impl WriteContext<'_> {
@@ -28,23 +29,14 @@ impl WriteContext<'_> {
         wanted: Option<&str>,
         actual: &str,
     ) -> Result<(), Status> {
-        let Some(wanted) = wanted.filter(|wanted| *wanted != actual) else { return Ok(()) };
-        let (group, plural) = (&*self.resource.kind.group, &*self.resource.described.plural);
-        // kube-apiserver checks a dry run before it adds the prefix of its keys.
-        let prefix = if self.options.dry_run { "" } else { "registry" };
-        let parts = [
-            prefix,
-            if self.resource.is_typed() { "" } else { group },
-            plural,
-            self.namespace,
-            self.name,
-        ];
-        let key = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
-        let why = format!(
-            "StorageError: invalid object, Code: 4, Key: /{key}, ResourceVersion: 0, AdditionalErrorMsg: \
-             Precondition failed: {field} in precondition: {wanted}, {field} in object meta: {actual}"
-        );
-        Err(Status::conflict(self.resource.group_resource(), self.name, &why))
+        precondition_failure(field, wanted, actual).map_or(Ok(()), |failure| {
+            Err(storage_conflict(
+                self.resource,
+                (self.namespace, self.name),
+                self.options.dry_run,
+                &failure,
+            ))
+        })
     }
 
     /// An update that creates the object needs the `create` permission.
@@ -119,4 +111,38 @@ impl WriteContext<'_> {
             ))),
         }
     }
+}
+
+/// The message for a precondition on `field` that does not hold.
+#[must_use]
+pub fn precondition_failure(field: &str, wanted: Option<&str>, actual: &str) -> Option<String> {
+    let wanted = wanted.filter(|wanted| *wanted != actual)?;
+    Some(format!(
+        "Precondition failed: {field} in precondition: {wanted}, {field} in object meta: {actual}"
+    ))
+}
+
+/// The 409 of a check that kube-apiserver makes in its storage layer.
+pub(super) fn storage_conflict(
+    resource: &Resource,
+    (namespace, name): (&str, &str),
+    is_dry_run: bool,
+    failure: &str,
+) -> Status {
+    // kube-apiserver checks a dry run before it adds the prefix of its keys.
+    let parts = [if is_dry_run { "" } else { "registry" }, &etcd_folder(resource), namespace, name];
+    let key = parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("/");
+    let why = format!(
+        "StorageError: invalid object, Code: 4, Key: /{key}, ResourceVersion: 0, AdditionalErrorMsg: {failure}"
+    );
+    Status::conflict(resource.group_resource(), name, &why)
+}
+
+/// Where kube-apiserver keeps a resource in etcd, which its errors show.
+fn etcd_folder(resource: &Resource) -> String {
+    let (group, plural) = (&*resource.kind.group, &*resource.described.plural);
+    if !resource.is_typed() {
+        return format!("{group}/{plural}");
+    }
+    kinds::defaults::etcd_folder(group, &resource.kind.kind).unwrap_or(plural).to_owned()
 }

@@ -48,13 +48,9 @@ impl WriteContext<'_> {
     /// Decodes an object that another release may have stored, as kube-apiserver does on each read.
     /// Otherwise its unknown fields and missing defaults would count as changes by the client.
     fn in_this_release(&self, object: &Object) -> Value {
-        let is_typed = self.resource.is_typed();
-        let stored = if is_typed && object.is_outdated() {
-            object.as_stored()
-        } else {
-            object.value(self.resource)
-        };
-        if !is_typed || !(self.registry.catalog.has_other_releases || object.is_outdated()) {
+        let stored =
+            object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
+        if !self.resource.is_typed() || !self.registry.catalog.has_other_releases {
             return stored;
         }
         let Ok((mut object, _)) = self.decode(stored.clone()) else { return stored };
@@ -89,28 +85,26 @@ impl WriteContext<'_> {
         } else {
             self.raw_texts(&mut object, Some(&existing.object))
         };
-        // managedFields and NodeRestriction see a subresource's request before the rest of it is reset.
-        let tracks_as_sent = !self.subresource.is_none();
-        if !applied && tracks_as_sent {
-            self.update_managed_fields(&mut object, live).await;
+        self.ensure_namespace(&mut object)?;
+        // managedFields and NodeRestriction see the request before any of it is reset.
+        if !applied {
+            let mut changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
+            changed.retain(|_| self.subresource.is_none());
+            self.update_managed_fields(&mut object, &raw::without(live, &changed)).await;
         }
         let Registry { admission, hooks, .. } = self.registry;
         let request = self.attributes(self.name, Some(live));
-        if tracks_as_sent && admission.restricts(&request) {
+        if !self.subresource.is_none() && admission.restricts(&request) {
             admission.restrict_async(&request, &self.resource.without_empty(&object)).await?;
         }
         let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
         self.prepare_update(&mut object, live)?;
-        if !applied && !tracks_as_sent {
-            let changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
-            self.update_managed_fields(&mut object, &raw::without(live, &changed)).await;
-        }
+
         let of_empty = self.drop_empty(&mut object);
         let is_as_sent = sent.is_some();
         if let Some(mut sent) = sent {
             // Webhooks and policies also see the fields that the write will reset.
-            self.ensure_namespace(&mut sent)?;
-            metadata::set(&mut sent, "managedFields", object["metadata"]["managedFields"].take());
+
             self.resource.drop_empty(&mut sent);
             object = sent;
         }
@@ -162,12 +156,15 @@ impl WriteContext<'_> {
 
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
+            self.preview_allocation(&mut object, Some(live)).await?;
             return self.remove(key, existing.modified, object, raw).await;
         }
         // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
         let is_converted = self.resource.reviewed.is_some()
             || self.resource.crd_versions.are_several()
             || existing.object.is_outdated();
+        // kube-apiserver compares with its cached object first, which has the defaults of a read.
+        let may_be_stored = is_converted && (!self.resource.is_typed() || object == *live);
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
         if is_unchanged && !self.store.is_stale(key).await {
             return Ok(Written::Stored(Arc::clone(existing)));
@@ -177,7 +174,7 @@ impl WriteContext<'_> {
             return Ok(self.dry_run_result(object, raw).await?);
         }
         let mut stored = self.stored(object).await?;
-        if is_converted && self.store.holds(key, existing.modified, &stored).await {
+        if may_be_stored && self.store.holds(key, existing.modified, &stored).await {
             return Ok(Written::Stored(Arc::clone(existing)));
         }
         let reserved = self.reserve(&request, &mut stored).await?;
@@ -256,20 +253,21 @@ impl WriteContext<'_> {
                 self.resource.drop_empty(object);
             }
             let also = self.subresource.metadata(self.resource);
-            let deletion = ["deletionTimestamp", "deletionGracePeriodSeconds"]
-                .map(|field| (field, object["metadata"][field].clone()));
-            let prefix = object["metadata"]["generateName"].clone();
+            let [prefix, grace, deleted] =
+                ["generateName", "deletionGracePeriodSeconds", "deletionTimestamp"]
+                    .map(|field| object["metadata"][field].clone());
             *object = self.subresource.put(object, live, also);
-            if self.subresource.is_status() && self.resource.strategy.status_writes_generate_name()
-            {
+            let keeps_prefix = self.subresource.is_status()
+                && self.resource.strategy.status_writes_generate_name();
+            if keeps_prefix {
                 metadata::set(object, "generateName", prefix);
             }
-            // A status that may change owners or finalizers keeps these too, for validation to reject them.
-            for ((field, sent), with) in deletion.into_iter().zip(["ownerReferences", "finalizers"])
-            {
-                if also.contains(&with) && live["metadata"][field].is_null() {
-                    metadata::set(object, field, sent);
-                }
+            // These two are kept for validation to reject a change.
+            if (keeps_prefix || also.contains(&"finalizers")) && !grace.is_null() {
+                metadata::set(object, "deletionGracePeriodSeconds", grace);
+            }
+            if also.contains(&"ownerReferences") && !metadata::is_being_deleted(live) {
+                metadata::set(object, "deletionTimestamp", deleted);
             }
             let now = self.registry.clock.timestamp().to_string();
             self.resource.strategy.prepare_part_update(self.subresource.name, object, live, &now);

@@ -44,6 +44,7 @@ pub(super) const KINDS: &[Kind] = &[
     .status(empty)
     .generation(SPEC)
     .needs_version()
+    .created_by_status_apply()
     .status_rules(conditions::validate_status),
     Kind::new(
         "admissionregistration.k8s.io",

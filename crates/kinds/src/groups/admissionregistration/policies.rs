@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use api::json::Fields;
 use expressions::admission::{Mutations, Part, Policy, is_identifier};
 use expressions::format::label_problem;
+use features::Change;
 use serde_json::Value;
 use validation::field::{Error, Path, Shown};
 use validation::format;
@@ -101,7 +102,12 @@ pub(super) fn create_policy_binding(errors: &mut Errors, binding: &Value) {
     }
     require_policy_name(errors, spec);
     if actions.is_empty() {
-        errors.push(Error::required(&path, ""));
+        let detail = if errors.features.has(Change::BetaValidationTags) {
+            ""
+        } else {
+            "at least one validation action is required"
+        };
+        errors.push(Error::required(&path, detail));
     }
 }
 

@@ -11,6 +11,7 @@ use crate::common::{checks, cidr};
 use crate::kind::{Column, Kind, Table};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Endpoints", "endpoints")
+    .etcd_folder("services/endpoints")
     .table(&ENDPOINTS)
     .rules(create_endpoints)
     .fill(fill_endpoints)

@@ -16,6 +16,7 @@ use crate::common::{amounts, checks, cidr};
 use crate::kind::{Column, Kind, Table, Warnings};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
+    .etcd_folder("minions")
     .table(&NODE)
     .selectable(&["spec.unschedulable"])
     .no_namespace_selector()

@@ -17,6 +17,7 @@ use crate::kind::{Column, Deletion, Kind, SPEC, Table};
 
 pub(crate) const KINDS: &[Kind] =
     &[Kind::new("", "ReplicationController", "replicationcontrollers")
+        .etcd_folder("controllers")
         .table(&REPLICATION_CONTROLLER)
         .selectable(&["status.replicas"])
         .warnings(workload::replicated)

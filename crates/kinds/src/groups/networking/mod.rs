@@ -14,6 +14,7 @@ use crate::kind::{Kind, Names, SPEC};
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("networking.k8s.io", "Ingress", "ingresses")
+        .etcd_folder("ingress")
         .table(&table::INGRESS)
         .warnings(warnings::ingress)
         .rules(validation::create_ingress)

@@ -409,7 +409,11 @@ pub(super) fn update_service_cidr(errors: &mut Errors, object: &Value, old: &Val
     let old_cidrs = old.member("spec").items("cidrs");
     let gains_one = (old_cidrs.len(), cidrs.len()) == (1, 2);
     if old_cidrs.len() != cidrs.len() && !gains_one {
-        errors.push(Error::invalid(&path, Shown::json(&cidrs), checks::IMMUTABLE));
+        errors.push(Error::invalid(
+            &path,
+            Shown::json(object.member("spec").member("cidrs")),
+            checks::IMMUTABLE,
+        ));
         return;
     }
     for (index, (now, before)) in cidrs.iter().zip(old_cidrs).enumerate() {
@@ -458,7 +462,7 @@ fn address_name(errors: &mut Errors, object: &Value, field: &str) {
 
 /// `spec.parentRef` is immutable. Upstream: `ValidateIPAddressUpdate`.
 pub(super) fn update_address(errors: &mut Errors, object: &Value, old: &Value) {
-    address_name(errors, object, "generateName");
+    create_address(errors, object);
     let path = Path::new("spec");
     let parent = ("parentRef", "ParentReference");
     checks::immutable_of_type(errors, object.member("spec"), old.member("spec"), &path, parent);

@@ -79,8 +79,13 @@ fn validate_attribute(errors: &mut Errors, attribute: &Value, path: &Path) {
             errors.push(Error::too_long(&path.child(field), VALUE_BYTES_MAX));
         }
     }
-    if VALUES.into_iter().filter(|value| attribute.has(value)).count() != 1 {
-        errors.push(Error::invalid(path, "", "exactly one value must be specified"));
+    let detail = "exactly one value must be specified";
+    match VALUES.into_iter().filter(|value| attribute.has(value)).count() {
+        0 if !errors.features.has(Change::DeviceValidationTags) => {
+            errors.push(Error::required(path, detail));
+        }
+        1 => {}
+        _ => errors.push(Error::invalid(path, "", detail)),
     }
 }
 

@@ -46,7 +46,13 @@ pub(super) fn update(errors: &mut Errors, claim: &Value, old: &Value) {
         errors.push(Error::forbidden(&path.child("reservedFor"), detail));
     }
     if status.has("allocation") && before.has("allocation") {
-        checks::immutable(errors, status, before, &path, "allocation");
+        checks::immutable_of_type(
+            errors,
+            status,
+            before,
+            &path,
+            ("allocation", "AllocationResult"),
+        );
     } else if status.has("allocation") {
         let names = super::validation::request_names(claim.member("spec").member("devices"));
         validate_allocation(errors, status.member("allocation"), &names, &path.child("allocation"));

@@ -72,7 +72,7 @@ fn every_selectable_field_is_read_as_from_the_whole_object() {
     let event = json!({ "kind": "Event", "apiVersion": "v1", "metadata": { "name": "e" },
         "involvedObject": { "kind": "Pod" }, "source": {}, "reportingComponent": "kubelet" });
     for (plural, value, (field, expected)) in
-        [("pods", pod(), ("status.podIPs", "10.0.0.1")), ("events", event, ("source", "kubelet"))]
+        [("pods", pod(), ("status.podIPs", "")), ("events", event, ("source", "kubelet"))]
     {
         let resource = built_in(plural);
         let object = decode(&resource, &stored(&resource, &value));

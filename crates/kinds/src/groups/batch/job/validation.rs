@@ -122,7 +122,10 @@ fn validate_completions(errors: &mut Errors, spec: &Value, old: &Value, path: &P
         return;
     }
     let completions = spec.int("completions");
-    if completions != old.int("completions") && completions != spec.int("parallelism") {
+    if completions.is_some()
+        && completions != old.int("completions")
+        && completions != spec.int("parallelism")
+    {
         let detail = "can only be modified in tandem with spec.parallelism";
         let shown = Shown::json(&completions);
         errors.push(Error::invalid(&path.child("completions"), shown, detail));

@@ -30,6 +30,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     })
     // A kubelet must not change the pod's owners.
     .status_metadata(&["annotations", "finalizers", "generateName", "labels"])
+    .unmanaged(&[("status", &["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"])])
     .deletion(Deletion {
         grace_seconds: |pod, requested| Some(defaults::deletion_grace_seconds(pod, requested)),
         ..Deletion::PLAIN

@@ -186,7 +186,7 @@ fn keep_node_ports(spec: &mut Value, old: &Value) {
     }
 }
 
-fn needs_health_check(spec: &Value) -> bool {
+pub(super) fn needs_health_check(spec: &Value) -> bool {
     is_load_balancer(spec) && spec.text("externalTrafficPolicy") == "Local"
 }
 

@@ -9,6 +9,7 @@ mod warnings;
 use crate::kind::{Kind, Names};
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Service", "services")
+    .etcd_folder("services/specs")
     .table(&table::SERVICE)
     .selectable(&["spec.clusterIP", "spec.type"])
     .warnings(|new, _, warnings| warnings::of(new, warnings))
@@ -20,5 +21,6 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Service", "services")
     .on_create(defaults::prepare_create)
     .on_update(defaults::prepare_update)
     .created_by_update()
+    .create_by_status_rules(validation::unallocated)
     .lenient_generate_name()
     .status_rules(status::of_service)];

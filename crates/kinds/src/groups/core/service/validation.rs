@@ -61,6 +61,15 @@ pub(super) fn update(errors: &mut Errors, service: &Value, old: &Value) {
     create(errors, service);
 }
 
+/// The rules for a Service as it was sent, to which allocation has added nothing.
+pub(super) fn unallocated(errors: &mut Errors, service: &Value) {
+    create(errors, service);
+    let spec = service.member("spec");
+    if super::defaults::needs_health_check(spec) && !spec.has("healthCheckNodePort") {
+        errors.push(Error::required(&"spec.healthCheckNodePort", ""));
+    }
+}
+
 pub(crate) fn is_headless(spec: &Value) -> bool {
     spec.items("clusterIPs").first().is_some_and(|first| first == "None")
 }
