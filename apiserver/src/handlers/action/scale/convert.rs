@@ -1,0 +1,163 @@
+//! Converts between a scalable object and its Scale.
+
+use ::patch::fieldset::Path;
+use ::patch::managed::ScaleParent;
+use api::status::Status;
+use registry::objects::metadata;
+use registry::resources::Resource;
+use registry::write::WriteContext;
+use serde_json::{Value, json};
+
+/// The replicas that a write finds in a custom resource without any. They do not default to 0.
+pub(super) const UNSET: i64 = i32::MIN as i64;
+
+/// The Scale that a write starts from.
+pub(super) fn before_write(context: &WriteContext<'_>, object: &Value) -> Value {
+    let mut scale = scale_of(context.resource, object);
+    if missing_replicas(context.resource, object).is_some() {
+        scale["spec"] = spec(UNSET);
+    }
+    set_entries(&mut scale, parent(context, object).scale_entries());
+    scale
+}
+
+/// The object with the replicas of a written Scale, and their managers.
+pub(super) fn after_write(
+    context: &WriteContext<'_>,
+    live: &Value,
+    scale: &Value,
+) -> Result<Value, Status> {
+    let (resource, mut object, count) = (context.resource, live.clone(), replicas(scale));
+    if let Some(path) = missing_replicas(resource, live).filter(|_| count == UNSET) {
+        return Err(Status::bad_request(format!(
+            "the spec replicas field {path:?} cannot be empty"
+        )));
+    }
+    match resource.strategy.scale() {
+        // A parent field of the wrong type is rejected later, by validation.
+        Some(paths) => drop(paths.spec_replicas.set(&mut object, count.into())),
+        None => object["spec"]["replicas"] = count.into(),
+    }
+    if let Some(path) = replicas_path(resource) {
+        set_entries(
+            &mut object,
+            parent(context, live).entries_after(scale, resource.api_version(), &path),
+        );
+    }
+    let version = metadata::text(scale, "resourceVersion");
+    if !version.is_empty() {
+        metadata::set(&mut object, "resourceVersion", version.into());
+    }
+    Ok(object)
+}
+
+fn set_entries(object: &mut Value, entries: Vec<Value>) {
+    metadata::set(
+        object,
+        "managedFields",
+        Some(entries).filter(|entries| !entries.is_empty()).into(),
+    );
+}
+
+fn parent(context: &WriteContext<'_>, object: &Value) -> ScaleParent {
+    let served = context.registry.served();
+    ScaleParent::of(object, |version| {
+        let mut versions = served.resources.versions_of(context.resource);
+        replicas_path(
+            versions.find(|other| other.api_version() == version).unwrap_or(context.resource),
+        )
+    })
+}
+
+fn replicas_path(resource: &Resource) -> Option<Path> {
+    let Some(paths) = resource.strategy.scale() else {
+        return resource.is_typed().then(|| Path::of_fields(&["spec", "replicas"]));
+    };
+    let names: Vec<_> = paths.spec_replicas.members().iter().map(String::as_str).collect();
+    Some(Path::of_fields(&names))
+}
+
+/// The path of a custom resource's replicas field, if the object lacks it.
+pub(super) fn missing_replicas(resource: &Resource, object: &Value) -> Option<String> {
+    let path = &resource.strategy.scale()?.spec_replicas;
+    path.get(object).is_none().then(|| format!(".{}", path.selector()))
+}
+
+pub(super) fn replicas(scale: &Value) -> i64 {
+    scale["spec"]["replicas"].as_i64().unwrap_or(0)
+}
+
+/// A Scale's spec, which omits zero replicas.
+pub(super) fn spec(replicas: i64) -> Value {
+    if replicas == 0 { json!({}) } else { json!({ "replicas": replicas }) }
+}
+
+pub(super) fn scale_of(resource: &Resource, object: &Value) -> Value {
+    let mut scaled = json!({});
+    for member in ["name", "namespace", "uid", "resourceVersion", "creationTimestamp"] {
+        metadata::set(&mut scaled, member, object["metadata"][member].clone());
+    }
+    let Counts { wished, observed, selector } = counts(resource, object);
+    let mut status = json!({ "replicas": observed });
+    if !selector.is_empty() {
+        status["selector"] = json!(selector);
+    }
+    json!({
+        "kind": "Scale",
+        "apiVersion": "autoscaling/v1",
+        "metadata": scaled["metadata"],
+        "spec": spec(wished),
+        "status": status,
+    })
+}
+
+/// The fields of an object that its Scale reports.
+struct Counts {
+    wished: i64,
+    observed: i64,
+    selector: String,
+}
+
+fn counts(resource: &Resource, object: &Value) -> Counts {
+    let number = |value: Option<&Value>| value.and_then(Value::as_i64).unwrap_or(0);
+    match resource.strategy.scale() {
+        Some(paths) => {
+            let selector = paths.label_selector.as_ref().and_then(|path| path.get(object));
+            Counts {
+                wished: number(paths.spec_replicas.get(object)),
+                observed: number(paths.status_replicas.get(object)),
+                selector: selector.and_then(Value::as_str).unwrap_or_default().to_owned(),
+            }
+        }
+        None => Counts {
+            wished: number(object["spec"].get("replicas")),
+            observed: number(object["status"].get("replicas")),
+            selector: selector(resource, &object["spec"]["selector"]),
+        },
+    }
+}
+
+/// Formats a label selector as a string.
+fn selector(resource: &Resource, selector: &Value) -> String {
+    let labels = if resource.kind.group.is_empty() { selector } else { &selector["matchLabels"] };
+    let equal = labels.as_object().into_iter().flatten();
+    let mut terms: Vec<(String, String)> = equal
+        .map(|(key, value)| (key.clone(), format!("{key}={}", value.as_str().unwrap_or_default())))
+        .collect();
+    for requirement in selector["matchExpressions"].as_array().into_iter().flatten() {
+        let key = requirement["key"].as_str().unwrap_or_default();
+        let values = requirement["values"].as_array().into_iter().flatten();
+        let mut values: Vec<&str> = values.filter_map(Value::as_str).collect();
+        values.sort_unstable();
+        let values = values.join(",");
+        let term = match requirement["operator"].as_str() {
+            Some("In") => format!("{key} in ({values})"),
+            Some("NotIn") => format!("{key} notin ({values})"),
+            Some("DoesNotExist") => format!("!{key}"),
+            _ => key.to_owned(),
+        };
+        terms.push((key.to_owned(), term));
+    }
+    terms.sort();
+    terms.into_iter().map(|(_, term)| term).collect::<Vec<_>>().join(",")
+}

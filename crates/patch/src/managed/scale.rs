@@ -1,0 +1,76 @@
+//! A write to the `scale` subresource is tracked on the Scale. Its managers are those of the
+//! parent's replicas field.
+
+use serde_json::Value;
+
+use super::entries::{Entries, Owned};
+use super::metadata::managed_fields;
+use crate::fieldset::{FieldSet, Path};
+
+/// The managedFields of a scalable object.
+#[derive(Debug)]
+pub struct ScaleParent {
+    /// The entries that own the replicas, each with only that field.
+    owners: Entries,
+    entries: Entries,
+}
+
+impl ScaleParent {
+    /// `replicas` gives the path of the field in an API version, if that is scalable.
+    pub fn of(parent: &Value, replicas: impl Fn(&str) -> Option<Path>) -> Self {
+        let entries = Entries::decode(managed_fields(parent)).unwrap_or_default();
+        let owners = entries.0.iter().filter_map(|(identity, owned)| {
+            let path =
+                replicas(&owned.group_version).filter(|path| owned.fields.contains(&path.0))?;
+            Some((identity.clone(), only(path, "autoscaling/v1")))
+        });
+        Self { owners: Entries(owners.collect()), entries }
+    }
+
+    /// The managedFields of the Scale before the write.
+    #[must_use]
+    pub fn scale_entries(&self) -> Vec<Value> {
+        let mut owners = self.owners.clone();
+        owners.0.values_mut().for_each(|owned| owned.fields = FieldSet::from_iter([in_scale()]));
+        owners.encode()
+    }
+
+    /// The managedFields of the parent after a write in `group_version` has resulted in `scale`.
+    ///
+    /// An updater's identity includes its API version, so the Scale's is never the parent's. As in
+    /// kube-apiserver, one that keeps the replicas gets a second entry for them.
+    #[must_use]
+    pub fn entries_after(
+        mut self,
+        scale: &Value,
+        group_version: &str,
+        replicas: &Path,
+    ) -> Vec<Value> {
+        let Entries(mut written) = Entries::decode(managed_fields(scale)).unwrap_or_default();
+        for (identity, owned) in &mut self.entries.0 {
+            if let Some(former) = self.owners.0.get(identity)
+                && written.remove(identity).is_none()
+            {
+                owned.fields.remove(&former.fields);
+            }
+        }
+        written.retain(|_, owned| owned.fields.contains(&in_scale().0));
+        let gained =
+            written.into_keys().map(|identity| (identity, only(replicas.clone(), group_version)));
+        self.entries.0.extend(gained);
+        self.entries.0.retain(|_, owned| !owned.fields.is_empty());
+        self.entries.encode()
+    }
+}
+
+fn in_scale() -> Path {
+    Path::of_fields(&["spec", "replicas"])
+}
+
+fn only(path: Path, group_version: &str) -> Owned {
+    Owned {
+        fields: FieldSet::from_iter([path]),
+        group_version: group_version.to_owned(),
+        time: None,
+    }
+}
