@@ -117,7 +117,9 @@ fn assign(
     }
     if !is_headless(spec) {
         for address in requested.into_iter().filter(|address| !previous.contains(address)) {
-            check_address(spec, address, free)?;
+            // kube-apiserver does not look up whether the address of a dry run is taken.
+            let is_taken = !is_dry_run && (free.address_is_taken)(address);
+            check_address(spec, address, free.networks, is_taken)?;
         }
         allocate_addresses(spec, free)?;
     }
@@ -157,10 +159,15 @@ fn allocate_addresses(spec: &mut Value, free: &Free<'_>) -> Result<(), Refused> 
     Ok(())
 }
 
-fn check_address(spec: &Value, address: IpAddr, free: &Free<'_>) -> Result<(), Refused> {
-    let message = if !free.networks.iter().any(|network| network.offers(address)) {
+fn check_address(
+    spec: &Value,
+    address: IpAddr,
+    networks: &[Network],
+    is_taken: bool,
+) -> Result<(), Refused> {
+    let message = if !networks.iter().any(|network| network.offers(address)) {
         OUT_OF_RANGE
-    } else if (free.address_is_taken)(address) {
+    } else if is_taken {
         TAKEN_ADDRESS
     } else {
         return Ok(());

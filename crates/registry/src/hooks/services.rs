@@ -144,7 +144,7 @@ impl ServiceNetwork {
         known: &mut KnownPorts,
     ) -> Result<(), Status> {
         let taken = if has_node_ports(object) {
-            ports_of_others(write, object, known)
+            ports_of_others(write, old, known)
         } else {
             BTreeSet::new()
         };
@@ -271,7 +271,7 @@ fn has_node_ports(service: &Value) -> bool {
 
 fn ports_of_others(
     write: &WriteContext<'_>,
-    service: &Value,
+    old: Option<&Value>,
     known: &mut KnownPorts,
 ) -> BTreeSet<i64> {
     let resource = &write.store.resource;
@@ -286,8 +286,8 @@ fn ports_of_others(
         let keys: BTreeSet<&str> = list.entries.iter().map(|entry| entry.key.as_str()).collect();
         known.retain(|key, _| keys.contains(key.as_str()));
     }
-    let own = resource.key(write.namespace, metadata::text(service, "name"));
-    let others = known.iter().filter(|(key, _)| **key != own);
+    let own = old.map(|old| resource.key(write.namespace, metadata::text(old, "name")));
+    let others = known.iter().filter(|(key, _)| Some(*key) != own.as_ref());
     others.flat_map(|(_, (_, ports))| ports).copied().collect()
 }
 

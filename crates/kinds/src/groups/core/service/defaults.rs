@@ -120,13 +120,10 @@ fn drop_type_dependent_fields(spec: &mut Value, old: &Value) {
         })
         .map(|(field, _)| field)
         .collect();
-    let numbers = |spec: &Value| -> Vec<i64> {
-        let mut numbers: Vec<i64> =
-            spec.items("ports").iter().filter_map(|port| port.int("nodePort")).collect();
-        numbers.sort_unstable();
-        numbers
+    let numbers = |spec: &Value| -> BTreeSet<i64> {
+        spec.items("ports").iter().filter_map(|port| port.int("nodePort")).collect()
     };
-    if outdated(has_node_ports, spec) && numbers(spec) == numbers(old) {
+    if outdated(has_node_ports, spec) && numbers(spec).is_subset(&numbers(old)) {
         for port in spec.items_mut("ports") {
             port.take_member("nodePort");
         }
