@@ -125,18 +125,15 @@ impl Call<'_> {
             let typed = body::Typed { kind, type_def: &type_def };
             body::read(&text, media_type, &typed, kinds, options.field_validation)
         };
-        let read = read_as(kind).or_else(|error| {
+        let mut read = read_as(kind).or_else(|error| {
             let older = eviction::older_version(kind).and_then(|older| read_as(&older).ok());
             let mut read = older.ok_or(error)?;
             body::set_type_meta(&mut read.object, kind);
             Ok::<_, Status>(read)
         })?;
         read.warnings.into_iter().for_each(|warning| self.request.record.warn(warning));
-        self.request.record.audit.note_object(&read.object, || {
-            let mut told = read.object.clone();
-            type_def.prune(&mut told);
-            told
-        });
+        type_def.prune(&mut read.object);
+        self.request.record.audit.note_object(&read.object, || read.object.clone());
         Ok(Asked { object: read.object, options, accepted })
     }
 }

@@ -177,6 +177,7 @@ async fn admit(
     options: &WriteQuery,
 ) -> Result<Option<i64>, Status> {
     metadata::set(&mut shown, "managedFields", Value::Null);
+    metadata::set(&mut shown, "namespace", live["metadata"]["namespace"].clone());
     if replicas(&shown) == UNSET {
         shown["spec"] = spec(0);
     }

@@ -54,7 +54,7 @@ fn set_overhead(spec: &mut Value, class: &Value) -> Result<(), Refusal> {
         return Ok(());
     }
     let fixed = overhead.member("podFixed");
-    if spec.has("overhead") && !same_quantities(spec.member("overhead"), fixed) {
+    if !spec.is_blank("overhead") && !same_quantities(spec.member("overhead"), fixed) {
         let message = "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead";
         return Err(Refusal(message.to_owned()));
     }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api::status::Status;
-use codec::raw::RawTexts;
 use futures_util::future::BoxFuture;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Value, json};
@@ -14,7 +13,7 @@ use validation::flowcontrol::Context;
 use validation::lifecycle::Silent;
 
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
-use crate::admission::{Mutated, Phase};
+use crate::admission::{Attributes, Mutated, Phase};
 use crate::objects::{Object, ObjectEntry, metadata};
 use crate::{Registry, Subresource, errors};
 
@@ -94,13 +93,13 @@ impl WriteContext<'_> {
         }
         let Registry { admission, hooks, .. } = self.registry;
         let request = self.attributes(self.name, Some(live));
-        if !self.subresource.is_none() && admission.restricts(&request) {
-            admission.restrict_async(&request, &self.resource.without_empty(&object)).await?;
+        if !self.subresource.is_none() {
+            self.restrict(&request, &object).await?;
         }
         let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
         self.prepare_update(&mut object, live)?;
 
-        let of_empty = self.drop_empty(&mut object);
+        let of_empty = self.drop_empty(&mut object, live);
         let is_as_sent = sent.is_some();
         if let Some(mut sent) = sent {
             // Webhooks and policies also see the fields that the write will reset.
@@ -121,7 +120,7 @@ impl WriteContext<'_> {
             self.resource.strategy.drop_disabled(&mut object, live);
         }
         hooks.prepare(self, &mut object, Some(live)).await?;
-        admission.restrict_async(&request, &object).await?;
+        self.restrict(&request, &object).await?;
         self.count_generation(&mut object, live);
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
@@ -157,7 +156,8 @@ impl WriteContext<'_> {
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
             self.preview_allocation(&mut object, Some(live)).await?;
-            return self.remove(key, existing.modified, object, raw).await;
+            self.remove(key, existing.modified, live).await?;
+            return Ok(self.unstored(object, raw));
         }
         // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
         let is_converted = self.resource.reviewed.is_some()
@@ -187,8 +187,16 @@ impl WriteContext<'_> {
         Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
     }
 
+    async fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
+        let admission = &self.registry.admission;
+        if !admission.restricts(request) {
+            return Ok(());
+        }
+        admission.restrict_async(request, &self.resource.without_empty(object)).await
+    }
+
     /// Drops empty lists and maps, so that they count as no change. Returns the errors that only they cause.
-    fn drop_empty(&self, object: &mut Value) -> ErrorList {
+    fn drop_empty(&self, object: &mut Value, live: &Value) -> ErrorList {
         let strategy = &self.resource.strategy;
         if !self.subresource.is_none()
             || strategy.tells_empty_from_absent()
@@ -198,7 +206,9 @@ impl WriteContext<'_> {
         }
         let context = Context { observer: &Silent, ..self.registry.validation() };
         let with = if self.resource.is_typed() {
-            strategy.validate_create(object, context)
+            let mut enabled = object.clone();
+            strategy.drop_disabled(&mut enabled, live);
+            strategy.validate_create(&enabled, context)
         } else {
             ErrorList::default()
         };
@@ -230,20 +240,14 @@ impl WriteContext<'_> {
             && !self.resource.strategy.holds(object)
     }
 
-    /// Deletes the object once its last finalizer is removed, and returns its last state.
-    pub(super) async fn remove(
-        &self,
-        key: &str,
-        expected: Revision,
-        object: Value,
-        raw: RawTexts,
-    ) -> Result<Written, StoreError> {
+    /// Deletes the object once its last finalizer is removed.
+    async fn remove(&self, key: &str, expected: Revision, live: &Value) -> Result<(), StoreError> {
         if !self.options.dry_run {
             let removed = self.store.delete(key, expected).await;
             removed.map_err(|error| store_error(&error))?;
-            self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+            self.registry.hooks.after_delete(self.registry, self.resource, live).await;
         }
-        Ok(self.unstored(object, raw))
+        Ok(())
     }
 
     pub(super) fn prepare_update(&self, object: &mut Value, live: &Value) -> Result<(), Status> {

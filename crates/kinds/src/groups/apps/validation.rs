@@ -171,7 +171,7 @@ pub(super) fn create_daemon_set(errors: &mut Errors, object: &Value) {
     match_template(errors, selected, spec.member("template"), &template_path);
     if !selected.is_null() && selector::is_empty(selected) {
         let detail = "empty selector is invalid for daemonset";
-        errors.push(Error::invalid(&path.child("selector"), Shown::json(selected), detail));
+        errors.push(Error::invalid(&path.child("selector"), Shown::plain("{}".to_owned()), detail));
     }
     pod_spec::validate_template(errors, spec.member("template"), &template_path);
     always_running(errors, spec.member("template"), &template_path, "DaemonSet");
@@ -262,7 +262,7 @@ fn required_selector(errors: &mut Errors, spec: &Value, path: &Path, kind: &str)
     selector::validate(errors, selected, &path);
     if selector::is_empty(selected) {
         let detail = format!("empty selector is invalid for {kind}");
-        errors.push(Error::invalid(&path, Shown::json(selected), detail));
+        errors.push(Error::invalid(&path, Shown::plain("{}".to_owned()), detail));
     }
 }
 
