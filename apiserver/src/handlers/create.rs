@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::status::Status;
+use bytes::Bytes;
 use registry::Subresource;
 use serde_json::Value;
 
@@ -21,7 +22,7 @@ use registry::write::{WriteOptions, Written};
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Create)?;
-    let (mut object, raw) = call.read_object(&options).await?;
+    let (mut object, raw, _) = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
@@ -79,11 +80,11 @@ impl Call<'_> {
         }
     }
 
-    /// The object in the body, with defaults, and its raw JSON.
+    /// The object in the body, with defaults, its raw JSON, and the body itself.
     pub(super) async fn read_object(
         &mut self,
         options: &WriteQuery,
-    ) -> Result<(Value, RawTexts), Status> {
+    ) -> Result<(Value, RawTexts, Bytes), Status> {
         let media_type = body_type(&self.request.parts.headers)?;
         let text = read_body(&mut self.request.body).await?;
         let read = body::read(
@@ -106,6 +107,6 @@ impl Call<'_> {
             }
             told
         });
-        Ok((object, read.raw))
+        Ok((object, read.raw, text))
     }
 }

@@ -1,5 +1,6 @@
 //! The update handler.
 
+use ::patch::typed::with_sent_quantities;
 use api::status::{Reason, Status};
 use serde_json::Value;
 
@@ -17,27 +18,41 @@ const TRIES: u32 = 10;
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Update)?;
-    let (mut object, raw) = call.read_object(&options).await?;
+    let (mut object, raw, body) = call.read_object(&options).await?;
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
-    let (code, written) = put(&call, &options, &context, &object).await?;
+    let respelt = call.resource.is_typed().then(|| {
+        with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body))
+    });
+    let (code, written) = put(&call, &options, &context, &object, respelt.flatten()).await?;
     call.respond(code, &written, accepted)
 }
 
-/// Updates the object, or creates it if the resource allows create on update.
+/// Updates the object, or creates it if the resource allows create on update. managedFields see
+/// `respelt` in its place.
 async fn put(
     call: &Call<'_>,
     options: &WriteQuery,
     context: &WriteContext<'_>,
     object: &Value,
+    respelt: Option<Value>,
 ) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
-    let propose = |_live: &Value| {
-        Ok(UpdatedObject { object: object.clone(), applied: false, uid: uid.clone() })
+    let propose = |live: &Value| {
+        let mut object = object.clone();
+        if let Some(respelt) = &respelt {
+            let mut tracked = context.track_fields(Some(live), respelt.clone());
+            metadata::set(
+                &mut object,
+                "managedFields",
+                tracked["metadata"]["managedFields"].take(),
+            );
+        }
+        Ok(UpdatedObject { object, applied: respelt.is_some(), uid: uid.clone() })
     };
     let create = || async {
         let creating = call.creating(options, context);

@@ -10,6 +10,7 @@ mod merge;
 mod named;
 mod node;
 mod prune;
+mod spelling;
 mod validate;
 
 pub use atomic::atomics;
@@ -21,5 +22,6 @@ pub use merge::merge;
 pub use named::{with_named_fields, with_whole_atomics};
 pub(crate) use node::Scope;
 pub use prune::{extract, remove};
+pub use spelling::with_sent_quantities;
 pub(crate) use validate::validate_stored;
 pub use validate::{Duplicates, Invalid, validate};
