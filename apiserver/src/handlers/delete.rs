@@ -30,9 +30,11 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     let key = call.resource.key(&call.namespace, &call.name);
     match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
         // The empty result of a dry run is returned for every kind.
-        Deleted::Gone(object)
-            if !returns_deleted_object(&call.resource) && !object.metadata.name.is_empty() =>
-        {
+        // The empty object of a dry run is not for a conversion webhook.
+        Deleted::Gone(object) if object.metadata.name.is_empty() => {
+            call.presenter(accepted)?.object(200, &object)
+        }
+        Deleted::Gone(object) if !returns_deleted_object(&call.resource) => {
             let details = Details {
                 uid: object.metadata.uid.clone(),
                 ..call.resource.group_resource().details(&call.name)

@@ -34,10 +34,6 @@ impl Plugin for LimitRanger {
         _: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
         ranges(request).iter().for_each(|range| fill_limits(pod, range));
-        if let Some(old) = request.old {
-            // A resize changes no annotation.
-            metadata::set(pod, "annotations", old["metadata"]["annotations"].clone());
-        }
         Box::pin(std::future::ready(Ok(Mutated::Unchanged)))
     }
 

@@ -1,7 +1,5 @@
 //! Runs the validation tags of a kind, which are in `crates/openapi/data/tags`.
 
-use std::collections::BTreeSet;
-
 use features::Change;
 use openapi::recorded;
 use serde_json::Value;
@@ -12,7 +10,6 @@ use validation::rules::{Request, Validator};
 
 use super::own_tags;
 use crate::BuiltInKind;
-use crate::common::checks::IMMUTABLE;
 
 impl BuiltInKind {
     /// Merges the errors of the validation tags into those of the handwritten rules.
@@ -38,17 +35,13 @@ impl BuiltInKind {
         };
         // A subresource needs no tags of its own, because unchanged fields are not validated again.
         let request = Request { object, old, subresource: "", options };
-        // Before the tags took over, the error for an immutable field showed its value.
-        let shown =
-            handwritten.iter().filter(|error| !lifecycle.compare && error.detail == IMMUTABLE);
-        let shown: BTreeSet<_> = shown.map(|error| error.field.clone()).collect();
         lifecycle.combine_by_field(handwritten, || {
-            let errors = validator.validate(request).into_iter();
-            let errors =
-                errors.filter(|error| error.detail != IMMUTABLE || !shown.contains(&error.field));
+            let errors = validator.validate(request);
             match self.row.tags_since.filter(|(change, _)| !self.features.has(*change)) {
-                Some((_, path)) => errors.filter(|error| !error.field.starts_with(path)).collect(),
-                None => errors.collect(),
+                Some((_, path)) => {
+                    errors.into_iter().filter(|error| !error.field.starts_with(path)).collect()
+                }
+                None => errors,
             }
         })
     }

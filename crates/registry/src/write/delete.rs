@@ -306,7 +306,7 @@ impl Deletion<'_> {
     /// The finalizers under the requested propagation policy, or else the kind's default.
     fn finalizers_after(&self, before: Vec<String>, requested: Option<Propagation>) -> Vec<String> {
         if self.resource.strategy.ignores_propagation() {
-            return before;
+            return finalizers_after(before, Some(Propagation::Background));
         }
         let has_policy =
             before.iter().any(|finalizer| finalizer == ORPHAN || finalizer == FOREGROUND);

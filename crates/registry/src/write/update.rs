@@ -111,7 +111,8 @@ impl WriteContext<'_> {
         if is_mutated {
             raw = raw.compacted();
         }
-        if is_mutated || is_as_sent {
+        // LimitRanger may have added to a resize.
+        if is_mutated || is_as_sent || self.subresource == Subresource::RESIZE {
             self.prepare_update(&mut object, live)?;
         }
         if self.subresource.is_none() {
