@@ -98,12 +98,10 @@ impl WriteContext<'_> {
         }
         let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
         self.prepare_update(&mut object, live)?;
-
         let of_empty = self.drop_empty(&mut object, live);
         let is_as_sent = sent.is_some();
         if let Some(mut sent) = sent {
             // Webhooks and policies also see the fields that the write will reset.
-
             self.resource.drop_empty(&mut sent);
             object = sent;
         }

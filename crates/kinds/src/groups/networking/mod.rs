@@ -45,6 +45,7 @@ pub(super) const KINDS: &[Kind] = &[
         .table(&table::SERVICE_CIDR)
         .rules(validation::create_service_cidr)
         .update_rules(validation::update_service_cidr)
+        .tells_empty_from_absent()
         .status(empty)
         // A status update is recorded in `managedFields` whole, although only its status is stored.
         .unmanaged(&[("status", &[])])
