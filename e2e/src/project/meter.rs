@@ -9,6 +9,8 @@ use crate::{os, usage};
 
 #[derive(Debug, Default)]
 pub(super) struct Meter {
+    /// The servers that an earlier run did not stop.
+    left_behind: Vec<u32>,
     /// The last sample of each process.
     times: BTreeMap<u32, Duration>,
     /// The most resident memory of all of them at one time.
@@ -16,24 +18,59 @@ pub(super) struct Meter {
 }
 
 impl Meter {
+    pub(super) fn new(assets: &Path) -> Self {
+        Self { left_behind: servers(assets).collect(), ..Self::default() }
+    }
+
     pub(super) fn sample(&mut self, assets: &Path) {
-        let programs = ["kube-apiserver", "etcd"].map(|name| assets.join(name));
         let mut kilobytes = 0;
-        for process in std::fs::read_dir("/proc").into_iter().flatten().flatten() {
-            let Ok(pid) = process.file_name().to_string_lossy().parse() else { continue };
-            let command_line = std::fs::read(process.path().join("cmdline")).unwrap_or_default();
-            if programs
-                .iter()
-                .any(|program| command_line.starts_with(program.as_os_str().as_bytes()))
-            {
-                self.times.extend(os::processor_time(pid).map(|time| (pid, time)));
-                kilobytes += usage::kilobytes(pid, "VmRSS").unwrap_or_default();
-            }
+        for pid in servers(assets).filter(|pid| !self.left_behind.contains(pid)) {
+            self.times.extend(os::processor_time(pid).map(|time| (pid, time)));
+            kilobytes += usage::kilobytes(pid, "VmRSS").unwrap_or_default();
         }
         self.peak_kilobytes = self.peak_kilobytes.max(kilobytes);
     }
 
     pub(super) fn processor_time(&self) -> Duration {
         self.times.values().sum()
+    }
+}
+
+fn servers(assets: &Path) -> impl Iterator<Item = u32> {
+    let programs = ["kube-apiserver", "etcd"].map(|name| assets.join(name));
+    std::fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(move |process| {
+        let pid = process.file_name().to_str()?.parse().ok()?;
+        let command_line = std::fs::read(process.path().join("cmdline")).ok()?;
+        programs
+            .iter()
+            .any(|program| command_line.starts_with(program.as_os_str().as_bytes()))
+            .then_some(pid)
+    })
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::os::unix::process::CommandExt as _;
+    use std::process::{Command, Stdio};
+
+    use super::*;
+    use crate::clock::poll;
+
+    #[test]
+    fn a_server_of_an_earlier_run_is_not_counted() {
+        let folder = tempfile::tempdir().unwrap();
+        let assets = folder.path();
+        let mut own = Meter::new(assets);
+        let mut server =
+            Command::new("sh").arg0(assets.join("etcd")).stdin(Stdio::piped()).spawn().unwrap();
+        poll(Duration::from_secs(30), Duration::from_millis(10), || {
+            own.sample(assets);
+            (own.peak_kilobytes > 0).then_some(())
+        })
+        .expect("its own run counts it");
+        let mut next = Meter::new(assets);
+        next.sample(assets);
+        assert_eq!(next.peak_kilobytes, 0);
+        server.wait().unwrap();
     }
 }

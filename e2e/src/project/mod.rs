@@ -55,8 +55,8 @@ impl Project {
             .stderr(output.try_clone().map_err(Error::file(log))?)
             .stdout(output);
         let command = OVERRIDES.iter().fold(&mut command, Command::env_remove);
-        let (mut child, mut servers) =
-            (command.spawn().map_err(|why| failed(why.to_string()))?, Meter::default());
+        let mut servers = Meter::new(assets);
+        let mut child = command.spawn().map_err(|why| failed(why.to_string()))?;
         let status = loop {
             if let Some(status) = child.try_wait().map_err(|why| failed(why.to_string()))? {
                 break status;
