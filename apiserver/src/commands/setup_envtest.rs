@@ -37,7 +37,7 @@ fn parser() -> Command {
     super::with_help(Command::new(NAME))
         .about("Print where envtest finds this server. Nothing is downloaded, so the flags about downloads are ignored")
         .args_override_self(true)
-        .arg(Arg::new("command").value_parser(["use", "list"]).default_value("use"))
+        .arg(Arg::new("command").value_parser(["use", "list", "version"]).default_value("use"))
         .arg(Arg::new("version").default_value("latest").help("A release, such as 1.34, 1.34.x! or <1.36"))
         .arg(option("print").short('p').value_parser(["overview", "path", "env"]).help("What to print"))
         .arg(option("bin-dir").value_parser(value_parser!(PathBuf)).help("Where to put the assets [~/.cache]"))
@@ -49,6 +49,10 @@ pub(crate) fn run(arguments: Vec<OsString>) -> Result<Findings, Exit> {
     let matches =
         parser().try_get_matches_from(arguments).map_err(|error| Exit::from_parser(&error))?;
     let text = |name| matches.get_one::<String>(name).map_or("", String::as_str);
+    if text("command") == "version" {
+        let text = format!("{NAME} version: v{}\n", env!("CARGO_PKG_VERSION"));
+        return Ok(Findings { text, ok: true });
+    }
     let releases = Release::selected_by(text("version"))
         .map_err(|error| Exit::failure([error.to_string()]))?;
     if text("command") == "list" {

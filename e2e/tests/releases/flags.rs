@@ -141,6 +141,7 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         let server = diff::launch(program.as_ref(), folder.path()).start().unwrap();
         assert_eq!(get(server.target(), "/version")["minor"], minor);
     }
+    assert!(setup("version").starts_with("setup-envtest version: v"));
     assert_eq!(
         setup("use 1.31.0"),
         "Error: emulation version 1.31.0 is not between [1.33, 1.37.0]\n"
