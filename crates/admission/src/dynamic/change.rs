@@ -43,9 +43,16 @@ pub(super) async fn to_request_version(
     if !request.has_resource_kind() {
         return Ok((after != *before).then_some(after));
     }
-    // Mutations cannot change managedFields.
-    let managed_fields = object["metadata"]["managedFields"].clone();
-    metadata::set(&mut after, "managedFields", managed_fields);
+    let managed_fields = &object["metadata"]["managedFields"];
+    if after["metadata"]["managedFields"] != *managed_fields
+        && let Some(why) = ::patch::managed::decoding_error(&after)
+    {
+        metadata::set(&mut after, "managedFields", managed_fields.clone());
+        request.warn(&format!(
+            ".metadata.managedFields was in an invalid state after admission; this could be caused \
+             by an outdated mutating admission controller; please fix your requests: {why}"
+        ));
+    }
     let mut compared = after.clone();
     resource.drop_empty(&mut compared);
     if compared == *before {

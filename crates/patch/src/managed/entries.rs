@@ -212,6 +212,12 @@ fn encode_entry(identity: &Identity, owned: &Owned) -> Value {
     Value::Object(entry)
 }
 
+/// Why the managedFields of an object cannot be decoded, if so.
+#[must_use]
+pub fn decoding_error(object: &Value) -> Option<String> {
+    Entries::decode(super::metadata::managed_fields(object)).err().map(|why| why.to_string())
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

@@ -20,6 +20,7 @@ use validation::text::is_printable;
 
 pub use apply::{ApplyError, apply};
 pub use conflict::{Cause, Conflicts};
+pub use entries::decoding_error;
 pub use metadata::copy_without_managed_fields;
 pub use scale::ScaleParent;
 pub use times::keep_times_if_unchanged;
