@@ -256,8 +256,13 @@ pub(crate) fn domain_prefixed(errors: &mut Errors, text: &str, path: &Path) {
 
 /// Upstream: `ValidateIngressClassUpdate`.
 pub(super) fn update_ingress_class(errors: &mut Errors, class: &Value, old: &Value) {
-    let path = Path::new("spec");
-    checks::immutable(errors, class.member("spec"), old.member("spec"), &path, "controller");
+    let controller = class.member("spec").text("controller");
+    if controller != old.member("spec").text("controller") {
+        errors.push(
+            Error::invalid(&"spec.controller", controller, checks::IMMUTABLE)
+                .with_origin("immutable"),
+        );
+    }
     create_ingress_class(errors, class);
 }
 

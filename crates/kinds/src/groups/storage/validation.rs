@@ -182,13 +182,16 @@ pub(super) fn update_capacity(errors: &mut Errors, capacity: &Value, old: &Value
     }
 }
 
-/// Upstream: `ValidateVolumeAttachment`, `ValidateVolumeAttachmentV1`.
+/// Upstream: `ValidateVolumeAttachment`.
+fn validate_attachment(errors: &mut Errors, spec: &Value, path: &Path) {
+    validate_source(errors, spec.member("source"), &path.child("source"));
+    checks::subdomain(errors, &path.child("nodeName"), spec.text("nodeName"));
+}
+
+/// Upstream: `ValidateVolumeAttachmentV1`, which an update skips.
 pub(super) fn create_attachment(errors: &mut Errors, attachment: &Value) {
     let (spec, path) = (attachment.member("spec"), Path::new("spec"));
-    validate_source(errors, spec.member("source"), &path.child("source"));
-    let node = spec.text("nodeName");
-    let violations = format::dns_subdomain(node, Unit::Characters);
-    checks::each_message(errors, &path.child("nodeName"), node, violations);
+    validate_attachment(errors, spec, &path);
     let name = "persistentVolumeName";
     if spec.member("source").has(name) {
         let (text, path) = (spec.member("source").text(name), path.child("source").child(name));
@@ -233,7 +236,9 @@ pub(super) fn attachment_status(errors: &mut Errors, object: &Value, _: &Value) 
 
 /// Upstream: `ValidateVolumeAttachmentUpdate`.
 pub(super) fn update_attachment(errors: &mut Errors, attachment: &Value, old: &Value) {
-    create_attachment(errors, attachment);
+    let (spec, path) = (attachment.member("spec"), Path::new("spec"));
+    checks::required(errors, spec, &path, "attacher");
+    validate_attachment(errors, spec, &path);
     let spec = ("spec", "VolumeAttachmentSpec");
     checks::immutable_of_type(errors, attachment, old, &Path::default(), spec);
 }
