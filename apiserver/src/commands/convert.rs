@@ -167,7 +167,7 @@ impl Conversion<'_> {
         set_type_meta(&mut object, &from.kind);
         from.apply_defaults(&mut object);
         let mut object = to.to_served(from.to_stored(object));
-        to.type_def().prune(&mut object);
+        to.drop_empty(&mut object);
         set_type_meta(&mut object, &to.kind);
         Ok(object)
     }

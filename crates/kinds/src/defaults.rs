@@ -25,7 +25,7 @@ impl BuiltInKind {
 
     /// See [`prepare_create`].
     pub fn prepare_create(&self, object: &mut Value) {
-        if let Some(no_status) = self.row.no_status {
+        if let Some(no_status) = self.row.no_status.filter(|_| !self.main_writes_status()) {
             let status = no_status(object);
             object.set("status", status);
         }
@@ -39,7 +39,7 @@ impl BuiltInKind {
 
     /// See [`prepare_update`].
     pub fn prepare_update(&self, object: &mut Value, old: &Value) {
-        if self.row.no_status.is_some() {
+        if self.row.no_status.is_some() && !self.main_writes_status() {
             match old.member("status") {
                 Value::Null => drop(object.take_member("status")),
                 status => object.set("status", status.clone()),
@@ -77,6 +77,29 @@ impl BuiltInKind {
     /// Drops the gated and retired fields that `old` does not use, and returns whether there were any.
     pub fn drop_disabled(&self, object: &mut Value, old: &Value) -> bool {
         retired::remove_new(object, old, self.row.retired) | self.gated().drop_new(object, old)
+    }
+
+    /// Whether a write to the main resource also writes the status.
+    #[must_use]
+    pub fn main_writes_status(&self) -> bool {
+        self.row.status_gate.is_some_and(|gate| !self.features.on(gate))
+    }
+
+    /// Whether the other versions cannot express all of the storage version exactly.
+    #[must_use]
+    pub fn has_lossy_conversion(&self) -> bool {
+        self.row.lossy_conversion
+    }
+
+    /// Drops the empty values from the parts that the type table leaves untyped.
+    pub fn prune_untyped(&self, object: &mut Value) {
+        (self.row.prune)(object);
+    }
+
+    /// Whether [`Self::prune_untyped`] would change the object.
+    #[must_use]
+    pub fn untyped_needs_pruning(&self, object: &Value) -> bool {
+        (self.row.needs_pruning)(object)
     }
 
     /// Whether an empty list or map in place of an absent one counts as a change.

@@ -36,6 +36,8 @@ pub(crate) struct Kind {
     pub(crate) prepare_update: fn(&mut Value, &Value),
     /// The initial status, if clients cannot set it on create or update.
     pub(crate) no_status: Option<fn(&Value) -> Value>,
+    /// The gate without which clients can set the status all the same.
+    pub(crate) status_gate: Option<Gate>,
     /// Validates a new object, except for its metadata.
     pub(crate) validate_create: fn(&mut Errors, &Value),
     /// Validates an update, except for its metadata; `None` to use `validate_create`.
@@ -77,10 +79,16 @@ pub(crate) struct Kind {
     pub(crate) retired: &'static [&'static [&'static str]],
     /// Decodes the parts that the type table leaves untyped.
     pub(crate) finish_decoding: fn(&mut Value) -> Result<(), String>,
+    /// Whether those parts have empty values that are not stored.
+    pub(crate) needs_pruning: fn(&Value) -> bool,
+    /// Drops them.
+    pub(crate) prune: fn(&mut Value),
     /// The error of converting a decoded object to kube-apiserver's internal type, if any.
     pub(crate) conversion_error: fn(&Value) -> Option<String>,
     /// The conversion of a version that is stored as another.
     pub(crate) conversion: fn(&str) -> Option<Conversion>,
+    /// Whether an object may change on its way through such a version and back.
+    pub(crate) lossy_conversion: bool,
     /// An annotation that mirrors a field of kube-apiserver's internal type.
     pub(crate) derived_annotation: Option<&'static str>,
     /// The release that deprecated `v1` of the kind, and the kind that replaces it.
@@ -152,8 +160,12 @@ impl Kind {
             tags_since: None,
             table_before: None,
             finish_decoding: |_| Ok(()),
+            needs_pruning: |_| false,
+            prune: |_| {},
+            status_gate: None,
             conversion_error: |_| None,
             conversion: |_| None,
+            lossy_conversion: false,
             derived_annotation: None,
             deprecated: None,
             early_warnings: |_, _| {},
@@ -170,6 +182,14 @@ impl Kind {
         }
     }
 
+    pub(crate) const fn prune(
+        self,
+        needs_pruning: fn(&Value) -> bool,
+        prune: fn(&mut Value),
+    ) -> Self {
+        Self { needs_pruning, prune, ..self }
+    }
+
     setters! {
         table(table: &'static Table) => table = Some(table);
         selectable(fields: &'static [&'static str]) => selectable = Some(fields);
@@ -179,6 +199,7 @@ impl Kind {
         on_create(prepare: fn(&mut Value)) => prepare_create = prepare;
         on_update(prepare: fn(&mut Value, &Value)) => prepare_update = prepare;
         status(none: fn(&Value) -> Value) => no_status = Some(none);
+        status_gate(gate: Gate) => status_gate = Some(gate);
         rules(rules: fn(&mut Errors, &Value)) => validate_create = rules;
         update_rules(rules: UpdateRules) => validate_update = Some(rules);
         generation(of: &'static [&'static str]) => generation = Some(of);
@@ -202,6 +223,7 @@ impl Kind {
         on_decode(value: fn(&mut Value) -> Result<(), String>) => finish_decoding = value;
         conversion_error(value: fn(&Value) -> Option<String>) => conversion_error = value;
         conversion(value: fn(&str) -> Option<Conversion>) => conversion = value;
+        lossy_conversion() => lossy_conversion = true;
         derived_annotation(key: &'static str) => derived_annotation = Some(key);
         deprecated(since: &'static str, successor: Option<&'static str>)
             => deprecated = Some((since, successor));

@@ -109,7 +109,7 @@ impl Subresource {
                 .collect();
         }
         match self {
-            Self::NONE if resource.has_status => patch::managed::reset_on_main(),
+            Self::NONE if resource.protects_status() => patch::managed::reset_on_main(),
             Self::FINALIZE => patch::managed::reset_on_main(),
             Self::NONE | Self::RESIZE | Self::EPHEMERAL_CONTAINERS => FieldSet::default(),
             // The metadata of custom resources is reset only after managedFields are updated.

@@ -8,6 +8,7 @@ mod objects;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use api::json::Fields;
 use api::status::Status;
 use serde_json::Value;
 use tokio::sync::watch;
@@ -116,7 +117,9 @@ async fn ensure(client: &Client, required: &SystemObject) -> Result<(), String> 
             Subresource::NONE,
         );
         if context.live().await?.is_none() {
-            resource_client.create_missing(&context, &required.object).await?;
+            let mut object = required.object.clone();
+            object.take_member("status");
+            resource_client.create_missing(&context, &object).await?;
         } else if !required.kept.is_empty() {
             let wanted = resource_client.canonical(&required.object)?;
             write(&context, |live| reconcile(live, &wanted, required.kept)).await?;

@@ -28,7 +28,7 @@ use validation::text;
 
 pub(crate) use field_path::resolve as resolve_field_path;
 pub use formats::{unrecognized_formats, unrecognized_formats_in};
-pub use nested::decode_nested_schemas;
+pub use nested::{decode_nested_schemas, nested_schemas_need_pruning, prune_nested_schemas};
 pub use validate::{
     validate_create, validate_create_in, validate_status_update, validate_update,
     validate_update_in,

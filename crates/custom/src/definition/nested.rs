@@ -1,7 +1,8 @@
-//! Decodes the subschemas of a CRD under `items`, `additionalProperties` and `additionalItems`.
+//! Decodes and prunes a CRD's subschemas under `items`, `additionalProperties` and `additionalItems`.
 //! `JSONSchemaProps` types these as arbitrary JSON, so the regular decoder skips them.
 
 use api::decode::{Tree, decode};
+use api::json::Fields;
 use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
@@ -19,10 +20,52 @@ const MAPS: [&str; 3] = ["properties", "patternProperties", "definitions"];
 ///
 /// The decoder's message for a keyword of the wrong type.
 pub fn decode_nested_schemas(crd: &mut Value, props: &TypeDef) -> Result<(), String> {
+    roots(crd).try_for_each(|schema| walk(schema, props, true))
+}
+
+/// Drops the empty keywords from the subschemas that pruning by the CRD's type does not reach.
+pub fn prune_nested_schemas(crd: &mut Value, props: &TypeDef) {
+    roots(crd).for_each(|schema| prune(schema, props));
+}
+
+/// Whether [`prune_nested_schemas`] would change the CRD.
+#[must_use]
+pub fn nested_schemas_need_pruning(crd: &Value, props: &TypeDef) -> bool {
+    let mut versions = crd.member("spec").items("versions").iter();
+    versions.any(|version| needs_pruning(&version["schema"]["openAPIV3Schema"], props))
+}
+
+fn roots(crd: &mut Value) -> impl Iterator<Item = &mut Value> {
     let versions = crd.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
-    let versions = versions.into_iter().flatten();
-    let mut schemas = versions.filter_map(|version| version.pointer_mut("/schema/openAPIV3Schema"));
-    schemas.try_for_each(|schema| walk(schema, props, true))
+    versions
+        .into_iter()
+        .flatten()
+        .filter_map(|version| version.pointer_mut("/schema/openAPIV3Schema"))
+}
+
+fn prune(schema: &mut Value, props: &TypeDef) {
+    for (keyword, value) in schema.as_object_mut().into_iter().flatten() {
+        for nested in subschemas(keyword, value) {
+            if UNTYPED.contains(&&**keyword) {
+                props.prune(nested);
+            }
+            prune(nested, props);
+        }
+    }
+}
+
+fn needs_pruning(schema: &Value, props: &TypeDef) -> bool {
+    schema.as_object().into_iter().flatten().any(|(keyword, value)| {
+        let is_untyped = UNTYPED.contains(&&**keyword);
+        let check =
+            |nested| (is_untyped && props.needs_pruning(nested)) || needs_pruning(nested, props);
+        match value {
+            Value::Object(schemas) if MAPS.contains(&&**keyword) => schemas.values().any(check),
+            _ if !is_untyped && !JUNCTORS.contains(&&**keyword) => false,
+            Value::Array(schemas) => schemas.iter().any(check),
+            nested => check(nested),
+        }
+    })
 }
 
 fn walk(schema: &mut Value, props: &TypeDef, is_decoded: bool) -> Result<(), String> {
@@ -70,7 +113,6 @@ fn decode_keywords(keywords: &mut Map<String, Value>, props: &TypeDef) -> Result
     }
     let tree = Tree::from(Value::Object(std::mem::take(keywords)));
     let mut decoded = decode(props, tree).map_err(|mismatch| mismatch.to_string())?.value;
-    props.prune(&mut decoded);
     for (keyword, schemas) in set_aside {
         let Some(value) = decoded.get_mut(&keyword) else { continue };
         for (slot, schema) in subschemas(&keyword, value).into_iter().zip(schemas) {

@@ -3,7 +3,7 @@
 
 use api::json::Fields;
 use expressions::pattern::Pattern;
-use serde_json::{Value, json};
+use serde_json::Value;
 use validation::field::{Error, ErrorList, Path};
 
 /// The position of a schema in its parent.
@@ -149,22 +149,31 @@ fn metadata(errors: &mut ErrorList, schema: &Value, level: Level, path: &Path) {
     }
 }
 
+/// The keywords that kube-apiserver's structural form of a schema has. Some are unset if empty.
+fn keywords(schema: &Value) -> impl Iterator<Item = &str> {
+    const UNSET_IF_EMPTY: [&str; 7] =
+        ["allOf", "anyOf", "definitions", "dependencies", "enum", "oneOf", "patternProperties"];
+    let names = schema.as_object().into_iter().flatten().map(|(name, _)| name.as_str());
+    names.filter(|name| !(UNSET_IF_EMPTY.contains(name) && schema.is_blank(name)))
+}
+
+fn is_int_or_string(schema: &Value) -> bool {
+    let is_only = |each: &Value, name| each.text("type") == name && keywords(each).count() == 1;
+    matches!(schema.items("anyOf"), [first, second] if is_only(first, "integer") && is_only(second, "string"))
+}
+
 fn only_names(metadata: &Value) -> bool {
     let names = ["name", "generateName"];
     let properties = metadata.sorted("properties");
-    let fields = metadata.as_object().into_iter().flat_map(serde_json::Map::keys);
     properties.iter().all(|(name, _)| names.contains(&name.as_str()))
-        && fields.into_iter().all(|name| matches!(name.as_str(), "type" | "properties" | "default"))
+        && keywords(metadata).all(|name| matches!(name, "type" | "properties" | "default"))
 }
 
 /// Checks a schema's junctors and `pattern`. Junctors must not set `type`, except in the
 /// int-or-string form `anyOf: [{type: integer}, {type: string}]`.
 fn values(errors: &mut ErrorList, schema: &Value, path: &Path) {
-    let int_or_string = json!([{ "type": "integer" }, { "type": "string" }]);
-    let skips_any = schema.member("anyOf") == &int_or_string;
-    let skips_first =
-        schema.items("allOf").first().is_some_and(|first| first.member("anyOf") == &int_or_string);
-    value_validation(errors, schema, path, skips_any, skips_first);
+    let skips_first = schema.items("allOf").first().is_some_and(is_int_or_string);
+    value_validation(errors, schema, path, is_int_or_string(schema), skips_first);
 }
 
 fn value_validation(

@@ -235,7 +235,7 @@ gates! {
     PodLevelResourceManagers: Other, 36 ALPHA, 37 BETA_OFF;
     PodLevelResources: Acts, 33 ALPHA, 34 BETA;
     PodLevelResourcesFixDefaulting: Acts, 37 BETA;
-    PodLevelResourcesFixKubeletQOSClass: Other, 37 BETA;
+    PodLevelResourcesFixKubeletQOSClass: Acts, 37 BETA;
     PodLifecycleSleepAction: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     PodLifecycleSleepActionAllowZero: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     PodLogsQuerySplitStreams: Missing, 33 ALPHA;
@@ -281,7 +281,7 @@ gates! {
     ServiceAccountTokenNodeBinding: Other, 33 GA_LOCKED;
     ServiceAccountTokenNodeBindingValidation: Other, 33 GA_LOCKED;
     ServiceAccountTokenPodNodeInfo: Other, 33 GA_LOCKED;
-    ServiceCIDRStatusFieldWiping: Missing, 36 DEPRECATED_ON;
+    ServiceCIDRStatusFieldWiping: Acts, 36 DEPRECATED_ON;
     ServiceTrafficDistribution: Other, 33 GA_LOCKED, 36 REMOVED;
     ShardedListAndWatch: Missing, 36 ALPHA;
     SidecarContainers: Other, 33 GA_LOCKED, 37 REMOVED;

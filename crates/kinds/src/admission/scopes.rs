@@ -24,17 +24,18 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     if (counted.group, counted.plural) != ("", "pods") {
         return false;
     }
-    let (spec, pod) = (quota.member("spec"), object.member("spec"));
+    let spec = quota.member("spec");
     let exists = Value::Null;
     let named = spec.items("scopes").iter().map(|scope| (scope.as_str(), &exists));
     let selected = spec.member("scopeSelector").items("matchExpressions");
     let selected = selected.iter().map(|term| (term.member("scopeName").as_str(), term));
-    named.chain(selected).all(|(scope, term)| is_in_scope(pod, scope.unwrap_or_default(), term))
+    named.chain(selected).all(|(scope, term)| is_in_scope(object, scope.unwrap_or_default(), term))
 }
 
-fn is_in_scope(pod: &Value, scope: &str, term: &Value) -> bool {
+fn is_in_scope(object: &Value, scope: &str, term: &Value) -> bool {
+    let pod = object.member("spec");
     let terminating = pod.int("activeDeadlineSeconds").is_some_and(|seconds| seconds >= 0);
-    let best_effort = || pod::qos_class(pod) == "BestEffort";
+    let best_effort = || pod::qos_class_of(object) == "BestEffort";
     match scope {
         "Terminating" => terminating,
         "NotTerminating" => !terminating,

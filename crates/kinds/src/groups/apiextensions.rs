@@ -3,7 +3,7 @@
 use api::json::Fields;
 use custom::definition::{unrecognized_formats_in, validate_create_in, validate_update_in};
 use features::Change;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use validation::text::go_quote;
 
 use crate::common::cells::GENERIC;
@@ -31,6 +31,7 @@ pub(super) const KINDS: &[Kind] =
         .unmanaged(&[("status", &["metadata", "spec"])])
         .needs_version()
         .on_decode(decode_schemas)
+        .prune(schemas_need_pruning, prune_schemas)
         .deletion(Deletion {
             finalizer: Some(CLEANUP),
             begin: crate::definition::begin_deletion,
@@ -51,42 +52,23 @@ fn decode_schemas(crd: &mut Value) -> Result<(), String> {
     custom::definition::decode_nested_schemas(crd, props)
 }
 
-/// The schema keywords for which an empty value differs from an absent one.
-const KEPT_WHEN_EMPTY: [&str; 11] = [
-    "$ref",
-    "additionalItems",
-    "additionalProperties",
-    "default",
-    "example",
-    "externalDocs",
-    "items",
-    "not",
-    "x-kubernetes-list-type",
-    "x-kubernetes-map-type",
-    "x-kubernetes-preserve-unknown-fields",
-];
+fn prune_schemas(crd: &mut Value) {
+    if let Some(props) = openapi::recorded::type_def(SCHEMA_TYPE) {
+        custom::definition::prune_nested_schemas(crd, props);
+    }
+}
 
-/// Kept at the schema root even if empty: validation rejects them if there is a status subresource.
-const PRESENT_AT_ROOT: [&str; 6] =
-    ["allOf", "anyOf", "definitions", "dependencies", "oneOf", "patternProperties"];
+fn schemas_need_pruning(crd: &Value) -> bool {
+    openapi::recorded::type_def(SCHEMA_TYPE)
+        .is_some_and(|props| custom::definition::nested_schemas_need_pruning(crd, props))
+}
 
-/// Also drops empty schema keywords. Upstream: `SetDefaults_CustomResourceDefinitionSpec`.
+/// Upstream: `SetDefaults_CustomResourceDefinitionSpec`.
 fn fill(definition: &mut Value) {
     if definition.has("status") && definition["status"].is_blank("storedVersions") {
         record_storage_version(definition);
     }
     let Some(spec) = definition.present_mut("spec") else { return };
-    for version in spec.items_mut("versions") {
-        let schema = version.present_mut("schema");
-        if let Some(schema) = schema.and_then(|schema| schema.present_mut("openAPIV3Schema")) {
-            let present =
-                PRESENT_AT_ROOT.map(|name| schema.get(name).filter(|it| is_empty(it)).cloned());
-            drop_empty(schema);
-            for (name, empty) in PRESENT_AT_ROOT.into_iter().zip(present) {
-                empty.into_iter().for_each(|empty| schema.set(name, empty));
-            }
-        }
-    }
     if let Some(names) = spec.present_mut("names") {
         let kind = names.text("kind").to_owned();
         names.set_default("singular", kind.to_lowercase());
@@ -103,36 +85,6 @@ fn fill(definition: &mut Value) {
         && let Some(service) = client.present_mut("service")
     {
         service.set_default("port", 443);
-    }
-}
-
-/// Recursively drops empty keywords from a schema. Decoding leaves them under `items` and
-/// `additionalProperties`, whose OpenAPI types are free-form JSON.
-fn drop_empty(schema: &mut Value) {
-    let Value::Object(fields) = schema else { return };
-    fields.retain(|name, value| KEPT_WHEN_EMPTY.contains(&name.as_str()) || !is_empty(value));
-    for name in ["additionalProperties", "items", "not"] {
-        fields.get_mut(name).into_iter().for_each(drop_empty);
-    }
-    for name in ["allOf", "anyOf", "oneOf"] {
-        fields
-            .get_mut(name)
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten()
-            .for_each(drop_empty);
-    }
-    let properties = fields.get_mut("properties").and_then(Value::as_object_mut);
-    properties.into_iter().flat_map(Map::values_mut).for_each(drop_empty);
-}
-
-fn is_empty(value: &Value) -> bool {
-    match value {
-        Value::Null | Value::Bool(false) => true,
-        Value::String(text) => text.is_empty(),
-        Value::Array(items) => items.is_empty(),
-        Value::Object(fields) => fields.is_empty(),
-        Value::Bool(true) | Value::Number(_) => false,
     }
 }
 
@@ -225,7 +177,9 @@ mod tests {
             "type": "object", "properties": {}, "required": [], "minProperties": 0,
             "additionalProperties": {"default": "", "nullable": false},
         }}}));
-        fill(&mut written);
+        assert!(schemas_need_pruning(&written));
+        prune_schemas(&mut written);
+        assert!(!schemas_need_pruning(&written));
         let kept = json!({"openAPIV3Schema": {"type": "array", "items": {
             "type": "object", "minProperties": 0, "additionalProperties": {"default": ""},
         }}});

@@ -27,6 +27,11 @@ impl ScaleParent {
         Self { owners: Entries(owners.collect()), entries }
     }
 
+    /// Drops the entries of the API versions that no longer exist.
+    pub fn retain_versions(&mut self, exists: impl Fn(&str) -> bool) {
+        self.entries.0.retain(|_, owned| exists(&owned.group_version));
+    }
+
     /// The managedFields of the Scale before the write.
     #[must_use]
     pub fn scale_entries(&self) -> Vec<Value> {

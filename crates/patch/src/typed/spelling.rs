@@ -19,7 +19,9 @@ pub fn with_sent_quantities(
     let mut respelt = None;
     for pointer in pointers {
         let Some(given) = sent.pointer(&pointer) else { continue };
-        let given = if given.is_number() { given.to_string().into() } else { given.clone() };
+        let given = Value::from(
+            given.as_str().map_or_else(|| given.to_string(), |text| text.trim().to_owned()),
+        );
         if object.pointer(&pointer) != Some(&given) {
             *respelt.get_or_insert_with(|| object.clone()).pointer_mut(&pointer)? = given;
         }

@@ -96,11 +96,8 @@ impl Chain {
         plugins.try_for_each(|plugin| plugin.restrict_with(request, object, authorizer))
     }
 
-    pub(crate) async fn validate(
-        &self,
-        request: &Attributes<'_>,
-        object: &Value,
-    ) -> Result<(), Status> {
+    /// Runs [`Phase::Validate`].
+    pub async fn validate(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
         for plugin in self.plugins(Phase::Validate, request) {
             plugin.validate(request, object).await?;
         }
@@ -127,14 +124,22 @@ impl Chain {
         request: &Attributes<'_>,
         object: &Value,
     ) -> Result<Option<Value>, Status> {
-        let mut changed = object.clone();
-        let changed = match run_pass(&mut self.first_passes(request), request, &mut changed).await?
-        {
-            Mutated::Changed => Some(decode_as(request.kind, changed)?),
-            Mutated::Unchanged => Some(changed).filter(|changed| changed != object),
-        };
+        let changed = self.mutate_unstored(request, object).await?;
         self.validate(request, changed.as_ref().unwrap_or(object)).await?;
         Ok(changed)
+    }
+
+    /// The mutating half of [`Self::admit_unstored`].
+    pub async fn mutate_unstored(
+        &self,
+        request: &Attributes<'_>,
+        object: &Value,
+    ) -> Result<Option<Value>, Status> {
+        let mut changed = object.clone();
+        Ok(match run_pass(&mut self.first_passes(request), request, &mut changed).await? {
+            Mutated::Changed => Some(decode_as(request.kind, changed)?),
+            Mutated::Unchanged => Some(changed).filter(|changed| changed != object),
+        })
     }
 }
 

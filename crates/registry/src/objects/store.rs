@@ -153,9 +153,17 @@ impl ObjectStore {
 
     /// Whether writing a custom resource would store what `revision` did.
     pub(crate) async fn holds(&self, key: &str, revision: Revision, object: &Value) -> bool {
+        // A built-in object is cached without its kind and apiVersion.
+        let stored = |held: &Object| {
+            if self.resource.is_typed() && !held.is_outdated() {
+                held.value(&self.resource)
+            } else {
+                held.as_stored()
+            }
+        };
         self.cache
             .peek(key)
-            .is_some_and(|entry| entry.modified == revision && entry.object.as_stored() == *object)
+            .is_some_and(|entry| entry.modified == revision && stored(&entry.object) == *object)
             && !self.backend.is_stale(&Key::new(key)).await
     }
 

@@ -79,7 +79,20 @@ impl Strategy for BuiltIn {
     }
 
     fn has_empty(&self, type_def: &TypeDef, object: &Value) -> bool {
-        type_def.needs_pruning(object)
+        type_def.needs_pruning(object) || self.rules.untyped_needs_pruning(object)
+    }
+
+    fn drop_empty(&self, type_def: &TypeDef, object: &mut Value) {
+        type_def.prune(object);
+        self.rules.prune_untyped(object);
+    }
+
+    fn has_lossy_conversion(&self) -> bool {
+        self.rules.has_lossy_conversion()
+    }
+
+    fn main_writes_status(&self) -> bool {
+        self.rules.main_writes_status()
     }
 
     fn allows_unconditional_update(&self) -> bool {
@@ -171,7 +184,7 @@ impl Strategy for BuiltIn {
         object
     }
 
-    fn status_writes_generate_name(&self) -> bool {
+    fn subresources_read_metadata(&self) -> bool {
         true
     }
 

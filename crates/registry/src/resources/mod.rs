@@ -217,6 +217,21 @@ impl Resource {
         }
     }
 
+    /// Each API version of a CRD, served or not, with its scale subresource.
+    pub fn crd_scales(&self) -> impl Iterator<Item = (&str, Option<&::custom::definition::Scale>)> {
+        self.crd_versions.scales()
+    }
+
+    /// Whether only the status subresource writes the status.
+    pub(crate) fn protects_status(&self) -> bool {
+        self.has_status && !self.strategy.main_writes_status()
+    }
+
+    /// Whether an object may change on its way through this version and back.
+    pub(crate) fn is_lossy(&self) -> bool {
+        self.conversion.is_some() && self.strategy.has_lossy_conversion()
+    }
+
     /// Converts from the storage version to this one.
     #[must_use]
     pub fn to_served(&self, object: Value) -> Value {

@@ -91,6 +91,16 @@ pub trait Strategy: Send + Sync {
         &[]
     }
 
+    /// Whether a write to the main resource also writes the status, although that is a subresource.
+    fn main_writes_status(&self) -> bool {
+        false
+    }
+
+    /// Whether the other versions cannot express all of the storage version exactly.
+    fn has_lossy_conversion(&self) -> bool {
+        false
+    }
+
     /// Whether a create keeps the status that the client sent.
     fn keeps_status_on_create(&self) -> bool {
         false
@@ -113,8 +123,8 @@ pub trait Strategy: Send + Sync {
         None
     }
 
-    /// Whether a status update also writes `generateName`.
-    fn status_writes_generate_name(&self) -> bool {
+    /// Whether a subresource write must have the object's uid or none, and a status update writes `generateName`.
+    fn subresources_read_metadata(&self) -> bool {
         false
     }
 

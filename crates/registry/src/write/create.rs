@@ -236,6 +236,7 @@ impl WriteContext<'_> {
         let request = self.attributes(&name, None);
         if self.registry.admission.mutate(&request, object).await? == Mutated::Changed {
             raw = raw.compacted();
+            self.drop_repeated_owners(object);
             self.clear_metadata(object)?;
         }
         self.reset_status(object, None);

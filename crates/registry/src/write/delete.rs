@@ -130,7 +130,9 @@ impl Deletion<'_> {
             {
                 return Err(conflict(&why));
             }
-            if self.registry.admission.handles_unstored(&request) {
+            if self.registry.admission.handles_unstored(&request)
+                && !self.is_pending(&entry.object.value(self.resource), options)
+            {
                 let name = if deleter.is_some_and(|by| by.of_collection) { "" } else { name };
                 Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
             }
@@ -148,6 +150,15 @@ impl Deletion<'_> {
             }
         }
         Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    /// Whether this repeats a delete without shortening the wait. It then skips admission, and its
+    /// propagation policy is ignored.
+    fn is_pending(&self, object: &Value, options: &DeleteOptions) -> bool {
+        let keeps_waiting = current_grace(object)
+            .is_some_and(|waits| requested_grace(options).is_none_or(|asked| asked >= waits));
+        metadata::is_being_deleted(object)
+            && (keeps_waiting || self.resource.strategy.holds(object))
     }
 
     /// A `deletecollection` bypasses the kind's own first step, so it leaves a CRD's objects stored.
@@ -193,14 +204,8 @@ impl Deletion<'_> {
             .undecorated(self.resource)
             .unwrap_or_else(|| entry.object.value(self.resource));
         let raw = entry.object.raw();
-        let waits = object["metadata"]["deletionGracePeriodSeconds"]
-            .as_i64()
-            .filter(|seconds| *seconds > 0);
-        let asked =
-            options.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds });
-        // A second delete can only shorten the wait. Unless it does, its propagation policy is ignored too.
-        let is_pending = waits.is_some_and(|waits| asked.is_none_or(|asked| asked >= waits));
-        if metadata::is_being_deleted(&object) && (is_pending || strategy.holds(&object)) {
+        let (waits, asked) = (current_grace(&object), requested_grace(options));
+        if self.is_pending(&object, options) {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
         let before = metadata::finalizers(&object);
@@ -284,6 +289,8 @@ impl Deletion<'_> {
         let since =
             due.map_or(now.unix_seconds(), |(due, was)| due.unix_seconds().saturating_sub(was));
         let at = since.saturating_add(grace).max(now.unix_seconds());
+        // A period that is already over shrinks to the shortest graceful one.
+        let grace = if at == now.unix_seconds() { grace.min(1) } else { grace };
         let at = Timestamp::from_unix_seconds(at).unwrap_or(now);
         metadata::set(object, "deletionTimestamp", json!(at.to_string()));
 
@@ -353,6 +360,14 @@ impl Deletion<'_> {
         }
         Ok(())
     }
+}
+
+fn current_grace(object: &Value) -> Option<i64> {
+    object["metadata"]["deletionGracePeriodSeconds"].as_i64().filter(|seconds| *seconds > 0)
+}
+
+fn requested_grace(options: &DeleteOptions) -> Option<i64> {
+    options.grace_period_seconds.map(|seconds| if seconds < 0 { 1 } else { seconds })
 }
 
 /// The finalizers under a propagation policy.

@@ -27,6 +27,7 @@ impl WriteContext<'_> {
 
     /// The managedFields of the object after this write; `null` if it has none.
     pub(super) fn managed_fields(&self, live: Option<&Value>, object: &Value) -> Value {
+        let object = &*self.round_tripped(object);
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);

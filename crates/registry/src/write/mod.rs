@@ -8,6 +8,7 @@ mod apply;
 mod conversions;
 mod create;
 mod delete;
+mod lossy;
 mod managed_fields;
 mod names;
 mod preconditions;
@@ -176,6 +177,14 @@ impl<'c> WriteContext<'c> {
         warnings.into_iter().for_each(|warning| recorder.warn(warning));
     }
 
+    /// Drops the owner references that a patch or mutating admission has repeated, with a warning.
+    pub fn drop_repeated_owners(&self, object: &mut Value) {
+        let warning = metadata::drop_repeated_owners(object, " after mutating admission happens");
+        if let Some((recorder, warning)) = self.options.recorder.as_ref().zip(warning) {
+            recorder.warn(warning);
+        }
+    }
+
     /// 403 about an object.
     pub fn forbidden(&self, object: &Value, why: &str) -> Status {
         Status::forbidden(self.resource.group_resource(), metadata::text(object, "name"), why)
@@ -203,7 +212,7 @@ impl<'c> WriteContext<'c> {
     /// Resets the status if only the status subresource may write it.
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
         let kept = old.is_none() && self.resource.strategy.keeps_status_on_create();
-        if !self.resource.has_status || kept {
+        if !self.resource.protects_status() || kept {
             return;
         }
         let status = match old {

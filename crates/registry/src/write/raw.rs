@@ -130,7 +130,7 @@ pub(super) fn check(
 }
 
 /// The live object without the raw JSON that changes inside atomic lists, so that managedFields
-/// see a change even if only the text differs.
+/// and validation see a change even if only the text differs.
 pub(super) fn without<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
     fn remove(value: &mut Value, path: &[&str]) {
         match (path, value) {

@@ -28,7 +28,6 @@ impl<'c> WriteContext<'c> {
         if !hooks.has_hook(self) || !admission.shows_object(Phase::Validate, request) {
             return Ok(None);
         }
-
         let before = object.get("spec").cloned();
         self.preview_allocation(object, None).await?;
         Ok(before.filter(|before| *before != object["spec"]))

@@ -108,6 +108,8 @@ impl WriteContext<'_> {
         let is_mutated = admission.mutate(&request, &mut object).await? == Mutated::Changed;
         if is_mutated {
             raw = raw.compacted();
+            self.check_version(&object, existing.modified)?;
+            self.drop_repeated_owners(&mut object);
         }
         // LimitRanger may have added to a resize.
         if is_mutated || is_as_sent || self.subresource == Subresource::RESIZE {
@@ -126,9 +128,10 @@ impl WriteContext<'_> {
         raw.keep_to(&object);
         let changed_raw = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
         self.count_raw_change(&changed_raw, &mut object, live);
+        let before = raw::without(live, &changed_raw);
         let mut errors = match self.subresource.name {
-            "" => strategy.validate_update(&object, live, context),
-            "status" => strategy.validate_status_update(&object, live, context),
+            "" => strategy.validate_update(&object, &before, context),
+            "status" => strategy.validate_status_update(&object, &before, context),
             subresource => strategy.validate_part_update(subresource, &object, live, context),
         };
         if errors.is_empty() && !is_mutated {
@@ -146,7 +149,7 @@ impl WriteContext<'_> {
         hooks.validate(self, &object, Some(live)).await?;
         self.warn(&object, Some(live));
         metadata::set_resource_version(&mut object, existing.modified.0);
-        admission.validate(&request, &object).await?;
+        admission.validate(&request, &self.round_tripped(&object)).await?;
         self.resource.drop_empty(&mut object);
         strategy.normalize(&mut object);
         // `selfLink` is never stored.
@@ -161,9 +164,11 @@ impl WriteContext<'_> {
         // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
         let is_converted = self.resource.reviewed.is_some()
             || self.resource.crd_versions.are_several()
+            || self.resource.is_lossy()
             || existing.object.is_outdated();
         // kube-apiserver compares with its cached object first, which has the defaults of a read.
-        let may_be_stored = is_converted && (!self.resource.is_typed() || object == *live);
+        let may_be_stored = is_converted
+            && (!self.resource.is_typed() || self.resource.is_lossy() || object == *live);
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
         if is_unchanged && !self.store.is_stale(key).await {
             return Ok(Written::Stored(Arc::clone(existing)));
@@ -173,6 +178,7 @@ impl WriteContext<'_> {
             return Ok(self.dry_run_result(object, raw).await?);
         }
         let mut stored = self.stored(object).await?;
+        self.keep_unwritten(&mut stored, &existing.object);
         if may_be_stored && self.store.holds(key, existing.modified, &stored).await {
             return Ok(Written::Stored(Arc::clone(existing)));
         }
@@ -256,12 +262,16 @@ impl WriteContext<'_> {
                 self.resource.drop_empty(object);
             }
             let also = self.subresource.metadata(self.resource);
-            let [prefix, grace, deleted] =
-                ["generateName", "deletionGracePeriodSeconds", "deletionTimestamp"]
+            let [uid, prefix, grace, deleted] =
+                ["uid", "generateName", "deletionGracePeriodSeconds", "deletionTimestamp"]
                     .map(|field| object["metadata"][field].clone());
             *object = self.subresource.put(object, live, also);
-            let keeps_prefix = self.subresource.is_status()
-                && self.resource.strategy.status_writes_generate_name();
+            let reads_metadata = self.resource.strategy.subresources_read_metadata();
+            // A kubelet patches with the uid, so that it never writes to a recreated pod.
+            if reads_metadata && !uid.is_null() {
+                metadata::set(object, "uid", uid);
+            }
+            let keeps_prefix = reads_metadata && self.subresource.is_status();
             if keeps_prefix {
                 metadata::set(object, "generateName", prefix);
             }

@@ -182,24 +182,6 @@ pub(super) fn copy_status(hpa: &mut Value, old: &Value) {
     }
 }
 
-/// Makes a v1 status agree with its annotation, as kube-apiserver's conversion of each request does.
-pub(super) fn sync_current_metrics(hpa: &mut Value) {
-    let annotation = &hpa["metadata"]["annotations"][CURRENT_METRICS];
-    if annotation.is_null() && hpa["status"][CURRENT].is_null() {
-        return;
-    }
-    let mut part = json!({"metadata": {"annotations": {CURRENT_METRICS: annotation}}, "status": {CURRENT: hpa["status"][CURRENT]}});
-    to_hub(&mut part);
-    from_hub(&mut part);
-    if let Some(metrics) = take_annotation(&mut part, CURRENT_METRICS) {
-        annotate(hpa, CURRENT_METRICS, &metrics);
-    }
-    match take(&mut part, "/status", CURRENT) {
-        Some(percent) => hpa.ensure("status").set(CURRENT, percent),
-        None => drop(take(hpa, "/status", CURRENT)),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

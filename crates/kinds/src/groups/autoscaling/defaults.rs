@@ -15,9 +15,7 @@ pub(super) fn fill(object: &mut Value) {
         .member("metadata")
         .member("annotations")
         .has("autoscaling.alpha.kubernetes.io/metrics");
-    if is_v1 {
-        convert::sync_current_metrics(object);
-    } else {
+    if !is_v1 {
         convert::drop_annotations(object);
     }
     let Some(spec) = object.present_mut("spec") else { return };

@@ -22,6 +22,7 @@ pub(super) const KINDS: &[Kind] =
         .generation(SPEC)
         .generation_gate(Gate::HPAGeneration)
         .conversion(|version| (version == "v1").then_some(convert::CONVERSION))
+        .lossy_conversion()
         .lenient_generate_name()
         // Only the validation tags apply.
         .status_rules(|_, _, _| {})];

@@ -6,6 +6,7 @@ mod table;
 pub(super) mod validation;
 mod warnings;
 
+use features::Gate;
 use serde_json::{Value, json};
 
 use crate::common::metadata;
@@ -47,6 +48,7 @@ pub(super) const KINDS: &[Kind] = &[
         .update_rules(validation::update_service_cidr)
         .tells_empty_from_absent()
         .status(empty)
+        .status_gate(Gate::ServiceCIDRStatusFieldWiping)
         // A status update is recorded in `managedFields` whole, although only its status is stored.
         .unmanaged(&[("status", &[])])
         .lenient_generate_name()

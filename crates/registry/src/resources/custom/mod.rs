@@ -209,6 +209,7 @@ impl ResourceBuilder<'_> {
         VersionSchema {
             api_version: self.crd.api_version(&version.name),
             schema: Arc::clone(&version.schema),
+            scale: version.scale.clone(),
         }
     }
 

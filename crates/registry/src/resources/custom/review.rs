@@ -41,6 +41,7 @@ pub struct Reviewed {
 pub(super) struct VersionSchema {
     pub(super) api_version: String,
     pub(super) schema: Arc<Schema>,
+    pub(super) scale: Option<definition::Scale>,
 }
 
 /// A CRD's conversion webhook, or the configuration error that each call returns.

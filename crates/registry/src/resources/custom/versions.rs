@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::schema::TypeDef;
+use custom::definition::Scale;
 use serde_json::Value;
 
 use super::convert::set_api_version;
@@ -38,6 +39,10 @@ impl CrdVersions {
         let version =
             self.find(api_version).ok_or_else(|| RemovedVersion::Wanted(api_version.to_owned()))?;
         Ok(version.schema.type_def())
+    }
+
+    pub(crate) fn scales(&self) -> impl Iterator<Item = (&str, Option<&Scale>)> {
+        self.0.iter().map(|version| (&*version.api_version, version.scale.as_ref()))
     }
 
     /// Prunes and defaults an object by the version that it is stored in.

@@ -117,10 +117,7 @@ fn default_host_port(port: &mut Value) {
 pub(super) fn prepare_create(pod: &mut Value) {
     app_armor::take_from_annotations(pod);
 
-    let class = match pod.member("status").text("qosClass") {
-        "" => qos_class(pod.member("spec")),
-        sent => sent,
-    };
+    let class = qos_class_of(pod);
     let mut status = json!({"phase": "Pending", "qosClass": class});
     if !pod.member("spec").is_blank("schedulingGates") {
         status.set(
@@ -189,8 +186,27 @@ pub(crate) fn resized(sent: &Value, live: &Value) -> Value {
     pod
 }
 
+/// The class in the status, or else that of the spec. Upstream: `GetPodQOS`.
+pub(crate) fn qos_class_of(pod: &Value) -> &str {
+    match pod.member("status").text("qosClass") {
+        "" => qos_class(pod.member("spec")),
+        class => class,
+    }
+}
+
+/// Without the gate, empty pod-level resources hide those of the containers.
+pub(super) fn qos_class_in(spec: &Value, features: &Features) -> &'static str {
+    let is_empty = spec.has("resources")
+        && ["requests", "limits"].iter().all(|list| spec["resources"].is_blank(list));
+    if is_empty && !features.on(Gate::PodLevelResourcesFixKubeletQOSClass) {
+        "BestEffort"
+    } else {
+        qos_class(spec)
+    }
+}
+
 /// Upstream: `ComputePodQOS`.
-pub(crate) fn qos_class(spec: &Value) -> &'static str {
+fn qos_class(spec: &Value) -> &'static str {
     let own = spec.member("resources");
     let pod_level = !own.is_blank("requests") || !own.is_blank("limits");
     let parts: Vec<&Value> = if pod_level {
@@ -262,6 +278,8 @@ pub(super) fn deletion_grace_seconds(pod: &Value, asked: Option<i64>) -> i64 {
 pub(super) fn prepare_gated(pod: &mut Value, old: Option<&Value>, features: &Features) {
     pod_resources::prepare(pod, old, features);
     if old.is_none() {
+        let class = qos_class_in(pod.member("spec"), features);
+        pod.ensure("status").set_default("qosClass", class);
         label_keys::merge_label_keys(pod, features);
         if !features.has(Change::NoAppArmorAnnotations) {
             app_armor::copy_to_annotations(pod);

@@ -9,7 +9,7 @@ use validation::field::{Error, Path, Shown};
 use super::pod_spec;
 use crate::common::Errors;
 use crate::common::annotations::MIRROR;
-use crate::groups::core::pod::defaults::qos_class;
+use crate::groups::core::pod::defaults::{qos_class_in, qos_class_of};
 
 const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 const RESTART: &str = "RestartContainer";
@@ -33,11 +33,7 @@ pub(crate) fn update(errors: &mut Errors, pod: &Value, old: &Value) {
     }
     pod_spec::validate(errors, spec, &path);
     let status = old.member("status");
-    let had = match status.text("qosClass") {
-        "" => qos_class(old_spec),
-        had => had,
-    };
-    if had != qos_class(spec) {
+    if qos_class_of(old) != qos_class_in(spec, &errors.features) {
         let shown = Shown::from(pod.member("status").text("qosClass"));
         let why = "Pod QOS Class may not change as a result of resizing";
         errors.push(Error::invalid(&path, shown, why));

@@ -1,0 +1,27 @@
+//! Writes through a version that cannot express the stored object exactly, such as `autoscaling/v1`.
+//! kube-apiserver converts such a request first, and works on the result.
+
+use std::borrow::Cow;
+
+use serde_json::Value;
+
+use super::WriteContext;
+use crate::objects::Object;
+
+impl WriteContext<'_> {
+    /// The object as a read would return it after it is stored.
+    pub(super) fn round_tripped<'o>(&self, object: &'o Value) -> Cow<'o, Value> {
+        if !self.resource.is_lossy() {
+            return Cow::Borrowed(object);
+        }
+        Cow::Owned(self.resource.to_served(self.resource.to_stored(object.clone())))
+    }
+
+    /// Restores the spec or the status, whichever this request does not write.
+    pub(super) fn keep_unwritten(&self, stored: &mut Value, existing: &Object) {
+        if self.resource.is_lossy() {
+            let part = if self.subresource.is_status() { "spec" } else { "status" };
+            stored[part] = existing.as_stored()[part].take();
+        }
+    }
+}
