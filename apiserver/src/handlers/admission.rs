@@ -29,7 +29,7 @@ impl<'a> SubresourceRequest<'a> {
 }
 
 impl Call<'_> {
-    fn attributes<'a>(&'a self, request: &SubresourceRequest<'a>) -> Attributes<'a> {
+    pub(super) fn attributes<'a>(&'a self, request: &SubresourceRequest<'a>) -> Attributes<'a> {
         let SubresourceRequest { operation, subresource, kind, old, .. } = *request;
         Attributes {
             subresource,

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use crate::support::{PAUSE, Running, WAIT, WIDGETS, crd, version, widget};
 use crate::webhook::Webhook;
 
-const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
 
@@ -67,7 +67,7 @@ fn start(running: &Running) -> Webhook {
 
 /// A webhook entry for ConfigMaps whose label `hook` is the name in `path`. `changes` overrides
 /// fields of the entry.
-fn hook(webhook: &Webhook, path: &str, changes: &Value) -> Value {
+pub(crate) fn hook(webhook: &Webhook, path: &str, changes: &Value) -> Value {
     let name = path.trim_start_matches('/');
     let mut hook = json!({
         "name": format!("{name}.example.com"),
@@ -84,18 +84,18 @@ fn hook(webhook: &Webhook, path: &str, changes: &Value) -> Value {
     hook
 }
 
-fn configure(running: &Running, kind: &str, hooks: &[Value]) {
+pub(crate) fn configure(running: &Running, kind: &str, hooks: &[Value]) {
     let path = format!("{GROUP}/{}webhookconfigurations", kind.to_lowercase());
     running.call_ok("POST", &path, json!({ "metadata": { "name": "hooks" }, "webhooks": hooks }));
 }
 
-fn map(name: &str, hook: &str) -> Value {
+pub(crate) fn map(name: &str, hook: &str) -> Value {
     json!({ "metadata": { "name": name, "labels": { "hook": hook } }, "data": {} })
 }
 
 /// Repeats a request until the response is as expected, since configurations take effect with a
 /// delay.
-fn retry_until(
+pub(crate) fn retry_until(
     running: &Running,
     (method, path, body): (&str, &str, Value),
     is_expected: impl Fn(u16, &Value) -> bool,

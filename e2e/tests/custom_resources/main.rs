@@ -6,6 +6,7 @@
 
 mod admission;
 mod admission_requests;
+mod admission_writes;
 mod conversion;
 mod crds;
 mod discovery;

@@ -4,10 +4,12 @@ mod convert;
 mod field_manager;
 mod table;
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use api::status::{GroupResource, Status};
-use registry::admission::Operation;
+use registry::admission::{Attributes, Operation};
 use serde_json::Value;
 use storage::cache::Freshness;
 use validation::field::Error;
@@ -18,18 +20,20 @@ use self::field_manager::FieldManager;
 use super::super::Call;
 use super::super::admission::SubresourceRequest;
 use super::super::options::{Write, WriteQuery};
-use super::super::patch::{PatchType, undecodable};
+use super::super::patch::{PatchType, Patcher};
 use super::super::review::in_form;
 use super::answer;
 use crate::request::read_body;
 use crate::response::Reply;
 use codec::accept::{self, Accepted, Transform};
-use codec::body::FieldValidation;
-use codec::{json as json_text, yaml};
+use codec::yaml;
 use registry::errors;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
-use registry::write::{UpdatedObject, precondition_failure};
+use registry::write::{UpdatedObject, WriteContext, precondition_failure};
+
+/// The maximum number of attempts while other clients keep changing the parent.
+const CONFLICT_TRIES: u32 = 100;
 
 fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
@@ -86,12 +90,18 @@ pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
         api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
     let context = call.context(&options, &call.name);
     let manager = FieldManager::of(&context)?;
+    let patcher = Patcher {
+        patch_type,
+        patch: &patch,
+        field_validation: options.field_validation,
+        type_def: &manager.type_def,
+        raw: &[],
+        kind: Some(&kind()),
+        needs_version: call.resource.is_typed(),
+        decode: &|value| decoded(value, &manager.type_def),
+    };
     let propose = |live: &Value| {
-        let Decoded { value, problems, .. } = decoded(
-            &patched(live.clone(), patch_type, patch.clone())?,
-            &manager.type_def,
-            options.field_validation,
-        )?;
+        let (value, problems) = patcher.patched(live)?;
         problems.into_iter().for_each(|warning| call.request.record.warn(warning));
         Ok(manager.update(live, value))
     };
@@ -118,27 +128,33 @@ async fn write(
 ) -> Result<Value, Status> {
     let mut context = call.context(options, &call.name);
     context.options.is_admitted = true;
-    let proposed = |live: &Value| {
-        let scale = propose(&convert::before_write(&context, live))?;
+    let conflict =
+        || Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED);
+    for _ in 0..CONFLICT_TRIES {
+        let live = call.entry(Freshness::Consistent).await?.object.value(&call.resource);
+        let mut scale = propose(&convert::before_write(&call.resource, &live))?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;
-        Ok::<_, Status>(scale)
-    };
-    let live = call.entry(Freshness::Consistent).await?.object.value(&call.resource);
-    let decided = admit(call, proposed(&live)?, &scale_of(&call.resource, &live), options).await?;
-    let update = |live: &Value| {
-        let mut scale = proposed(live)?;
-        if let Some(decided) = decided {
-            scale["spec"] = spec(decided);
+        Box::pin(admit(call, &context, &mut scale, &live)).await?;
+        // Admission holds only for the parent that it has seen.
+        let is_outdated = AtomicBool::new(false);
+        let update = |now: &Value| {
+            if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
+                is_outdated.store(true, Ordering::Relaxed);
+                return Err(conflict());
+            }
+            Ok(UpdatedObject {
+                object: convert::after_write(&call.resource, now, &scale)?,
+                applied: true,
+                uid: None,
+            })
+        };
+        let written = context.update(update).await;
+        if !is_outdated.into_inner() {
+            return Ok(scale_of(&call.resource, &written?.value(&call.resource)));
         }
-        validate(call, &scale, live)?;
-        Ok(UpdatedObject {
-            object: convert::after_write(&context, live, &scale)?,
-            applied: true,
-            uid: None,
-        })
-    };
-    Ok(scale_of(&call.resource, &context.update(update).await?.value(&call.resource)))
+    }
+    Err(conflict())
 }
 
 /// Validates the Scale of a built-in kind, even the metadata, which is not stored.
@@ -169,59 +185,42 @@ fn validate(call: &Call<'_>, scale: &Value, live: &Value) -> Result<(), Status> 
     errors::invalid_as(kind, &call.name, &found)
 }
 
-/// Runs admission on the Scale, not on its parent. Returns the replicas if admission changed them.
+/// Mutates and validates the Scale. Admission never sees its parent, `live`.
 async fn admit(
     call: &Call<'_>,
-    mut shown: Value,
+    context: &WriteContext<'_>,
+    scale: &mut Value,
     live: &Value,
-    options: &WriteQuery,
-) -> Result<Option<i64>, Status> {
-    metadata::set(&mut shown, "managedFields", Value::Null);
-    metadata::set(&mut shown, "namespace", live["metadata"]["namespace"].clone());
-    if replicas(&shown) == UNSET {
-        shown["spec"] = spec(0);
+) -> Result<(), Status> {
+    let (old, mut sent) = (scale_of(&call.resource, live), scale.clone());
+    metadata::set(&mut sent, "managedFields", Value::Null);
+    metadata::set(&mut sent, "namespace", live["metadata"]["namespace"].clone());
+    if replicas(&sent) == UNSET {
+        sent["spec"] = spec(0);
     }
-    let (operation, kind) = (Operation::Update, &kind());
     let request = SubresourceRequest {
-        operation,
+        operation: Operation::Update,
         subresource: "scale",
-        kind,
-        object: &shown,
-        old: Some(live),
+        kind: &kind(),
+        object: &sent,
+        old: Some(&old),
     };
-    let changed = call.admit(&request, options.dry_run).await?;
-    Ok(changed.as_ref().map(replicas).filter(|decided| *decided != replicas(&shown)))
-}
-
-/// Patches a Scale. It has no lists, so a strategic merge patch is a plain merge patch.
-fn patched(scale: Value, patch_type: PatchType, patch: Tree) -> Result<Value, Status> {
-    let patched = match patch_type {
-        PatchType::Json => ::patch::json_patch(scale, patch),
-        PatchType::Merge | PatchType::Strategic | PatchType::Apply => {
-            ::patch::merge_patch(scale, patch)
-        }
-    };
-    Ok(patched.map_err(errors::patch)?.value)
-}
-
-/// Rejects a value that does not decode as a Scale. Unknown fields follow `validation`.
-fn decoded(
-    scale: &Value,
-    type_def: &TypeDef,
-    validation: FieldValidation,
-) -> Result<Decoded, Status> {
-    let refused = |why: &str| undecodable(&String::from_utf8_lossy(&json_text::to_vec(scale)), why);
-    let mut decoded = decode(type_def, Tree::from(scale.clone()))
-        .map_err(|mismatch| refused(&mismatch.to_string()))?;
-    match validation {
-        FieldValidation::Strict if !decoded.problems.is_empty() => {
-            return Err(refused(&format!(
-                "strict decoding error: {}",
-                decoded.problems.join(", ")
-            )));
-        }
-        FieldValidation::Strict | FieldValidation::Warn => {}
-        FieldValidation::Ignore => decoded.problems.clear(),
+    let request = Attributes { dry_run: context.options.dry_run, ..call.attributes(&request) };
+    let admission = &context.registry.admission;
+    if let Some(mutated) = admission.mutate_unstored(&request, &sent).await?
+        && replicas(&mutated) != replicas(&sent)
+    {
+        scale["spec"] = spec(replicas(&mutated));
     }
-    Ok(decoded)
+    validate(call, scale, live)?;
+    // Made from the parent, so that a client cannot invent the status.
+    let result = scale_of(&call.resource, &convert::after_write(&call.resource, live, scale)?);
+    admission.validate(&request, &result).await
+}
+
+/// Decodes a patched Scale, and also returns its strict decoding errors.
+fn decoded(scale: Value, type_def: &TypeDef) -> Result<(Value, Vec<String>), String> {
+    let Decoded { value, problems } =
+        decode(type_def, Tree::from(scale)).map_err(|mismatch| mismatch.to_string())?;
+    Ok((value, problems))
 }

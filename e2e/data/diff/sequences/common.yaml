@@ -30,6 +30,7 @@ status:
 - UPDATE $object/status?fieldManager=(a|b): {metadata: *metadata}
 - APPLY $object/status?fieldManager=(a|b)(|&force=true) (seed|named): {}
 - MERGE $object/status: {status: null}
+- MERGE $object/status?fieldManager=(a|b): {metadata: *metadata}
 - RESPELL $object/status:
 scale:
 - GET $object/scale:

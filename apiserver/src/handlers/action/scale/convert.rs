@@ -5,43 +5,44 @@ use ::patch::managed::ScaleParent;
 use api::status::Status;
 use registry::objects::metadata;
 use registry::resources::Resource;
-use registry::write::WriteContext;
 use serde_json::{Value, json};
 
 /// The replicas that a write finds in a custom resource without any. They do not default to 0.
 pub(super) const UNSET: i64 = i32::MIN as i64;
 
 /// The Scale that a write starts from.
-pub(super) fn before_write(context: &WriteContext<'_>, object: &Value) -> Value {
-    let mut scale = scale_of(context.resource, object);
-    if missing_replicas(context.resource, object).is_some() {
+pub(super) fn before_write(resource: &Resource, object: &Value) -> Value {
+    let mut scale = scale_of(resource, object);
+    if missing_replicas(resource, object).is_some() {
         scale["spec"] = spec(UNSET);
     }
-    set_entries(&mut scale, parent(context, object).scale_entries());
+    set_entries(&mut scale, parent(resource, object).scale_entries());
     scale
 }
 
 /// The object with the replicas of a written Scale, and their managers.
 pub(super) fn after_write(
-    context: &WriteContext<'_>,
+    resource: &Resource,
     live: &Value,
     scale: &Value,
 ) -> Result<Value, Status> {
-    let (resource, mut object, count) = (context.resource, live.clone(), replicas(scale));
+    let (mut object, count) = (live.clone(), replicas(scale));
     if let Some(path) = missing_replicas(resource, live).filter(|_| count == UNSET) {
         return Err(Status::bad_request(format!(
             "the spec replicas field {path:?} cannot be empty"
         )));
     }
     match resource.strategy.scale() {
-        // A parent field of the wrong type is rejected later, by validation.
-        Some(paths) => drop(paths.spec_replicas.set(&mut object, count.into())),
+        Some(paths) => {
+            check_parents(live, paths.spec_replicas.members())?;
+            paths.spec_replicas.set(&mut object, count.into());
+        }
         None => object["spec"]["replicas"] = count.into(),
     }
-    if let Some(path) = replicas_path(resource) {
+    if let Some(path) = replicas_path(resource, resource.api_version()) {
         set_entries(
             &mut object,
-            parent(context, live).entries_after(scale, resource.api_version(), &path),
+            parent(resource, live).entries_after(scale, resource.api_version(), &path),
         );
     }
     let version = metadata::text(scale, "resourceVersion");
@@ -49,6 +50,21 @@ pub(super) fn after_write(
         metadata::set(&mut object, "resourceVersion", version.into());
     }
     Ok(object)
+}
+
+/// Missing parents of the replicas field are created, but `null` and other values are not replaced.
+fn check_parents(mut value: &Value, path: &[String]) -> Result<(), Status> {
+    for depth in 1..path.len() {
+        let Some(parent) = value.get(&path[depth - 1]) else { break };
+        if !parent.is_object() {
+            let path = path[..depth].join(".");
+            return Err(Status::other(format!(
+                "value cannot be set because .{path} is not a map[string]interface{{}}"
+            )));
+        }
+        value = parent;
+    }
+    Ok(())
 }
 
 fn set_entries(object: &mut Value, entries: Vec<Value>) {
@@ -59,21 +75,20 @@ fn set_entries(object: &mut Value, entries: Vec<Value>) {
     );
 }
 
-fn parent(context: &WriteContext<'_>, object: &Value) -> ScaleParent {
-    let served = context.registry.served();
-    ScaleParent::of(object, |version| {
-        let mut versions = served.resources.versions_of(context.resource);
-        replicas_path(
-            versions.find(|other| other.api_version() == version).unwrap_or(context.resource),
-        )
-    })
+fn parent(resource: &Resource, object: &Value) -> ScaleParent {
+    let mut parent = ScaleParent::of(object, |version| replicas_path(resource, version));
+    parent.retain_versions(|version| {
+        resource.is_typed() || resource.crd_scales().any(|(known, _)| known == version)
+    });
+    parent
 }
 
-fn replicas_path(resource: &Resource) -> Option<Path> {
-    let Some(paths) = resource.strategy.scale() else {
-        return resource.is_typed().then(|| Path::of_fields(&["spec", "replicas"]));
-    };
-    let names: Vec<_> = paths.spec_replicas.members().iter().map(String::as_str).collect();
+fn replicas_path(resource: &Resource, api_version: &str) -> Option<Path> {
+    if resource.is_typed() {
+        return Some(Path::of_fields(&["spec", "replicas"]));
+    }
+    let (_, scale) = resource.crd_scales().find(|(version, _)| *version == api_version)?;
+    let names: Vec<_> = scale?.spec_replicas.members().iter().map(String::as_str).collect();
     Some(Path::of_fields(&names))
 }
 
