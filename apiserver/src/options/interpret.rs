@@ -284,6 +284,8 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
 
 fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
     let parsed = match reader.count("simulate-nodes") {
+        // Leaving one out of none is none.
+        0 if reader.given("controllers") == [""] => Controllers::parse(&["-namespace"], bare),
         0 => Controllers::parse(&reader.list("controllers"), bare),
         nodes if nodes > simulation::NODES_MAX => {
             Err(vec![format!("--simulate-nodes must be at most {}", simulation::NODES_MAX)])

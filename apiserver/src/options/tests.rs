@@ -22,6 +22,13 @@ fn failure(arguments: &[&str]) -> String {
 }
 
 #[test]
+fn an_empty_list_of_controllers_runs_none() {
+    let controllers = |arguments| read(arguments).unwrap().controllers;
+    assert_eq!(controllers(&["--controllers="]), controllers(&["--controllers=-namespace"]));
+    assert_ne!(controllers(&["--controllers="]), controllers(&[]));
+}
+
+#[test]
 fn without_flags_everything_has_a_default() {
     let config = read(&[]).unwrap();
     assert_eq!(config.secure_port, 6443);

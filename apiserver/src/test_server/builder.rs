@@ -58,7 +58,7 @@ impl TestServerBuilder {
     #[must_use]
     pub fn controllers(self, names: impl IntoIterator<Item = impl AsRef<str>>) -> Self {
         let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
-        // The flag reads an empty list as its default; leaving one out of none is none.
+        // With simulated nodes an empty list means all; leaving one out of none is none.
         let list = if names.is_empty() { "-namespace".to_owned() } else { names.join(",") };
         self.flag(format!("--controllers={list}"))
     }
