@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use auth::authorize::node::{NodeAuthorizer, NodeObject};
+use auth::authorize::node::{GraphSource, NodeAuthorizer};
 use storage::EventKind;
 use storage::cache::Subscription;
 
@@ -12,13 +12,13 @@ use registry::objects::{Object, ObjectEntry};
 
 /// Watches each resource that relates objects to nodes.
 pub fn start(client: &Client, authorizer: &Arc<NodeAuthorizer>) {
-    for object in NodeObject::ALL {
-        let (group, plural) = object.group_resource();
+    for source in GraphSource::all() {
+        let (group, plural) = source.group_resource;
         // Skip resources that are not served.
         let Ok(resource_client) = ResourceClient::find(client, group, plural) else {
             continue;
         };
-        let follower = Follower { resource_client, object, authorizer: Arc::clone(authorizer) };
+        let follower = Follower { resource_client, source, authorizer: Arc::clone(authorizer) };
         // Load existing objects now, before the first request.
         let subscription = follower.subscribe();
         client.spawn(follower.follow(subscription));
@@ -27,7 +27,7 @@ pub fn start(client: &Client, authorizer: &Arc<NodeAuthorizer>) {
 
 struct Follower {
     resource_client: ResourceClient,
-    object: NodeObject,
+    source: GraphSource,
     authorizer: Arc<NodeAuthorizer>,
 }
 
@@ -46,7 +46,7 @@ impl Follower {
     /// Starts a watch and loads the existing objects.
     fn subscribe(&self) -> Subscription<Object> {
         let subscription = self.resource_client.store.cache.subscribe_with_state();
-        self.authorizer.forget(self.object);
+        self.authorizer.forget_source(self.source);
         for entry in subscription.initial.iter().flat_map(|list| list.entries.iter()) {
             self.put(entry);
         }
@@ -56,11 +56,11 @@ impl Follower {
     fn put(&self, entry: &ObjectEntry) {
         let metadata = &entry.object.metadata;
         let value = entry.object.value(&self.resource_client.store.resource);
-        self.authorizer.put(self.object, &metadata.namespace, &metadata.name, &value);
+        self.authorizer.observe(self.source, &metadata.namespace, &metadata.name, Some(&value));
     }
 
     fn remove(&self, entry: &ObjectEntry) {
         let metadata = &entry.object.metadata;
-        self.authorizer.remove(self.object, &metadata.namespace, &metadata.name);
+        self.authorizer.observe(self.source, &metadata.namespace, &metadata.name, None);
     }
 }

@@ -5,6 +5,7 @@ use api::status::Status;
 use auth::authenticate::requested_subject;
 use auth::authorize::{Authorizer as _, Deferred, ResourceTarget};
 use registry::admission::{Admitting, Attributes, Phase, Plugin};
+use registry::hooks::allows_signer;
 use serde_json::Value;
 use validation::text::go_quote;
 
@@ -117,18 +118,7 @@ fn authorize(
     action: &str,
 ) -> Result<(), Status> {
     let signer = object["spec"]["signerName"].as_str().unwrap_or_default();
-    let domain = signer.split('/').next().unwrap_or_default();
-    let may_use = |name: &str| {
-        let target = ResourceTarget {
-            group: GROUP,
-            version: "*",
-            resource: "signers",
-            name,
-            ..ResourceTarget::default()
-        };
-        may(verb, target)
-    };
-    if may_use(signer) || may_use(&format!("{domain}/*")) {
+    if allows_signer(signer, |target| may(verb, target)) {
         return Ok(());
     }
     let why = format!("user not permitted to {action} signerName {}", go_quote(signer));

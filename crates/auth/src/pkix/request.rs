@@ -30,7 +30,8 @@ pub enum RequestError {
 pub struct Request<'a> {
     /// The requested subject.
     pub subject: Name<'a>,
-    key_info: KeyInfo<'a>,
+    /// The key to certify.
+    pub key_info: KeyInfo<'a>,
     signed: Signed<'a>,
 }
 

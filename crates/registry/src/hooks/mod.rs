@@ -7,6 +7,7 @@ mod deletion_pause;
 mod policy_parameters;
 mod rbac;
 pub mod services;
+mod signers;
 mod signing_requests;
 
 use api::status::Status;
@@ -19,11 +20,14 @@ use self::admin_access::AdminAccess;
 use self::policy_parameters::PolicyParameters;
 use self::rbac::EscalationCheck;
 use self::services::ServiceNetwork;
+use self::signers::PodCertificateSigner;
 use self::signing_requests::Requester;
 use crate::Registry;
 use crate::admission::{Admitting, Reservation};
 use crate::resources::Resource;
 use crate::write::WriteContext;
+
+pub use signers::allows_signer;
 
 /// The steps that a resource adds to writes of its main resource. `old` is the stored object.
 pub(crate) trait Hook: Send + Sync {
@@ -99,6 +103,7 @@ impl Hooks {
         let mut rows: Vec<Row> = vec![
             ("", &["services"], Box::new(services)),
             ("certificates.k8s.io", &["certificatesigningrequests"], Box::new(Requester)),
+            ("certificates.k8s.io", &["podcertificaterequests"], Box::new(PodCertificateSigner)),
             (policy_parameters::GROUP, &policy_parameters::PLURALS, Box::new(PolicyParameters)),
             ("resource.k8s.io", &admin_access::PLURALS, Box::new(AdminAccess)),
         ];

@@ -7,6 +7,9 @@ use super::graph::{Edge, Vertex, VertexKind};
 /// The annotation of mirror pods. A mirror pod gives its kubelet access to nothing.
 pub(super) const MIRROR: &str = "kubernetes.io/config.mirror";
 
+pub(super) const POD_CERTIFICATE_REQUESTS: (&str, &str) =
+    ("certificates.k8s.io", "podcertificaterequests");
+
 /// The kinds of objects that add edges to the graph.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum NodeObject {
@@ -28,35 +31,56 @@ impl NodeObject {
     /// Group and resource.
     #[must_use]
     pub fn group_resource(self) -> (&'static str, &'static str) {
-        match self {
-            Self::Pod => ("", "pods"),
-            Self::PersistentVolume => ("", "persistentvolumes"),
-            Self::VolumeAttachment => ("storage.k8s.io", "volumeattachments"),
-            Self::ResourceSlice => ("resource.k8s.io", "resourceslices"),
-        }
+        GraphSource::from(self).group_resource
+    }
+}
+
+/// A resource whose objects add edges to the graph. Unlike [`NodeObject`], the list may grow.
+#[derive(Debug, Clone, Copy)]
+pub struct GraphSource {
+    /// Group and resource.
+    pub group_resource: (&'static str, &'static str),
+    kind: VertexKind,
+}
+
+impl From<NodeObject> for GraphSource {
+    fn from(object: NodeObject) -> Self {
+        let (group_resource, kind) = match object {
+            NodeObject::Pod => (("", "pods"), VertexKind::Pod),
+            NodeObject::PersistentVolume => (("", "persistentvolumes"), VertexKind::Volume),
+            NodeObject::VolumeAttachment => {
+                (("storage.k8s.io", "volumeattachments"), VertexKind::VolumeAttachment)
+            }
+            NodeObject::ResourceSlice => {
+                (("resource.k8s.io", "resourceslices"), VertexKind::ResourceSlice)
+            }
+        };
+        Self { group_resource, kind }
+    }
+}
+
+impl GraphSource {
+    /// All such resources.
+    pub fn all() -> impl Iterator<Item = Self> {
+        let requests = Self {
+            group_resource: POD_CERTIFICATE_REQUESTS,
+            kind: VertexKind::PodCertificateRequest,
+        };
+        NodeObject::ALL.into_iter().map(Self::from).chain([requests])
     }
 
     pub(super) fn vertex(self, namespace: &str, name: &str) -> Vertex {
-        let kind = match self {
-            Self::Pod => VertexKind::Pod,
-            Self::PersistentVolume => VertexKind::Volume,
-            Self::VolumeAttachment => VertexKind::VolumeAttachment,
-            Self::ResourceSlice => VertexKind::ResourceSlice,
-        };
-        Vertex::new(kind, namespace, name)
+        Vertex::new(self.kind, namespace, name)
     }
 
     pub(super) fn edges(self, namespace: &str, name: &str, object: &Value) -> Vec<Edge> {
-        let own = self.vertex(namespace, name);
-        let to_node = |node: &Value| {
-            let node = text(node).map(|node| Vertex::new(VertexKind::Node, "", node));
-            node.map(|node| (own.clone(), node)).into_iter().collect()
-        };
-        let spec = &object["spec"];
-        match self {
-            Self::Pod => pod(&own, namespace, name, object),
-            Self::PersistentVolume => volume(&own, spec),
-            Self::VolumeAttachment | Self::ResourceSlice => to_node(&spec["nodeName"]),
+        let (own, spec) = (self.vertex(namespace, name), &object["spec"]);
+        match self.kind {
+            VertexKind::Pod => pod(&own, namespace, name, object),
+            VertexKind::Volume => volume(&own, spec),
+            _ => Vec::from_iter(
+                text(&spec["nodeName"]).map(|node| (own, Vertex::new(VertexKind::Node, "", node))),
+            ),
         }
     }
 }
@@ -95,8 +119,9 @@ pub(super) fn needs(name: &str, pod: &Value) -> Needs {
             needs.push((VertexKind::Claim, format!("{name}-{volume}")));
         }
     }
-    for claim in
-        items(&spec["resourceClaims"]).chain(items(&pod["status"]["resourceClaimStatuses"]))
+    for claim in items(&spec["resourceClaims"])
+        .chain(items(&pod["status"]["resourceClaimStatuses"]))
+        .chain([&pod["status"]["extendedResourceClaimStatus"]])
     {
         need(&mut needs, VertexKind::ResourceClaim, &claim["resourceClaimName"]);
     }

@@ -15,6 +15,7 @@ pub(super) enum VertexKind {
     VolumeAttachment,
     ResourceClaim,
     ResourceSlice,
+    PodCertificateRequest,
 }
 
 /// An object; the namespace is empty if it is cluster-scoped.

@@ -9,7 +9,7 @@ mod tests;
 
 use std::borrow::Cow;
 
-use features::Features;
+use features::{Features, Gate};
 use parking_lot::RwLock;
 use validation::text::go_quote;
 
@@ -18,7 +18,7 @@ use super::{Attributes, Authorization, Authorizer, Decision, ResourceTarget, Tar
 use crate::user::{NODE_PREFIX, NODES_GROUP, User};
 use graph::{Graph, Vertex, VertexKind};
 
-pub use edges::NodeObject;
+pub use edges::{GraphSource, NodeObject};
 
 /// The namespace of nodes' leases.
 const LEASES: &str = "kube-node-lease";
@@ -30,6 +30,7 @@ const ROLE: &str = "system:node";
 pub struct NodeAuthorizer {
     graph: RwLock<Graph>,
     rules: Vec<PolicyRule>,
+    has_pod_certificates: bool,
 }
 
 impl NodeAuthorizer {
@@ -49,24 +50,43 @@ impl NodeAuthorizer {
         let policy = bootstrap::policy_mentioning(ROLE, features)?;
         let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == ROLE);
         let rules = role.map(|role| role.rules).unwrap_or_default();
-        Ok(Self { graph: RwLock::default(), rules })
+        Ok(Self {
+            graph: RwLock::default(),
+            rules,
+            has_pod_certificates: features.on(Gate::PodCertificateRequest),
+        })
     }
 
     /// Adds or replaces an object's edges in the graph.
     pub fn put(&self, kind: NodeObject, namespace: &str, name: &str, object: &serde_json::Value) {
-        let teller = kind.vertex(namespace, name);
-        let edges = kind.edges(namespace, name, object);
-        self.graph.write().put(teller, edges);
+        self.observe(kind.into(), namespace, name, Some(object));
     }
 
     /// Removes an object's edges.
     pub fn remove(&self, kind: NodeObject, namespace: &str, name: &str) {
-        self.graph.write().put(kind.vertex(namespace, name), Vec::new());
+        self.observe(kind.into(), namespace, name, None);
     }
 
     /// Removes the edges of all objects of a kind.
     pub fn forget(&self, kind: NodeObject) {
-        self.graph.write().forget(&kind.vertex("", ""));
+        self.forget_source(kind.into());
+    }
+
+    /// Replaces the edges of an object, which is `None` once it is deleted.
+    pub fn observe(
+        &self,
+        source: GraphSource,
+        namespace: &str,
+        name: &str,
+        object: Option<&serde_json::Value>,
+    ) {
+        let edges = object.map(|object| source.edges(namespace, name, object)).unwrap_or_default();
+        self.graph.write().put(source.vertex(namespace, name), edges);
+    }
+
+    /// Removes the edges of all objects of a resource.
+    pub fn forget_source(&self, source: GraphSource) {
+        self.graph.write().forget(&source.vertex("", ""));
     }
 
     fn resource(&self, node: &str, asked: &Asked<'_>) -> Option<Answer> {
@@ -87,6 +107,9 @@ impl NodeAuthorizer {
             ("coordination.k8s.io", "leases") => lease(node, asked),
             ("storage.k8s.io", "csinodes") => csi_node(node, asked),
             ("resource.k8s.io", "resourceslices") => self.resource_slice(node, asked),
+            edges::POD_CERTIFICATE_REQUESTS if self.has_pod_certificates => {
+                self.pod_certificate_request(node, asked)
+            }
             ("", "nodes") => own_node(node, asked),
             ("", "pods") => self.pod(node, asked),
             _ => return None,
@@ -157,6 +180,22 @@ impl NodeAuthorizer {
                 Err("only the following verbs are allowed for a ResourceSlice: get, watch, list, \
                       create, update, patch, delete, deletecollection"
                     .into())
+            }
+        }
+    }
+
+    fn pod_certificate_request(&self, node: &str, asked: &Asked<'_>) -> Answer {
+        match (asked.target.subresource, asked.verb) {
+            ("", "create") => Ok(()),
+            ("", "get") => self.related(node, VertexKind::PodCertificateRequest, asked),
+            ("", "list" | "watch") if asked.selects("spec.nodeName", node) => Ok(()),
+            ("", "list" | "watch") => {
+                Err("can only list/watch podcertificaterequests with nodeName field selector"
+                    .into())
+            }
+            ("", verb) => Err(format!("nodes may not {verb} podcertificaterequests").into()),
+            _ => {
+                Err("nodes may not access the status subresource of PodCertificateRequests".into())
             }
         }
     }

@@ -1,6 +1,8 @@
 //! API group `certificates.k8s.io`.
 
 mod defaults;
+mod pod_request;
+mod pod_request_status;
 pub(super) mod signing;
 mod table;
 pub(super) mod trust_bundle;
@@ -38,8 +40,11 @@ pub(super) const KINDS: &[Kind] = &[
         .needs_version(),
     Kind::new("certificates.k8s.io", "PodCertificateRequest", "podcertificaterequests")
         .table(&table::POD_CERTIFICATE_REQUEST)
-        .selectable(&["spec.nodeName", "spec.signerName"])
-        .status_rules_as_update(),
+        .selectable(&["spec.nodeName", "spec.podName", "spec.signerName"])
+        .rules(pod_request::create)
+        .update_rules(pod_request::update)
+        .needs_version()
+        .status_rules(pod_request_status::update),
 ];
 
 /// Restores the old `spec`: changes to it are ignored rather than rejected.

@@ -1,6 +1,8 @@
 //! The NodeRestriction admission plugin: the limits on a kubelet's writes that depend on the
 //! object, which the authorizer does not see.
 
+mod mirror_pod;
+mod pod_certificate;
 mod token;
 
 use std::collections::BTreeSet;
@@ -8,8 +10,7 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use validation::text::go_quote;
 
-use super::edges::{MIRROR, needs};
-use super::graph::VertexKind;
+use super::edges::POD_CERTIFICATE_REQUESTS;
 use super::{LEASES, NODE_PREFIX, identity};
 use crate::authenticate::requested_subject;
 use crate::authorize::ResourceTarget;
@@ -130,6 +131,7 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
         (("", "persistentvolumeclaims"), _) => Err("may only update PVC status".to_owned().into()),
         (("", "serviceaccounts"), "token") => token::check(node, write, lookup),
         (("certificates.k8s.io", "certificatesigningrequests"), "") => signing_request(node, write),
+        (POD_CERTIFICATE_REQUESTS, _) => Ok(pod_certificate::check(node, write, lookup)?),
         (("resource.k8s.io", "resourceslices"), _) => resource_slice(node, write),
         (("coordination.k8s.io", "leases"), _) => lease(node, write),
         (("storage.k8s.io", "csinodes"), _) if write.name != node => {
@@ -143,7 +145,7 @@ pub fn restrict(user: &User, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(
 fn pod(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let quoted = go_quote(node);
     match write.operation {
-        Operation::Create => new_pod(node, write, lookup),
+        Operation::Create => mirror_pod::check(node, write, lookup),
         Operation::Delete if write.old["spec"]["nodeName"] == node => Ok(()),
         Operation::Delete => {
             Err(format!("node {quoted} can only delete pods with spec.nodeName set to itself")
@@ -156,69 +158,6 @@ fn pod(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal
     }
 }
 
-/// Kubelets may create only mirror pods, which must not reference other objects.
-fn new_pod(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
-    let (quoted, pod) = (go_quote(node), write.object);
-    if pod["metadata"]["annotations"][MIRROR].is_null() {
-        let why = format!(
-            "pod does not have {} annotation, node {quoted} can only create mirror pods",
-            go_quote(MIRROR)
-        );
-        return Err(why.into());
-    }
-    if pod["spec"]["nodeName"] != node {
-        let why = format!("node {quoted} can only create pods with spec.nodeName set to itself");
-        return Err(why.into());
-    }
-    owner(node, pod, lookup)?;
-    let reference = |kind: VertexKind| match kind {
-        VertexKind::ServiceAccount => Some("a service account"),
-        VertexKind::Secret => Some("secrets"),
-        VertexKind::ConfigMap => Some("configmaps"),
-        VertexKind::Claim => Some("persistentvolumeclaims"),
-        _ => None,
-    };
-    for (kind, _) in needs(write.name, pod) {
-        if let Some(what) = reference(kind) {
-            let why = format!("node {quoted} can not create pods that reference {what}");
-            return Err(why.into());
-        }
-    }
-    Ok(())
-}
-
-fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
-    let only = |how: &str| -> Result<(), Refusal> {
-        Err(format!("node {} can only create pods with {how} set to itself", go_quote(node)).into())
-    };
-    let owners = pod["metadata"]["ownerReferences"].as_array().map(Vec::as_slice);
-    let owner = match owners.unwrap_or_default() {
-        [owner] => owner,
-        [] => return only("an owner reference"),
-        _ => return only("a single owner reference"),
-    };
-    if owner["apiVersion"] != "v1" || owner["kind"] != "Node" || owner["name"] != node {
-        return only("an owner reference");
-    }
-    if owner["controller"] != true {
-        return only("a controller owner reference");
-    }
-    if owner["blockOwnerDeletion"] == true {
-        let node = go_quote(node);
-        let why = format!("node {node} must not set blockOwnerDeletion on an owner reference");
-        return Err(why.into());
-    }
-    let found = lookup.find("", "nodes", "", node);
-    let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let (claimed, actual) = (text(&owner["uid"]), text(&found["metadata"]["uid"]));
-    if claimed != actual {
-        let why = format!("node {node} UID mismatch: expected {claimed} got {actual}");
-        return Err(why.into());
-    }
-    Ok(())
-}
-
 fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     let (quoted, old, new) = (go_quote(node), write.old, write.object);
     if old["spec"]["nodeName"] != node {
@@ -228,9 +167,14 @@ fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
     if labels(old) != labels(new) {
         return Err(format!("node {quoted} cannot update labels through pod status").into());
     }
-    let claims = |pod: &Value| pod["status"]["resourceClaimStatuses"].clone();
-    if claims(old) != claims(new) {
-        return Err(format!("node {quoted} cannot update resource claim statues").into());
+    for (field, what) in [
+        ("resourceClaimStatuses", "resource claim statues"),
+        ("extendedResourceClaimStatus", "extended resource claim status"),
+        ("nodeAllocatableResourceClaimStatuses", "node allocatable resource claim statuses"),
+    ] {
+        if old["status"][field] != new["status"][field] {
+            return Err(format!("node {quoted} cannot update {what}").into());
+        }
     }
     Ok(())
 }
@@ -274,6 +218,10 @@ fn own_node(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         }
         Operation::Delete => Ok(()),
     }
+}
+
+fn items(list: &Value) -> &[Value] {
+    list.as_array().map(Vec::as_slice).unwrap_or_default()
 }
 
 fn labels(object: &Value) -> Vec<(&str, &Value)> {

@@ -1,6 +1,7 @@
 use serde_json::json;
 
 use super::super::NODES_GROUP;
+use super::super::edges::MIRROR;
 use super::*;
 
 /// Node `n1` with uid `u1`, and pod `p` on it with uid `up`.
@@ -19,12 +20,16 @@ impl Lookup for Stored {
                 let volumes = json!([
                     { "projected": { "sources": [token, { "serviceAccountToken": {} }] } },
                     { "persistentVolumeClaim": { "claimName": "c" } },
+                    { "azureFile": {} },
                 ]);
                 let spec = json!({ "nodeName": "n1", "volumes": volumes });
                 Some(json!({ "metadata": { "uid": "up" }, "spec": spec }))
             }
             ("persistentvolumeclaims", "c") => Some(json!({ "spec": { "volumeName": "v" } })),
             ("persistentvolumes", "v") => Some(json!({ "spec": { "csi": { "driver": "d" } } })),
+            ("csidrivers", "file.csi.azure.com") => {
+                Some(json!({ "spec": { "tokenRequests": [{ "audience": "migrated" }] } }))
+            }
             ("csidrivers", "d") => {
                 Some(json!({ "spec": { "tokenRequests": [{ "audience": "of-driver" }] } }))
             }
@@ -272,4 +277,40 @@ fn tokens_are_for_audiences_that_the_pod_names_or_the_node_was_granted() {
     };
     assert!(may(&["projected"]) && may(&["of-driver"]) && may(&["granted"]));
     assert!(!may(&["other"]) && !may(&["projected", "other"]));
+}
+
+#[test]
+fn a_mirror_pod_has_no_volume_that_needs_the_api() {
+    for (volume, what) in [
+        (json!({ "csi": { "driver": "a" } }), "csidrivers (via CSI volumes)"),
+        (json!({ "glusterfs": {} }), "endpoints (via glusterFS volumes)"),
+        (
+            json!({ "projected": { "sources": [{ "clusterTrustBundle": {} }] } }),
+            "clustertrustbundles",
+        ),
+    ] {
+        let mut pod = mirror();
+        pod["spec"]["volumes"] = json!([{ "emptyDir": {} }, volume]);
+        let created = ask("n1", "/pods", "m", Operation::Create, &Value::Null, &pod);
+        assert_eq!(created, Err(format!("node \"n1\" can not create pods that reference {what}")));
+    }
+}
+
+#[test]
+fn a_kubelet_cannot_give_its_pod_a_claim() {
+    let old = json!({ "spec": { "nodeName": "n1" } });
+    let mut pod = old.clone();
+    pod["status"]["extendedResourceClaimStatus"]["resourceClaimName"] = json!("other");
+    let updated = ask("n1", "/pods/status", "p", Operation::Update, &old, &pod);
+    assert_eq!(updated.unwrap_err(), "node \"n1\" cannot update extended resource claim status");
+}
+
+#[test]
+fn an_in_tree_volume_has_the_audiences_of_its_csi_driver() {
+    let pod = json!({ "apiVersion": "v1", "kind": "Pod", "name": "p", "uid": "up" });
+    let request = json!({ "spec": { "audiences": ["migrated"], "boundObjectRef": pod } });
+    assert_eq!(
+        ask("n1", "/serviceaccounts/token", "a", Operation::Create, &Value::Null, &request),
+        Ok(())
+    );
 }

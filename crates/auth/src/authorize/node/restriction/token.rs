@@ -4,11 +4,22 @@ use serde_json::Value;
 use validation::text::go_quote;
 
 use super::super::NODE_PREFIX;
-use super::{Lookup, Refusal, Write};
+use super::{Lookup, Refusal, Write, items};
 use crate::authorize::ResourceTarget;
 
 /// The verb that permits tokens for an audience. The audience is checked as the resource.
 const AUDIENCE_VERB: &str = "request-serviceaccounts-token-audience";
+
+/// The in-tree volume sources that CSI drivers have taken over.
+const MIGRATED: [(&str, &str); 7] = [
+    ("awsElasticBlockStore", "ebs.csi.aws.com"),
+    ("azureDisk", "disk.csi.azure.com"),
+    ("azureFile", "file.csi.azure.com"),
+    ("cinder", "cinder.csi.openstack.org"),
+    ("gcePersistentDisk", "pd.csi.storage.gke.io"),
+    ("portworxVolume", "pxd.portworx.com"),
+    ("vsphereVolume", "csi.vsphere.vmware.com"),
+];
 
 pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
     let bound = &write.object["spec"]["boundObjectRef"];
@@ -79,7 +90,9 @@ fn check_audience(
 /// The CSIDriver of a pod's volume: named there, or by the volume of its claim.
 fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
     let of = |source: &Value| {
-        lookup.find("storage.k8s.io", "csidrivers", "", source["csi"]["driver"].as_str()?)
+        let migrated = MIGRATED.iter().find(|(field, _)| source[field].is_object());
+        let name = source["csi"]["driver"].as_str().or(migrated.map(|(_, driver)| *driver))?;
+        lookup.find("storage.k8s.io", "csidrivers", "", name)
     };
     let own = |member: &str| pod["metadata"][member].as_str().unwrap_or_default();
     let claim = match volume["persistentVolumeClaim"]["claimName"].as_str() {
@@ -91,8 +104,4 @@ fn driver(pod: &Value, volume: &Value, lookup: &dyn Lookup) -> Option<Value> {
     };
     let claim = lookup.find("", "persistentvolumeclaims", own("namespace"), &claim)?;
     of(&lookup.find("", "persistentvolumes", "", claim["spec"]["volumeName"].as_str()?)?["spec"])
-}
-
-fn items(list: &Value) -> &[Value] {
-    list.as_array().map(Vec::as_slice).unwrap_or_default()
 }

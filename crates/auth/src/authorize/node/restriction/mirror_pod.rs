@@ -1,0 +1,93 @@
+//! Kubelets may create only mirror pods, which must not reference other objects.
+
+use serde_json::Value;
+use validation::text::go_quote;
+
+use super::super::edges::{MIRROR, needs};
+use super::super::graph::VertexKind;
+use super::{Lookup, Refusal, Write, items};
+
+/// The volume and projection sources that need other objects than Secrets and ConfigMaps.
+const API_SOURCES: [(&str, &str); 7] = [
+    ("csi", "csidrivers (via CSI volumes)"),
+    ("glusterfs", "endpoints (via glusterFS volumes)"),
+    ("persistentVolumeClaim", "persistentvolumeclaims"),
+    ("ephemeral", "persistentvolumeclaims (via ephemeral volumes)"),
+    ("serviceAccountToken", "serviceaccounts (via projected volumes)"),
+    ("clusterTrustBundle", "clustertrustbundles"),
+    ("podCertificate", "podcertificates"),
+];
+
+pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), Refusal> {
+    let (quoted, pod) = (go_quote(node), write.object);
+    if pod["metadata"]["annotations"][MIRROR].is_null() {
+        let why = format!(
+            "pod does not have {} annotation, node {quoted} can only create mirror pods",
+            go_quote(MIRROR)
+        );
+        return Err(why.into());
+    }
+    if pod["spec"]["nodeName"] != node {
+        let why = format!("node {quoted} can only create pods with spec.nodeName set to itself");
+        return Err(why.into());
+    }
+    owner(node, pod, lookup)?;
+    reference(pod).map_or(Ok(()), |what| {
+        Err(format!("node {quoted} can not create pods that reference {what}").into())
+    })
+}
+
+/// The first kind of object that the pod references.
+fn reference(pod: &Value) -> Option<&'static str> {
+    let needs = needs("", pod);
+    for (kind, what) in [
+        (VertexKind::ServiceAccount, "a service account"),
+        (VertexKind::Secret, "secrets"),
+        (VertexKind::ConfigMap, "configmaps"),
+    ] {
+        if needs.iter().any(|(needed, _)| *needed == kind) {
+            return Some(what);
+        }
+    }
+    if !items(&pod["spec"]["resourceClaims"]).is_empty() {
+        return Some("resourceclaims");
+    }
+    let volumes = items(&pod["spec"]["volumes"]).iter();
+    let mut sources =
+        volumes.flat_map(|volume| items(&volume["projected"]["sources"]).iter().chain([volume]));
+    let found =
+        sources.find_map(|source| API_SOURCES.iter().find(|(field, _)| source[field].is_object()));
+    found.map(|(_, what)| *what)
+}
+
+fn owner(node: &str, pod: &Value, lookup: &dyn Lookup) -> Result<(), Refusal> {
+    let only = |how: &str| -> Result<(), Refusal> {
+        Err(format!("node {} can only create pods with {how} set to itself", go_quote(node)).into())
+    };
+    let owners = pod["metadata"]["ownerReferences"].as_array().map(Vec::as_slice);
+    let owner = match owners.unwrap_or_default() {
+        [owner] => owner,
+        [] => return only("an owner reference"),
+        _ => return only("a single owner reference"),
+    };
+    if owner["apiVersion"] != "v1" || owner["kind"] != "Node" || owner["name"] != node {
+        return only("an owner reference");
+    }
+    if owner["controller"] != true {
+        return only("a controller owner reference");
+    }
+    if owner["blockOwnerDeletion"] == true {
+        let node = go_quote(node);
+        let why = format!("node {node} must not set blockOwnerDeletion on an owner reference");
+        return Err(why.into());
+    }
+    let found = lookup.find("", "nodes", "", node);
+    let found = found.ok_or_else(|| Refusal::NotFound("node", node.to_owned()))?;
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let (claimed, actual) = (text(&owner["uid"]), text(&found["metadata"]["uid"]));
+    if claimed != actual {
+        let why = format!("node {node} UID mismatch: expected {claimed} got {actual}");
+        return Err(why.into());
+    }
+    Ok(())
+}

@@ -1,0 +1,106 @@
+//! Restricts a kubelet's PodCertificateRequests to its own pods. Signers trust the names in them.
+
+use serde_json::Value;
+use validation::text::go_quote;
+
+use super::super::edges::MIRROR;
+use super::{Lookup, Operation, Write, items};
+use crate::authorize::ResourceTarget;
+
+/// The verb that permits a signer that the pod does not name. The signer is checked as the resource.
+const SIGNER_VERB: &str = "request-serviceaccounts-podcertificate-signer";
+
+pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Result<(), String> {
+    match write.operation {
+        Operation::Create => {}
+        Operation::Update => return Err("unexpected operation UPDATE".to_owned()),
+        Operation::Delete => return Err("unexpected operation DELETE".to_owned()),
+    }
+    let (namespace, spec) = (write.namespace, &write.object["spec"]);
+    let quoted = go_quote(node);
+    if spec["nodeName"] != node {
+        let named = go_quote(text(&spec["nodeName"]));
+        return Err(format!(
+            "PodCertificateRequest.Spec.NodeName={named}, which is not the requesting node {quoted}"
+        ));
+    }
+    let pod_name = go_quote(&format!("{namespace}/{}", text(&spec["podName"])));
+    let agrees = |field: &str, actual: &Value, [before, between, after]: [&str; 3]| {
+        let [given, actual] = [&spec[field], actual].map(|value| go_quote(text(value)));
+        if given == actual {
+            return Ok(());
+        }
+        Err(format!(
+            "PodCertificateRequest for pod {pod_name} {before}{given}{between}{actual}{after}"
+        ))
+    };
+
+    let own = find(lookup, "node", "", node)?;
+    agrees(
+        "nodeUID",
+        &own["metadata"]["uid"],
+        ["names node UID ", ", inconsistent with the running node (", ")"],
+    )?;
+    let pod = find(lookup, "pod", namespace, text(&spec["podName"]))?;
+    agrees(
+        "podUID",
+        &pod["metadata"]["uid"],
+        ["contains pod UID (", ") which differs from running pod ", ""],
+    )?;
+    if pod["spec"]["nodeName"] != node {
+        return Err(format!(
+            "pod {pod_name} is not running on node {quoted} named in the PodCertificateRequest"
+        ));
+    }
+    if !pod["metadata"]["annotations"][MIRROR].is_null() {
+        return Err(format!("pod {pod_name} is a mirror pod"));
+    }
+    agrees(
+        "serviceAccountName",
+        &pod["spec"]["serviceAccountName"],
+        ["contains serviceAccountName (", ") that differs from running pod (", ")"],
+    )?;
+    let account = find(lookup, "service account", namespace, text(&spec["serviceAccountName"]))?;
+    agrees(
+        "serviceAccountUID",
+        &account["metadata"]["uid"],
+        ["names service account UID ", ", which differs from the running service account (", ")"],
+    )?;
+    if !may_use_signer(write, &pod, lookup) {
+        let signer = go_quote(text(&spec["signerName"]));
+        return Err(format!(
+            "pod {pod_name} does not mount a podCertificate projected volume for signer {signer}"
+        ));
+    }
+    Ok(())
+}
+
+fn find(lookup: &dyn Lookup, kind: &str, namespace: &str, name: &str) -> Result<Value, String> {
+    let singular = kind.replace(' ', "");
+    lookup.find("", &format!("{singular}s"), namespace, name).ok_or_else(|| {
+        let key = go_quote(format!("{namespace}/{name}").trim_start_matches('/'));
+        let cause = format!("{singular} {} not found", go_quote(name));
+        format!("while retrieving {kind} {key} named in the PodCertificateRequest: {cause}")
+    })
+}
+
+fn may_use_signer(write: &Write<'_>, pod: &Value, lookup: &dyn Lookup) -> bool {
+    let spec = &write.object["spec"];
+    let signer = text(&spec["signerName"]);
+    let volumes = items(&pod["spec"]["volumes"]).iter();
+    let mut sources = volumes.flat_map(|volume| items(&volume["projected"]["sources"]));
+    let permission = ResourceTarget {
+        group: write.resource.0,
+        version: "v1",
+        resource: &signer.replace('/', ":"),
+        namespace: write.namespace,
+        name: text(&spec["serviceAccountName"]),
+        ..ResourceTarget::default()
+    };
+    sources.any(|source| source["podCertificate"]["signerName"] == signer)
+        || lookup.may(SIGNER_VERB, permission)
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}

@@ -1,0 +1,64 @@
+//! Only its signer may decide a PodCertificateRequest, and the certificate must start now.
+
+use api::json::Fields as _;
+use api::status::Status;
+use api::time::Timestamp;
+use auth::authorize::{Authorizer, ResourceTarget};
+use serde_json::Value;
+use validation::field::Error;
+use validation::text::go_quote;
+
+use super::Hook;
+use crate::errors;
+use crate::write::WriteContext;
+
+const CLOCK_SKEW_SECONDS: u64 = 300;
+
+/// Whether `may` allows a signer, or all signers of its domain.
+pub fn allows_signer(signer: &str, may: impl Fn(ResourceTarget<'_>) -> bool) -> bool {
+    let domain = signer.split('/').next().unwrap_or_default();
+    [signer, &format!("{domain}/*")].into_iter().any(|name| {
+        may(ResourceTarget {
+            group: "certificates.k8s.io",
+            version: "*",
+            resource: "signers",
+            name,
+            ..ResourceTarget::default()
+        })
+    })
+}
+
+pub(super) struct PodCertificateSigner;
+
+impl Hook for PodCertificateSigner {
+    fn covers_status(&self) -> bool {
+        true
+    }
+
+    fn validate(
+        &self,
+        write: &WriteContext<'_>,
+        authorizer: &dyn Authorizer,
+        request: &Value,
+        old: Option<&Value>,
+    ) -> Result<(), Status> {
+        let Some((old, user)) = old.zip(write.options.user.as_deref()) else { return Ok(()) };
+        if write.resource.without_empty(request)["status"] == old["status"] {
+            return Ok(());
+        }
+        let (signer, start) = (old["spec"].text("signerName"), request["status"].text("notBefore"));
+        let now = write.registry.clock.timestamp().unix_seconds();
+        let is_far = |start: Timestamp| start.unix_seconds().abs_diff(now) >= CLOCK_SKEW_SECONDS;
+        let error = if start.parse().is_ok_and(is_far) {
+            let detail = "must be set to within 5 minutes of kube-apiserver's current time";
+            Error::invalid(&"status.notBefore", start, detail)
+        } else if allows_signer(signer, |target| authorizer.allows(user, "sign", target)) {
+            return Ok(());
+        } else {
+            let [user, signer] = [&*user.name, signer].map(go_quote);
+            let detail = format!("User {user} is not permitted to \"sign\" for signer {signer}");
+            Error::forbidden(&"spec.signerName", detail)
+        };
+        errors::invalid_object(write.resource, request, write.name, &[error].into_iter().collect())
+    }
+}
