@@ -256,9 +256,18 @@ impl Quantity {
     /// Rounded away from zero to thousandths.
     #[must_use]
     pub fn rounded_to_millis(self) -> Self {
-        const MILLI: i128 = NANOS / 1000;
-        let up = if self.nanos % MILLI == 0 { 0 } else { self.nanos.signum() };
-        Self { nanos: (self.nanos / MILLI + up).saturating_mul(MILLI), format: self.format }
+        self.rounded_to(NANOS / 1000)
+    }
+
+    /// Rounds away from zero to a whole number.
+    #[must_use]
+    pub fn rounded_to_whole(self) -> Self {
+        self.rounded_to(NANOS)
+    }
+
+    fn rounded_to(self, nanos: i128) -> Self {
+        let up = if self.nanos % nanos == 0 { 0 } else { self.nanos.signum() };
+        Self { nanos: (self.nanos / nanos + up).saturating_mul(nanos), format: self.format }
     }
 
     /// Whether it is an integer multiple of `unit`; false if `unit` is zero.

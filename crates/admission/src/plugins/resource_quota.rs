@@ -90,7 +90,8 @@ impl Plugin for ResourceQuota {
                     && counted(request).is_measured()
                     && !is_overdue_pod(request))
         };
-        phase == Phase::Reserve && request.resource.described.namespaced && may_grow()
+        let is_event = matches!(request.group_kind(), ("" | "events.k8s.io", "Event"));
+        phase == Phase::Reserve && request.resource.described.namespaced && !is_event && may_grow()
     }
 
     fn reserve<'a>(

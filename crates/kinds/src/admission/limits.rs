@@ -1,5 +1,7 @@
 //! The LimitRanger plugin: default requests and limits, and their minimum, maximum and ratio.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use api::quantity::Quantity;
 use serde_json::{Value, json};
@@ -92,6 +94,8 @@ pub fn check_limits(kind: &str, object: &Value, range: &Value) -> Result<(), Ref
             check_requests(item, kind, &requests, &mut errors);
         }
     }
+    let mut seen = BTreeSet::new();
+    errors.retain(|error| seen.insert(error.clone()));
     match errors.len() {
         0 => Ok(()),
         1 => Err(Refusal(errors.remove(0))),
@@ -142,8 +146,11 @@ fn check_item(item: &Value, requests: &Amounts, limits: &Amounts, errors: &mut V
             }
             (_, None) => errors.push(format!("{rule}, but no limit is specified or limit is 0")),
             (Some(request), Some(limit)) => {
-                let ratio = limit.approximate() / request.approximate();
-                if ratio > max.approximate() {
+                // In thousandths, or 270m / 90m would be more than 3.
+                let millis =
+                    |each: Quantity| (each.rounded_to_millis().approximate() * 1e3).round();
+                let ratio = millis(limit) / millis(request);
+                if ratio * 1e3 > millis(max) {
                     errors.push(format!("{rule}, but provided ratio is {ratio:.6}"));
                 }
             }

@@ -93,13 +93,16 @@ pub fn charge(
     Ok(Some(to_json(&used)))
 }
 
-/// Checks that every container specifies the resources that the quota limits.
+/// Checks that every container specifies the resources that the quota limits, unless the pod has its own.
 fn check_containers(pod: &Value, relevant: &[&String]) -> Result<(), String> {
     let required: Vec<&str> = REQUIRED_IN_CONTAINERS
         .into_iter()
         .filter(|name| relevant.iter().any(|c| c == name))
         .collect();
     let spec = pod.member("spec");
+    if ["limits", "requests"].iter().any(|list| !spec.member("resources").is_blank(list)) {
+        return Ok(());
+    }
     let mut missing: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for container in spec.items("containers").iter().chain(spec.items("initContainers")) {
         for name in &required {

@@ -1,4 +1,4 @@
-//! ResourceQuota scopes. A quota with scopes matches only pods.
+//! ResourceQuota scopes. A quota with scopes matches only pods or claims.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -21,9 +21,11 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     if !has_any(quota) {
         return true;
     }
-    if (counted.group, counted.plural) != ("", "pods") {
-        return false;
-    }
+    let is_in_scope = match (counted.group, counted.plural) {
+        ("", "pods") => is_pod_in_scope,
+        ("", "persistentvolumeclaims") => is_claim_in_scope,
+        _ => return false,
+    };
     let spec = quota.member("spec");
     let exists = Value::Null;
     let named = spec.items("scopes").iter().map(|scope| (scope.as_str(), &exists));
@@ -32,7 +34,22 @@ pub(super) fn matches(quota: &Value, counted: Counted<'_>, object: &Value) -> bo
     named.chain(selected).all(|(scope, term)| is_in_scope(object, scope.unwrap_or_default(), term))
 }
 
-fn is_in_scope(object: &Value, scope: &str, term: &Value) -> bool {
+/// While its class changes, a claim is in the scope of both.
+fn is_claim_in_scope(claim: &Value, scope: &str, term: &Value) -> bool {
+    let status = claim.member("status");
+    let mut classes = vec![
+        claim.member("spec").text("volumeAttributesClassName"),
+        status.text("currentVolumeAttributesClassName"),
+        status.member("modifyVolumeStatus").text("targetVolumeAttributesClassName"),
+    ];
+    classes.retain(|class| !class.is_empty());
+    if classes.is_empty() {
+        classes.push("");
+    }
+    scope == "VolumeAttributesClass" && classes.iter().any(|class| has_class(class, term))
+}
+
+fn is_pod_in_scope(object: &Value, scope: &str, term: &Value) -> bool {
     let pod = object.member("spec");
     let terminating = pod.int("activeDeadlineSeconds").is_some_and(|seconds| seconds >= 0);
     let best_effort = || pod::qos_class_of(object) == "BestEffort";

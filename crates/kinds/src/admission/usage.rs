@@ -1,5 +1,6 @@
 //! The quota usage of objects.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use api::json::Fields;
@@ -95,7 +96,9 @@ impl Counted<'_> {
             usage.insert(self.plural.to_owned(), Quantity::ONE);
         }
         match self.plural {
-            "pods" if self.group.is_empty() => usage.extend(pod_usage(spec)),
+            "pods" if self.group.is_empty() => {
+                usage.extend(pod_usage(&with_held_resources(object)));
+            }
             "services" if self.group.is_empty() => usage.extend(service_usage(spec)),
             "persistentvolumeclaims" if self.group.is_empty() => {
                 usage.extend(claim_usage(object));
@@ -115,12 +118,55 @@ fn is_compute_resource(name: &str) -> bool {
         || (name.starts_with("requests.") && name != "requests.storage")
 }
 
+/// A pod's spec, raised to what its containers still hold during a resize. The new values of an
+/// infeasible resize do not count.
+fn with_held_resources(pod: &Value) -> Cow<'_, Value> {
+    let (mut spec, status) = (Cow::Borrowed(pod.member("spec")), pod.member("status"));
+    let reported = ["containerStatuses", "initContainerStatuses"]
+        .into_iter()
+        .flat_map(|list| status.items(list));
+    let held: BTreeMap<_, _> = reported
+        .filter(|each| each.has("resources"))
+        .map(|each| (each.text("name"), each))
+        .collect();
+    if held.is_empty() {
+        return spec;
+    }
+    let is_infeasible = status.items("conditions").iter().any(|condition| {
+        condition["type"] == "PodResizePending" && condition["reason"] == "Infeasible"
+    });
+    for list in ["containers", "initContainers"] {
+        for container in spec.to_mut().items_mut(list) {
+            let keeps_running = list == "containers" || container["restartPolicy"] == "Always";
+            let Some(held) = held.get(container.text("name")).filter(|_| keeps_running) else {
+                continue;
+            };
+            if is_infeasible {
+                container.take_member("resources");
+            }
+            let resources = container.ensure("resources");
+            raise(resources.ensure("limits"), &held["resources"]["limits"]);
+            raise(resources.ensure("requests"), &held["resources"]["requests"]);
+            raise(resources.ensure("requests"), &held["allocatedResources"]);
+        }
+    }
+    spec
+}
+
+fn raise(quantities: &mut Value, to: &Value) {
+    for (name, quantity) in to.as_object().into_iter().flatten() {
+        if Quantity::of(quantity) > Quantity::of(quantities.member(name)) {
+            quantities.set(name, quantity.clone());
+        }
+    }
+}
+
 fn pod_usage(spec: &Value) -> Amounts {
     let mut usage = Amounts::new();
     let overhead = |field: &str| {
         let mut sums = pod_total(spec, field);
         for (name, quantity) in spec.entries("overhead") {
-            if let Some(sum) = sums.get_mut(name) {
+            if let Some(sum) = sums.get_mut(name).filter(|sum| sum.sign().is_ne()) {
                 *sum = sum.plus(Quantity::of(quantity));
             } else if field == "requests" {
                 sums.insert(name.clone(), Quantity::of(quantity));
@@ -161,7 +207,10 @@ fn service_usage(spec: &Value) -> Amounts {
 }
 
 fn claim_usage(claim: &Value) -> Amounts {
-    let storage = requested_storage(claim);
+    // A volume stays as large as it was made, even if the request shrinks.
+    let allocated = Quantity::of(&claim["status"]["allocatedResources"]["storage"]);
+    let requested = requested_storage(claim);
+    let storage = if allocated > requested { allocated } else { requested }.rounded_to_whole();
     let mut usage = Amounts::from([("requests.storage".to_owned(), storage)]);
     let class = storage_class(claim);
     if !class.is_empty() {
