@@ -80,7 +80,7 @@ impl CachedCrd {
 
     /// Whether to serve it: not once it is empty and only the cleanup finalizer remains.
     fn is_wanted(&self) -> bool {
-        let alone = metadata::finalizers(&self.summary).len() <= 1;
+        let alone = metadata::finalizers(&self.summary).iter().all(|name| name == CLEANUP);
         definition::is_served(&self.summary) && !(self.is_empty && alone)
     }
 }
@@ -366,6 +366,10 @@ mod tests {
         known.update_served();
         known.set_empty(NAME);
         assert!(!known.update_served(), "somebody else holds it");
+        terminating["metadata"]["finalizers"] = json!(["example.com/mine"]);
+        known.observe(NAME, terminating.clone(), Revision(12), &catalog).await;
+        known.update_served();
+        assert_eq!(known.served().len(), 1);
         terminating["metadata"]["finalizers"] = json!([CLEANUP]);
         known.observe(NAME, terminating, Revision(13), &catalog).await;
         assert!(known.get(NAME).unwrap().awaits_cleanup());

@@ -4,7 +4,7 @@ use api::decode::{Tree, decode};
 use api::meta::ObjectMeta;
 use api::schema::Described;
 use expressions::format::label_problem;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 use validation::object_meta::{self, Metadata, NameRule};
@@ -43,6 +43,39 @@ pub(super) fn read(
         _ => {}
     }
     Ok(())
+}
+
+/// Like [`read`], but drops the fields that cannot be decoded.
+pub(super) fn repair(node: &Node, value: &mut Value, is_resource: bool) {
+    match (value, &node.items) {
+        (Value::Object(fields), _) => {
+            if is_resource {
+                repair_resource(fields);
+            }
+            for (name, child) in fields {
+                if let Some(schema) = node.field(name) {
+                    repair(schema, child, schema.embedded);
+                }
+            }
+        }
+        (Value::Array(items), Some(schema)) => {
+            items.iter_mut().for_each(|item| repair(schema, item, schema.embedded));
+        }
+        _ => {}
+    }
+}
+
+fn repair_resource(fields: &mut Map<String, Value>) {
+    let read = |fields: &mut _| read_metadata(fields, &Path::nil()).is_ok();
+    fields.retain(|name, value| value.is_string() || !matches!(&**name, "apiVersion" | "kind"));
+    if !read(fields)
+        && let Some(Value::Object(metadata)) = fields.get_mut(METADATA)
+    {
+        metadata.retain(|name, value| {
+            read(&mut Map::from_iter([(METADATA.to_owned(), json!({ name: value }))]))
+        });
+        read(fields);
+    }
 }
 
 fn read_type_meta(fields: &Map<String, Value>, path: &Path) -> Result<(), Error> {

@@ -185,6 +185,14 @@ impl Schema {
         embedded::read(self.root(), object, &Path::nil(), false)
     }
 
+    /// Fits a stored or converted object to the schema: prunes it, and drops its nulls and the
+    /// malformed metadata of its embedded resources.
+    pub fn coerce(&self, object: &mut Value) {
+        self.prune(object);
+        self.drop_nulls(object);
+        embedded::repair(self.root(), object, false);
+    }
+
     /// Validates an object against the schema, then checks embedded resources and list uniqueness,
     /// then runs the CEL rules. With `old`, transition rules run too, and errors in unchanged
     /// values are ignored (ratcheting).
@@ -205,6 +213,7 @@ impl Schema {
         old: Option<&Value>,
     ) -> ErrorList {
         errors.extend(validate::validate(self.root(), object, old, ""));
+        errors.extend(embedded::validate(self.root(), object, &Path::nil(), false));
         self.finish(errors, object, old)
     }
 
@@ -218,9 +227,8 @@ impl Schema {
         self.finish(errors.unwrap_or_default(), object, Some(old))
     }
 
-    /// Appends the errors from embedded resources, list uniqueness and CEL rules.
+    /// Appends the errors from list uniqueness and CEL rules.
     fn finish(&self, mut errors: ErrorList, object: &Value, old: Option<&Value>) -> ErrorList {
-        errors.extend(embedded::validate(self.root(), object, &Path::nil(), false));
         let in_lists = lists::validate(self.root(), object);
         let was_invalid = || old.is_some_and(|old| !lists::validate(self.root(), old).is_empty());
         if !in_lists.is_empty() && !was_invalid() {

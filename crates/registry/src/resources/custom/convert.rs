@@ -25,8 +25,7 @@ impl Convert for OtherVersion {
 
 fn to_version(mut object: Value, version: &VersionSchema) -> Value {
     set_api_version(&mut object, &version.api_version);
-    version.schema.prune(&mut object);
-    version.schema.drop_nulls(&mut object);
+    version.schema.coerce(&mut object);
     object
 }
 

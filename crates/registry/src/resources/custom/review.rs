@@ -10,6 +10,7 @@ use patch::go_text;
 use serde_json::{Value, json};
 use validation::object_meta::{self, Metadata, NameRule};
 
+use super::decode;
 use crate::resources::GroupVersionKind;
 use codec::json as text;
 use https::webhook::{ConfigError, Services, Webhook};
@@ -35,6 +36,8 @@ pub struct Reviewed {
     /// All versions of the CRD: objects may be stored in any.
     all: Vec<VersionSchema>,
 }
+
+const V1: &str = "apiextensions.k8s.io/v1";
 
 /// A CRD version and its schema.
 #[derive(Debug, Clone)]
@@ -159,7 +162,9 @@ impl Reviewed {
             }
         }
         for object in &mut objects {
-            wanted.schema.prune(object);
+            wanted.schema.coerce(object);
+            decode::drop_empty_metadata(object);
+            decode::whole_floats_to_integers(object);
         }
         Ok(objects)
     }
@@ -180,7 +185,10 @@ impl Reviewed {
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
         let reply = reply.map_err(|error| error.to_string())?;
         let reply = https::webhook::decode(&reply)?;
-        converted(reply, &uid, objects, wanted)
+        if self.review_version == V1 {
+            check_v1(&reply, &uid)?;
+        }
+        converted(reply, objects, wanted)
     }
 }
 
@@ -194,21 +202,30 @@ fn kind_of(objects: &[Value]) -> GroupVersionKind {
     GroupVersionKind::new(group, version, &text("kind"))
 }
 
-/// The converted objects of a response. In metadata, only labels and annotations may change.
-fn converted(
-    mut reply: Value,
-    uid: &str,
-    sent: &[Value],
-    wanted: &str,
-) -> Result<Vec<Value>, String> {
-    let mut response = reply.get_mut("response").map(Value::take).unwrap_or_default();
-    let given = response["uid"].as_str().unwrap_or_default();
-    if given != uid {
-        return Err(format!("expected response.uid={uid:?}, got {given:?}"));
+/// Checks the type and the uid of a response. kube-apiserver checks neither in `v1beta1`.
+fn check_v1(reply: &Value, uid: &str) -> Result<(), String> {
+    if reply["apiVersion"] != V1 || reply["kind"] != "ConversionReview" {
+        let given = kind_of(std::slice::from_ref(reply));
+        return Err(format!(
+            "expected webhook response of {V1}, Kind=ConversionReview, got {given}"
+        ));
     }
+    match reply["response"]["uid"].as_str().unwrap_or_default() {
+        given if given == uid => Ok(()),
+        given => Err(format!("expected response.uid={uid:?}, got {given:?}")),
+    }
+}
+
+/// The converted objects of a response. In metadata, only labels and annotations may change.
+fn converted(mut reply: Value, sent: &[Value], wanted: &str) -> Result<Vec<Value>, String> {
+    let mut response = reply.get_mut("response").map(Value::take).unwrap_or_default();
     if response["result"]["status"] != "Success" {
         let why = response["result"]["message"].as_str().filter(|why| !why.is_empty());
-        return Err(why.unwrap_or("the webhook did not say why").to_owned());
+        let status = response["result"]["status"].as_str().unwrap_or_default();
+        return Err(why.map_or_else(
+            || format!("response.result.status was '{status}', not 'Success'"),
+            str::to_owned,
+        ));
     }
     let Value::Array(objects) = response["convertedObjects"].take() else {
         return Err("response.convertedObjects is no list".to_owned());
@@ -299,9 +316,11 @@ mod tests {
             object["metadata"] = metadata;
             object["apiVersion"] = request["desiredAPIVersion"].clone();
             object["spec"]["unknown"] = json!(true);
+            object["spec"]["size"] = json!(1.0);
+            object["status"] = Value::Null;
             object
         });
-        json!({ "response": {
+        json!({ "apiVersion": V1, "kind": "ConversionReview", "response": {
             "uid": request["uid"],
             "result": { "status": "Success" },
             "convertedObjects": objects.collect::<Vec<_>>(),
@@ -326,13 +345,15 @@ mod tests {
                 json!({ "size": 1 })
             };
             assert_eq!(object["spec"], spec);
+            assert_eq!(object.get("status"), None);
         }
     }
 
     #[tokio::test]
     async fn a_webhook_failure_is_reported_with_the_kind() {
         let webhook = Answering::start(|sent| {
-            json!({ "response": { "uid": sent["request"]["uid"],
+            json!({ "apiVersion": V1, "kind": "ConversionReview", "response": {
+                "uid": sent["request"]["uid"],
                 "result": { "status": "Failed", "message": "no way" } } })
         })
         .await;
@@ -347,6 +368,15 @@ mod tests {
     }
 
     #[test]
+    fn a_v1_response_needs_its_type_and_uid() {
+        let mut reply = json!({ "response": { "uid": "u" } });
+        assert!(check_v1(&reply, "u").unwrap_err().starts_with("expected webhook response of"));
+        (reply["apiVersion"], reply["kind"]) = (V1.into(), "ConversionReview".into());
+        assert_eq!(check_v1(&reply, "u"), Ok(()));
+        assert_eq!(check_v1(&reply, "v").unwrap_err(), r#"expected response.uid="v", got "u""#);
+    }
+
+    #[test]
     fn nothing_but_labels_and_annotations_may_change_in_metadata() {
         let original = widget("v1beta1", "a");
         let reply = |change: &dyn Fn(&mut Value)| {
@@ -354,7 +384,7 @@ mod tests {
             change(&mut object);
             let reply = json!({ "response": { "uid": "u", "result": { "status": "Success" },
                 "convertedObjects": [object] } });
-            converted(reply, "u", std::slice::from_ref(&original), "example.com/v1")
+            converted(reply, std::slice::from_ref(&original), "example.com/v1")
         };
         assert!(reply(&|_| {}).is_ok());
         for (wrong, why) in [
@@ -377,8 +407,8 @@ mod tests {
         let none = json!({ "response": { "uid": "u", "result": { "status": "Success" },
             "convertedObjects": [] } });
         let sent = std::slice::from_ref(&original);
-        let error = converted(none, "u", sent, "example.com/v1").unwrap_err();
+        let error = converted(none, sent, "example.com/v1").unwrap_err();
         assert_eq!(error, "expected 1 converted objects, got 0");
-        assert!(converted(json!({}), "u", sent, "example.com/v1").is_err());
+        assert!(converted(json!({}), sent, "example.com/v1").is_err());
     }
 }

@@ -50,8 +50,8 @@ impl CrdVersions {
         let api_version = stored["apiVersion"].as_str().unwrap_or_default();
         let own =
             self.find(api_version).ok_or_else(|| RemovedVersion::Stored(api_version.to_owned()))?;
-        own.schema.prune(stored);
-        own.schema.apply_defaults(stored);
+        own.schema.coerce(stored);
+        own.schema.fill_defaults(stored);
         Ok(())
     }
 
@@ -59,7 +59,7 @@ impl CrdVersions {
     pub(crate) fn convert(&self, object: &mut Value, api_version: &str) {
         set_api_version(object, api_version);
         if let Some(wanted) = self.find(api_version) {
-            wanted.schema.prune(object);
+            wanted.schema.coerce(object);
         }
     }
 }
