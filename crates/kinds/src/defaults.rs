@@ -23,6 +23,11 @@ impl BuiltInKind {
         pod::defaults::volume::fill_image_volumes(object, &self.features);
     }
 
+    /// Sets the defaults that follow from what admission has added.
+    pub fn fill_late(&self, object: &mut Value) {
+        (self.row.late_defaults)(object, &self.features);
+    }
+
     /// See [`prepare_create`].
     pub fn prepare_create(&self, object: &mut Value) {
         if let Some(no_status) = self.row.no_status.filter(|_| !self.main_writes_status()) {

@@ -28,6 +28,8 @@ pub(crate) struct Kind {
     pub(crate) fill: fn(&mut Value),
     /// Sets the defaults that depend on the features, after `fill`.
     pub(crate) gated_defaults: fn(&mut Value, &Features),
+    /// Sets the defaults that admission has made due. kube-apiserver sets them when it reads the object.
+    pub(crate) late_defaults: fn(&mut Value, &Features),
     /// The part of `prepare_create` and `prepare_update` that depends on the features. It runs first.
     pub(crate) gated_prepare: fn(&mut Value, Option<&Value>, &Features),
     /// Runs before a new object is validated.
@@ -154,6 +156,7 @@ impl Kind {
             unmanaged: &[],
             retired: &[],
             gated_defaults: |_, _| {},
+            late_defaults: |_, _| {},
             gated_prepare: |_, _, _| {},
             generation_gate: None,
             generation_counts_dropped: false,
@@ -215,6 +218,7 @@ impl Kind {
         unmanaged(value: &'static [(&'static str, &'static [&'static str])]) => unmanaged = value;
         retired(value: &'static [&'static [&'static str]]) => retired = value;
         gated_defaults(value: fn(&mut Value, &Features)) => gated_defaults = value;
+        late_defaults(value: fn(&mut Value, &Features)) => late_defaults = value;
         gated_prepare(value: fn(&mut Value, Option<&Value>, &Features)) => gated_prepare = value;
         generation_gate(gate: Gate) => generation_gate = Some(gate);
         generation_counts_dropped() => generation_counts_dropped = true;

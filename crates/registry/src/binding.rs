@@ -104,8 +104,10 @@ fn assign(pod: &mut Value, binding: &Value, now: &str, features: &Features) {
         "lastTransitionTime": now,
     });
     let mut conditions = pod["status"]["conditions"].as_array().cloned().unwrap_or_default();
-    conditions.retain(|condition| condition["type"] != "PodScheduled");
-    conditions.push(condition);
+    match conditions.iter_mut().find(|known| known["type"] == "PodScheduled") {
+        Some(known) => *known = condition,
+        None => conditions.push(condition),
+    }
     pod["status"]["conditions"] = conditions.into();
 }
 

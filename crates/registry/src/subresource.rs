@@ -1,5 +1,6 @@
 //! Subresources, and the fields that a write to each one changes.
 
+use features::{Change, Features};
 use patch::fieldset::{FieldSet, Path};
 use serde_json::{Value, json};
 
@@ -95,13 +96,15 @@ impl Subresource {
     /// The metadata fields that this subresource also writes.
     pub(crate) fn metadata(self, resource: &Resource) -> &'static [&'static str] {
         match self {
-            Self::STATUS | Self::APPROVAL => resource.strategy.metadata_with_status(),
+            Self::STATUS | Self::APPROVAL | Self::FINALIZE => {
+                resource.strategy.metadata_with_status()
+            }
             _ => &[],
         }
     }
 
     /// The fields that managedFields ignore in a write to this subresource.
-    pub(crate) fn reset_fields(self, resource: &Resource) -> FieldSet {
+    pub(crate) fn reset_fields(self, resource: &Resource, features: &Features) -> FieldSet {
         if let Some(ignored) = resource.strategy.unnoted_members(self.name) {
             return ignored
                 .iter()
@@ -112,8 +115,9 @@ impl Subresource {
             Self::NONE if resource.protects_status() => patch::managed::reset_on_main(),
             Self::FINALIZE => patch::managed::reset_on_main(),
             Self::NONE | Self::RESIZE | Self::EPHEMERAL_CONTAINERS => FieldSet::default(),
-            // The metadata of custom resources is reset only after managedFields are updated.
-            Self::STATUS if !resource.is_typed() => {
+            Self::STATUS
+                if !resource.is_typed() && !features.has(Change::UnownedStatusMetadata) =>
+            {
                 [Path::of_fields(&["spec"])].into_iter().collect()
             }
             Self::STATUS => match self.metadata(resource) {

@@ -47,3 +47,15 @@ fn an_eviction_may_be_in_v1beta1_and_watchers_see_the_pod_marked_first() {
         events.filter(|event| event["object"]["metadata"]["deletionTimestamp"].is_string());
     assert_eq!(Vec::from_iter(marked.map(|event| event["type"].clone())), ["MODIFIED", "DELETED"]);
 }
+
+#[test]
+fn a_status_write_owns_none_of_the_metadata_that_it_cannot_change() {
+    let running = Running::new();
+    running.define(&crate::support::widgets());
+    let created = running.call_ok("POST", WIDGETS, widget("a"));
+    let labelled = json!({ "metadata": { "labels": { "a": "b" } } });
+    assert_eq!(
+        running.merge(&format!("{WIDGETS}/a/status"), labelled).1["metadata"],
+        created["metadata"]
+    );
+}

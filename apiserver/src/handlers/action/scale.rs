@@ -128,8 +128,6 @@ async fn write(
 ) -> Result<Value, Status> {
     let mut context = call.context(options, &call.name);
     context.options.is_admitted = true;
-    let conflict =
-        || Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED);
     for _ in 0..CONFLICT_TRIES {
         let live = call.entry(Freshness::Consistent).await?.object.value(&call.resource);
         let mut scale = propose(&convert::before_write(&call.resource, &live))?;
@@ -141,7 +139,7 @@ async fn write(
         let update = |now: &Value| {
             if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
                 is_outdated.store(true, Ordering::Relaxed);
-                return Err(conflict());
+                return Err(conflict(call));
             }
             Ok(UpdatedObject {
                 object: convert::after_write(&call.resource, now, &scale)?,
@@ -154,7 +152,11 @@ async fn write(
             return Ok(scale_of(&call.resource, &written?.value(&call.resource)));
         }
     }
-    Err(conflict())
+    Err(conflict(call))
+}
+
+fn conflict(call: &Call<'_>) -> Status {
+    Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED)
 }
 
 /// Validates the Scale of a built-in kind, even the metadata, which is not stored.
@@ -215,6 +217,10 @@ async fn admit(
     validate(call, scale, live)?;
     // Made from the parent, so that a client cannot invent the status.
     let result = scale_of(&call.resource, &convert::after_write(&call.resource, live, scale)?);
+    let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);
+    if ![0, version(&old)].contains(&version(&result)) {
+        return Err(conflict(call));
+    }
     admission.validate(&request, &result).await
 }
 

@@ -53,6 +53,7 @@ changes! {
     36 NumberFormats "The formats int32, int64, float and double are checked in custom resources.";
     36 PodResizeValidator "A resize is checked against the node of the pod.";
     36 ResizePolicyRules "An init container cannot have the resize policy RestartContainer.";
+    36 UnownedStatusMetadata "A custom resource's status write owns no metadata.";
     37 BetaValidationTags "The first validation tags are in beta.";
     37 CelBacktickEscapes "CEL field names may be escaped with backticks.";
     37 CelNameLength "CEL cost estimates bound `metadata.name` to 253 characters.";

@@ -91,6 +91,10 @@ impl Strategy for BuiltIn {
         self.rules.has_lossy_conversion()
     }
 
+    fn normalize(&self, object: &mut Value) {
+        self.rules.fill_late(object);
+    }
+
     fn main_writes_status(&self) -> bool {
         self.rules.main_writes_status()
     }

@@ -11,6 +11,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::Error;
 
+use super::lossy;
 use super::preconditions::{precondition_failure, storage_conflict};
 use crate::admission::{Attributes, Operation, Recorder};
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
@@ -264,7 +265,8 @@ impl Deletion<'_> {
         if options.dry_run {
             return Ok(Deleted::Waiting(self.unstored(object, raw)));
         }
-        let written = self.resource.to_stored(object.clone());
+        let mut written = self.resource.to_stored(object.clone());
+        lossy::restore(self.resource, &["spec", "status"], &mut written, &entry.object);
         let stored = self.store.update(key, &written, raw.clone(), entry.modified).await?;
         metadata::set_resource_version(&mut object, stored.modified.0);
         Ok(Deleted::Waiting(self.unstored(object, raw)))

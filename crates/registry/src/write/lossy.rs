@@ -7,6 +7,7 @@ use serde_json::Value;
 
 use super::WriteContext;
 use crate::objects::Object;
+use crate::resources::Resource;
 
 impl WriteContext<'_> {
     /// The object as a read would return it after it is stored.
@@ -19,9 +20,15 @@ impl WriteContext<'_> {
 
     /// Restores the spec or the status, whichever this request does not write.
     pub(super) fn keep_unwritten(&self, stored: &mut Value, existing: &Object) {
-        if self.resource.is_lossy() {
-            let part = if self.subresource.is_status() { "spec" } else { "status" };
-            stored[part] = existing.as_stored()[part].take();
-        }
+        let part = if self.subresource.is_status() { "spec" } else { "status" };
+        restore(self.resource, &[part], stored, existing);
+    }
+}
+
+/// Undoes what the conversions have changed in `parts`.
+pub(super) fn restore(resource: &Resource, parts: &[&str], stored: &mut Value, existing: &Object) {
+    if resource.is_lossy() {
+        let mut before = existing.as_stored();
+        parts.iter().for_each(|part| stored[part] = before[part].take());
     }
 }

@@ -67,7 +67,8 @@ impl WriteContext<'_> {
             conversions: &self.options.conversions,
             failure: OnceCell::new(),
         };
-        let reset_fields = self.subresource.reset_fields(self.resource);
+        let reset_fields =
+            self.subresource.reset_fields(self.resource, served.resources.features());
         let endpoint = Endpoint {
             group_version: self.resource.api_version(),
             kind: &self.resource.kind.kind,

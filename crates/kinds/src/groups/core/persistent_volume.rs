@@ -35,7 +35,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "PersistentVolume", "persisten
         stamp_phase(new, old, now);
         true
     })
-    .status_rules_as_update()];
+    .status_rules(|_, _, _| {})];
 
 /// Upstream: `SetDefaults_PersistentVolume`.
 fn fill_volume(object: &mut Value) {

@@ -158,7 +158,12 @@ impl<'a> Status<'a> {
                 self.error("conditions", "cannot disable the SuccessCriteriaMet=True condition"),
             );
         }
-        let is_resumed = before.is("Suspended") && !self.is("Suspended");
+        let is_resumed = before.is("Suspended")
+            && self
+                .value
+                .items("conditions")
+                .iter()
+                .any(|each| each["type"] == "Suspended" && each["status"] == "False");
         let start_time_changed = before.value.has("startTime")
             && before.value.member("startTime") != self.value.member("startTime");
         if start_time_changed && !is_resumed && !self.spec.flag("suspend") {

@@ -19,13 +19,16 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     .update_rules(validation::update)
     .fill(defaults::fill)
     .gated_defaults(defaults::pod_resources::fill)
+    .late_defaults(defaults::pod_resources::fill)
     .gated_prepare(defaults::prepare_gated)
     .gated_subresource(defaults::keep_pod_level_resources)
     .on_create(defaults::prepare_create)
     .on_update(defaults::prepare_update)
     .generation(SPEC)
     .on_subresource(|subresource, new, old, _| match subresource {
-        "status" => defaults::keep_qos_class(new, old),
+        "status" => {
+            defaults::keep_qos_class(new, old) | status::keep_observed_generations(new, old)
+        }
         _ => defaults::bump_generation_for_ephemeral_containers(new, old),
     })
     // A kubelet must not change the pod's owners.

@@ -147,3 +147,23 @@ fn validate_state_transitions(
         }
     }
 }
+
+/// Restores the observed generations that an older client omits, and returns whether it did.
+pub(super) fn keep_observed_generations(pod: &mut Value, old: &Value) -> bool {
+    let keep = |new: &mut Value, old: &Value| {
+        let field = "observedGeneration";
+        let omitted = old.int(field).filter(|_| new.int(field).unwrap_or(0) == 0);
+        omitted.inspect(|generation| new.set(field, *generation)).is_some()
+    };
+    let (status, before) = (pod.ensure("status"), old.member("status"));
+    let mut by_type: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for condition in before.items("conditions").iter().rev() {
+        by_type.entry(condition.text("type")).or_default().push(condition);
+    }
+    let mut is_changed = keep(status, before);
+    for condition in status.items_mut("conditions") {
+        let former = by_type.get_mut(condition.text("type")).and_then(Vec::pop);
+        is_changed |= former.is_some_and(|former| keep(condition, former));
+    }
+    is_changed
+}

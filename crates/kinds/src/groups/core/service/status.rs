@@ -20,6 +20,11 @@ pub(super) fn of_service(errors: &mut Errors, service: &Value, old: &Value) {
         if entry.has("ipMode") && entry.is_blank("ip") {
             let detail = "may not be specified when `ip` is not set";
             errors.push(Error::forbidden(&path.index(index).child("ipMode"), detail));
+        } else if !entry.has("ipMode") && !entry.is_blank("ip") {
+            errors.push(Error::required(
+                &path.index(index).child("ipMode"),
+                "must be specified when `ip` is set",
+            ));
         } else {
             checks::one_of_if_any(errors, entry, &path.index(index), "ipMode", &["Proxy", "VIP"]);
         }

@@ -35,7 +35,8 @@ pub(super) fn update(errors: &mut Errors, service: &Value, old: &Value) {
     let (spec, before, path) = (service.member("spec"), old.member("spec"), Path::new("spec"));
     let external = |spec: &Value| spec.text("type") == "ExternalName";
     if !external(spec) && !external(before) {
-        for field in ["clusterIPs", "ipFamilies"] {
+        for field in ["clusterIPs"].into_iter().chain((!is_headless(spec)).then_some("ipFamilies"))
+        {
             let first = |spec: &Value| spec.items(field).first().cloned();
             if first(before).is_some() && first(spec).is_some() && first(spec) != first(before) {
                 let shown = Shown::json(spec.member(field));
