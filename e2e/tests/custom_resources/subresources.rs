@@ -51,7 +51,7 @@ fn an_eviction_may_be_in_v1beta1_and_watchers_see_the_pod_marked_first() {
 #[test]
 fn a_status_write_owns_none_of_the_metadata_that_it_cannot_change() {
     let running = Running::new();
-    running.define(&crate::support::widgets());
+    running.define(&widgets());
     let created = running.call_ok("POST", WIDGETS, widget("a"));
     let labelled = json!({ "metadata": { "labels": { "a": "b" } } });
     assert_eq!(
