@@ -132,3 +132,21 @@ fn an_apply_fails_while_a_manager_has_a_version_that_cannot_hold_the_object() {
     running.merge(&format!("{WIDGETS}/a"), json!({ "metadata": { "managedFields": [{}] } }));
     assert_eq!(running.apply(WIDGETS, "late", &late).0, 200);
 }
+
+#[test]
+fn metadata_that_another_version_cannot_decode_is_not_lost() {
+    let running = Running::new();
+    let mut spec =
+        json!({ "e": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
+    let loose = version("v1", &spec);
+    spec["e"]["x-kubernetes-embedded-resource"] = json!(true);
+    running.define(&crd("widgets", "Widget", &[loose, version("v2", &spec)]));
+    let mut object = widget("a");
+    object["spec"] =
+        json!({ "e": { "apiVersion": "v1", "kind": "A", "metadata": { "labels": { "n": 1 } } } });
+    let created = running.call_ok("POST", WIDGETS, object);
+    let path = format!("{WIDGETS}/a");
+    let label = json!({ "metadata": { "labels": { "a": "b" } } });
+    assert_eq!(running.merge(&path.replace("/v1/", "/v2/"), label).0, 422);
+    assert_eq!(running.get(&path).1, created);
+}

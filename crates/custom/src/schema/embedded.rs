@@ -45,27 +45,38 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Like [`read`], but drops the fields that cannot be decoded.
-pub(super) fn repair(node: &Node, value: &mut Value, is_resource: bool) {
+/// Calls `visit` with each embedded resource in a value.
+pub(super) fn for_each(
+    node: &Node,
+    value: &mut Value,
+    is_resource: bool,
+    visit: fn(&mut Map<String, Value>),
+) {
     match (value, &node.items) {
         (Value::Object(fields), _) => {
             if is_resource {
-                repair_resource(fields);
+                visit(fields);
             }
             for (name, child) in fields {
                 if let Some(schema) = node.field(name) {
-                    repair(schema, child, schema.embedded);
+                    for_each(schema, child, schema.embedded, visit);
                 }
             }
         }
         (Value::Array(items), Some(schema)) => {
-            items.iter_mut().for_each(|item| repair(schema, item, schema.embedded));
+            items.iter_mut().for_each(|item| for_each(schema, item, schema.embedded, visit));
         }
         _ => {}
     }
 }
 
-fn repair_resource(fields: &mut Map<String, Value>) {
+/// Normalizes a resource's metadata, unless it is malformed.
+pub(super) fn normalize(fields: &mut Map<String, Value>) {
+    drop(read_metadata(fields, &Path::nil()));
+}
+
+/// Like [`normalize`], but drops the fields that cannot be decoded.
+pub(super) fn repair(fields: &mut Map<String, Value>) {
     let read = |fields: &mut _| read_metadata(fields, &Path::nil()).is_ok();
     fields.retain(|name, value| value.is_string() || !matches!(&**name, "apiVersion" | "kind"));
     if !read(fields)

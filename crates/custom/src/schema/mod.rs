@@ -185,12 +185,20 @@ impl Schema {
         embedded::read(self.root(), object, &Path::nil(), false)
     }
 
-    /// Fits a stored or converted object to the schema: prunes it, and drops its nulls and the
-    /// malformed metadata of its embedded resources.
+    /// Fits a converted object to the schema: prunes it, drops its nulls and normalizes embedded
+    /// metadata. Malformed metadata stays, so that a write of it is rejected and nothing is lost.
     pub fn coerce(&self, object: &mut Value) {
         self.prune(object);
         self.drop_nulls(object);
-        embedded::repair(self.root(), object, false);
+        embedded::for_each(self.root(), object, false, embedded::normalize);
+    }
+
+    /// Prunes and defaults an object that is stored in this version, and drops the malformed fields
+    /// of embedded metadata.
+    pub fn read_stored(&self, object: &mut Value) {
+        self.prune(object);
+        embedded::for_each(self.root(), object, false, embedded::repair);
+        self.apply_defaults(object);
     }
 
     /// Validates an object against the schema, then checks embedded resources and list uniqueness,

@@ -66,8 +66,7 @@ impl Strategy for CustomStrategy {
         }
         // The storage version and the schema may have changed since it was written.
         set_api_version(&mut object, &self.kind.group_version());
-        self.schema.coerce(&mut object);
-        self.schema.fill_defaults(&mut object);
+        self.schema.read_stored(&mut object);
         object
     }
 

@@ -50,8 +50,7 @@ impl CrdVersions {
         let api_version = stored["apiVersion"].as_str().unwrap_or_default();
         let own =
             self.find(api_version).ok_or_else(|| RemovedVersion::Stored(api_version.to_owned()))?;
-        own.schema.coerce(stored);
-        own.schema.fill_defaults(stored);
+        own.schema.read_stored(stored);
         Ok(())
     }
 
