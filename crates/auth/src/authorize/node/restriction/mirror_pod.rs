@@ -32,9 +32,19 @@ pub(super) fn check(node: &str, write: &Write<'_>, lookup: &dyn Lookup) -> Resul
         return Err(why.into());
     }
     owner(node, pod, lookup)?;
-    reference(pod).map_or(Ok(()), |what| {
-        Err(format!("node {quoted} can not create pods that reference {what}").into())
-    })
+    if let Some(what) = reference(pod) {
+        return Err(format!("node {quoted} can not create pods that reference {what}").into());
+    }
+    for volume in items(&pod["spec"]["volumes"]) {
+        if items(&volume["projected"]["sources"])
+            .iter()
+            .any(|source| source["downwardAPI"].is_null())
+        {
+            let why = format!("unknown source for projected volume {}", volume["name"]);
+            return Err(format!("error checking mirror pod for API references: {why}").into());
+        }
+    }
+    Ok(())
 }
 
 /// The first kind of object that the pod references.

@@ -297,6 +297,18 @@ fn a_mirror_pod_has_no_volume_that_needs_the_api() {
 }
 
 #[test]
+fn a_mirror_pod_projects_only_the_downward_api() {
+    for (source, is_allowed) in [(json!({ "downwardAPI": {} }), true), (json!({}), false)] {
+        let mut pod = mirror();
+        pod["spec"]["volumes"] = json!([{ "name": "v", "projected": { "sources": [source] } }]);
+        assert_eq!(
+            ask("n1", "/pods", "m", Operation::Create, &Value::Null, &pod).is_ok(),
+            is_allowed
+        );
+    }
+}
+
+#[test]
 fn a_kubelet_cannot_give_its_pod_a_claim() {
     let old = json!({ "spec": { "nodeName": "n1" } });
     let mut pod = old.clone();
