@@ -293,7 +293,7 @@ fn is_quota(store: &ObjectStore) -> bool {
 
 fn is_counted(store: &ObjectStore) -> bool {
     let described = &store.resource.described;
-    described.namespaced && described.offers(Verb::Create)
+    described.namespaced && described.offers(Verb::Create) && !counted(store).is_exempt()
 }
 
 fn counted(store: &ObjectStore) -> Counted<'_> {

@@ -90,8 +90,10 @@ impl Plugin for ResourceQuota {
                     && counted(request).is_measured()
                     && !is_overdue_pod(request))
         };
-        let is_event = matches!(request.group_kind(), ("" | "events.k8s.io", "Event"));
-        phase == Phase::Reserve && request.resource.described.namespaced && !is_event && may_grow()
+        phase == Phase::Reserve
+            && request.resource.described.namespaced
+            && !counted(request).is_exempt()
+            && may_grow()
     }
 
     fn reserve<'a>(

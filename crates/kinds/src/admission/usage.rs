@@ -51,6 +51,12 @@ impl Counted<'_> {
         (self.group, self.plural) == ("resource.k8s.io", "resourceclaims")
     }
 
+    /// Whether quotas ignore the resource, as they do Events.
+    #[must_use]
+    pub fn is_exempt(self) -> bool {
+        matches!((self.group, self.plural), ("" | "events.k8s.io", "events"))
+    }
+
     /// Whether usage depends on the objects' content, and not just on their number.
     #[must_use]
     pub fn is_measured(self) -> bool {
