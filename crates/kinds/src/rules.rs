@@ -129,7 +129,7 @@ fn handwritten(
         (_, Some((_, Subresource::Unvalidated)), _) => return None,
         (_, Some((_, Subresource::TagsOnly)), _) => {}
         (Some(old), Some((_, Subresource::Rules(rules))), _) => {
-            errors.list = metadata::validate_update(object, old);
+            update_metadata(&mut errors, kind, object, old);
             rules(&mut errors, object, old);
         }
         (Some(old), None, Some(StatusRules::Own(rules))) if subresource == "status" => {
