@@ -125,18 +125,18 @@ fn handwritten(
     let mut errors = Errors::new(features);
     let listed = kind.subresources.iter().find(|(name, _)| *name == subresource);
     match (old, listed, kind.validate_status) {
-        (None, ..) => create(&mut errors, kind, object),
+        (None, ..) => validate_object(&mut errors, kind, object),
         (_, Some((_, Subresource::Unvalidated)), _) => return None,
         (_, Some((_, Subresource::TagsOnly)), _) => {}
         (Some(old), Some((_, Subresource::Rules(rules))), _) => {
-            update_metadata(&mut errors, kind, object, old);
+            validate_metadata_update(&mut errors, kind, object, old);
             rules(&mut errors, object, old);
         }
         (Some(old), None, Some(StatusRules::Own(rules))) if subresource == "status" => {
-            update_metadata(&mut errors, kind, object, old);
+            validate_metadata_update(&mut errors, kind, object, old);
             rules(&mut errors, object, old);
         }
-        (Some(old), None, _) => update(&mut errors, kind, object, old),
+        (Some(old), None, _) => validate_object_update(&mut errors, kind, object, old),
     }
     Some(errors.list)
 }
@@ -173,7 +173,7 @@ pub fn validate_part_update(
     with_default_gates(Write { group, kind, subresource, object, old: Some(old) })
 }
 
-fn create(errors: &mut Errors, kind: &Kind, object: &Value) {
+fn validate_object(errors: &mut Errors, kind: &Kind, object: &Value) {
     if kind.names != Names::Anything {
         metadata::validate_create(errors, object, kind.names);
     }
@@ -184,15 +184,15 @@ fn create(errors: &mut Errors, kind: &Kind, object: &Value) {
 }
 
 /// Validates the metadata in an update. Finalizer names have the same rules as on create.
-fn update_metadata(errors: &mut Errors, kind: &Kind, object: &Value, old: &Value) {
+fn validate_metadata_update(errors: &mut Errors, kind: &Kind, object: &Value, old: &Value) {
     errors.extend(metadata::validate_update(object, old));
     if kind.names != Names::Anything {
         errors.extend(metadata::finalizer_names(object));
     }
 }
 
-fn update(errors: &mut Errors, kind: &Kind, object: &Value, old: &Value) {
-    update_metadata(errors, kind, object, old);
+fn validate_object_update(errors: &mut Errors, kind: &Kind, object: &Value, old: &Value) {
+    validate_metadata_update(errors, kind, object, old);
     errors.extend(metadata::validate_generate_name(object, old, kind));
     match kind.validate_update {
         Some(validate) => validate(errors, object, old),

@@ -18,7 +18,7 @@ pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiregistration.k8s.io", "APIService", "apiservices")
         .etcd_folder("apiregistration.k8s.io/apiservices")
         .table(&API_SERVICE)
-        .rules(create_api_service)
+        .rules(validate_api_service)
         .names(Names::PathSegment)
         .fill(default_api_service)
         .on_create(prepare_create_api_service)
@@ -52,7 +52,7 @@ fn prepare_create_api_service(service: &mut Value) {
 }
 
 /// Upstream: `ValidateAPIService`.
-fn create_api_service(errors: &mut Errors, service: &Value) {
+fn validate_api_service(errors: &mut Errors, service: &Value) {
     let (spec, path) = (service.member("spec"), Path::new("spec"));
     let (group, version) = (spec.text("group"), spec.text("version"));
     let expected = format!("{version}.{group}");
@@ -153,7 +153,7 @@ mod tests {
         let object = json!({"metadata": {"name": "v2.g"}, "spec": {"group": "g", "version": "v1",
             "groupPriorityMinimum": 1, "versionPriority": 1}});
         assert_eq!(
-            messages_of(create_api_service, &object),
+            messages_of(validate_api_service, &object),
             [
                 "metadata.name: Invalid value: \"v2.g\": must be `spec.version+\".\"+spec.group`: \"v1.g\""
             ]

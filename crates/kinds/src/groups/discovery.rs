@@ -20,8 +20,8 @@ pub(super) const KINDS: &[Kind] =
     &[Kind::new("discovery.k8s.io", "EndpointSlice", "endpointslices")
         .table(&ENDPOINT_SLICE)
         .warnings(endpoint_slice)
-        .rules(create_slice)
-        .update_rules(update_slice)
+        .rules(validate_slice_create)
+        .update_rules(validate_slice_update)
         .fill(default_slice)
         .generation(SLICE)
         .generation_counts_dropped()
@@ -41,7 +41,7 @@ const ENDPOINTS_MAX: usize = 1000;
 const ADDRESSES_MAX: usize = 100;
 
 /// Upstream: `ValidateEndpointSliceCreate`.
-fn create_slice(errors: &mut Errors, slice: &Value) {
+fn validate_slice_create(errors: &mut Errors, slice: &Value) {
     for (index, endpoint) in slice.items("endpoints").iter().enumerate() {
         let path = Path::new("endpoints").index(index).child("addresses");
         validate_family(errors, slice.text("addressType"), endpoint.items("addresses"), &path);
@@ -162,11 +162,11 @@ fn validate_endpoint(errors: &mut Errors, endpoint: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateEndpointSliceUpdate`.
-fn update_slice(errors: &mut Errors, slice: &Value, old: &Value) {
+fn validate_slice_update(errors: &mut Errors, slice: &Value, old: &Value) {
     if slice.member("endpoints") == old.member("endpoints") {
         validate_slice(errors, slice);
     } else {
-        create_slice(errors, slice);
+        validate_slice_create(errors, slice);
     }
     checks::immutable_as_declared(errors, slice, old, &Path::default(), "addressType");
 }

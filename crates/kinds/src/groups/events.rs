@@ -11,8 +11,8 @@ pub(super) const KINDS: &[Kind] = &[Kind::new("events.k8s.io", "Event", "events"
     .selectable(EVENT_FIELDS)
     .renamed_fields(RENAMED_IN_EVENTS)
     .conversion(|version| (version == "v1").then_some(CONVERSION))
-    .rules(event::create)
-    .update_rules(event::update)
+    .rules(event::validate_event)
+    .update_rules(event::validate_event_update)
     .created_by_update()
     .deletion(Deletion { ignores_propagation: true, ..Deletion::PLAIN })
     .lenient_generate_name()];

@@ -19,13 +19,13 @@ use crate::kind::{Column, Kind, Table, Warnings};
 pub(super) const KINDS: &[Kind] = &[Kind::new("node.k8s.io", "RuntimeClass", "runtimeclasses")
     .table(&RUNTIME_CLASS)
     .warnings(runtime_class)
-    .rules(create_runtime_class)
-    .update_rules(update_runtime_class)
+    .rules(validate_runtime_class)
+    .update_rules(validate_runtime_class_update)
     .needs_version()
     .created_by_update()];
 
 /// Upstream: `ValidateRuntimeClass`.
-fn create_runtime_class(errors: &mut Errors, class: &Value) {
+fn validate_runtime_class(errors: &mut Errors, class: &Value) {
     let overhead = class.member("overhead").member("podFixed");
     let limits = json!({ "limits": overhead });
     resources::validate(errors, &limits, &Path::new("overhead"));
@@ -58,8 +58,8 @@ fn create_runtime_class(errors: &mut Errors, class: &Value) {
 }
 
 /// Upstream: `ValidateRuntimeClassUpdate`.
-fn update_runtime_class(errors: &mut Errors, class: &Value, old: &Value) {
-    create_runtime_class(errors, class);
+fn validate_runtime_class_update(errors: &mut Errors, class: &Value, old: &Value) {
+    validate_runtime_class(errors, class);
     checks::immutable(errors, class, old, &Path::default(), "handler");
 }
 

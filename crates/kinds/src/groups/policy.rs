@@ -13,7 +13,7 @@ use crate::kind::{Column, Kind, Names, SPEC, Table};
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("policy", "PodDisruptionBudget", "poddisruptionbudgets")
         .table(&POD_DISRUPTION_BUDGET)
-        .rules(create_budget)
+        .rules(validate_budget)
         .names(Names::Anything)
         .status(|_| {
             json!({"disruptionsAllowed": 0, "currentHealthy": 0, "desiredHealthy": 0,
@@ -25,7 +25,7 @@ pub(super) const KINDS: &[Kind] =
         .status_rules(conditions::validate_status)];
 
 /// Upstream: `ValidatePodDisruptionBudgetSpec`.
-fn create_budget(errors: &mut Errors, object: &Value) {
+fn validate_budget(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     let fields = ["minAvailable", "maxUnavailable"];
     if fields.iter().all(|field| spec.has(field)) {

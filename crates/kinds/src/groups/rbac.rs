@@ -16,27 +16,27 @@ use crate::kind::{Column, Kind, Names, Table};
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("rbac.authorization.k8s.io", "Role", "roles")
-        .rules(create_role)
+        .rules(validate_role)
         .names(Names::PathSegment)
         .created_by_update()
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "ClusterRole", "clusterroles")
-        .rules(create_cluster_role)
+        .rules(validate_cluster_role)
         .names(Names::PathSegment)
         .created_by_update()
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "RoleBinding", "rolebindings")
         .table(&ROLE_BINDING)
-        .rules(create_role_binding)
-        .update_rules(update_role_binding)
+        .rules(validate_role_binding)
+        .update_rules(validate_role_binding_update)
         .names(Names::PathSegment)
         .fill(default_binding)
         .created_by_update()
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "ClusterRoleBinding", "clusterrolebindings")
         .table(&CLUSTER_ROLE_BINDING)
-        .rules(create_cluster_role_binding)
-        .update_rules(update_cluster_role_binding)
+        .rules(validate_cluster_role_binding)
+        .update_rules(validate_cluster_role_binding_update)
         .names(Names::PathSegment)
         .fill(default_binding)
         .created_by_update()
@@ -61,12 +61,12 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 const SUBJECTS: [&str; 3] = ["ServiceAccount", "User", "Group"];
 
 /// Upstream: `ValidateRole`.
-fn create_role(errors: &mut Errors, role: &Value) {
+fn validate_role(errors: &mut Errors, role: &Value) {
     validate_rules(errors, role, true);
 }
 
 /// Upstream: `ValidateClusterRole`.
-fn create_cluster_role(errors: &mut Errors, role: &Value) {
+fn validate_cluster_role(errors: &mut Errors, role: &Value) {
     validate_rules(errors, role, false);
     let aggregation = role.member("aggregationRule");
     if aggregation.is_null() {
@@ -129,24 +129,24 @@ fn validate_rule(errors: &mut Errors, rule: &Value, namespaced: bool, path: &Pat
 }
 
 /// Upstream: `ValidateRoleBinding`.
-fn create_role_binding(errors: &mut Errors, binding: &Value) {
+fn validate_role_binding(errors: &mut Errors, binding: &Value) {
     validate_binding(errors, binding, true);
 }
 
 /// Upstream: `ValidateClusterRoleBinding`.
-fn create_cluster_role_binding(errors: &mut Errors, binding: &Value) {
+fn validate_cluster_role_binding(errors: &mut Errors, binding: &Value) {
     validate_binding(errors, binding, false);
 }
 
 /// Upstream: `ValidateRoleBindingUpdate`.
-fn update_role_binding(errors: &mut Errors, binding: &Value, old: &Value) {
-    create_role_binding(errors, binding);
+fn validate_role_binding_update(errors: &mut Errors, binding: &Value, old: &Value) {
+    validate_role_binding(errors, binding);
     immutable_role_ref(errors, binding, old);
 }
 
 /// Upstream: `ValidateClusterRoleBindingUpdate`.
-fn update_cluster_role_binding(errors: &mut Errors, binding: &Value, old: &Value) {
-    create_cluster_role_binding(errors, binding);
+fn validate_cluster_role_binding_update(errors: &mut Errors, binding: &Value, old: &Value) {
+    validate_cluster_role_binding(errors, binding);
     immutable_role_ref(errors, binding, old);
 }
 
@@ -286,7 +286,7 @@ mod tests {
         let role = json!({"rules": [{}, {"verbs": ["get"], "nonResourceURLs": ["/x"],
             "resources": ["pods"]}]});
         assert_eq!(
-            messages(|errors| create_role(errors, &role)),
+            messages(|errors| validate_role(errors, &role)),
             [
                 "rules[0].apiGroups: Required value: resource rules must supply at least one api group",
                 "rules[0].resources: Required value: resource rules must supply at least one resource",
@@ -306,7 +306,7 @@ mod tests {
                 "subjects": [{"kind": "ServiceAccount", "name": "a"}, {"kind": "Robot", "name": "b"}]})
         };
         assert_eq!(
-            messages(|errors| update_role_binding(errors, &binding("b"), &binding("a"))),
+            messages(|errors| validate_role_binding_update(errors, &binding("b"), &binding("a"))),
             [
                 "subjects[1].kind: Unsupported value: \"Robot\": supported values: \
                  \"ServiceAccount\", \"User\", \"Group\"",
@@ -314,7 +314,7 @@ mod tests {
                  \"Kind\":\"Role\",\"Name\":\"b\"}: field is immutable",
             ]
         );
-        let cluster = messages(|errors| create_cluster_role_binding(errors, &binding("a")));
+        let cluster = messages(|errors| validate_cluster_role_binding(errors, &binding("a")));
         assert_eq!(
             cluster[..2],
             [

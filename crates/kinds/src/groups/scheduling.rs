@@ -14,8 +14,8 @@ use crate::kind::{Column, Deletion, Kind, Table};
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("scheduling.k8s.io", "PriorityClass", "priorityclasses")
         .table(&PRIORITY_CLASS)
-        .rules(create_priority_class)
-        .update_rules(update_priority_class)
+        .rules(validate_priority_class)
+        .update_rules(validate_priority_class_update)
         .fill(default_priority_class)
         .generation(&[])
         .deletion(Deletion {
@@ -36,7 +36,7 @@ fn default_priority_class(class: &mut Value) {
 const USER_PRIORITY_MAX: i64 = 1_000_000_000;
 
 /// Upstream: `ValidatePriorityClass`.
-fn create_priority_class(errors: &mut Errors, class: &Value) {
+fn validate_priority_class(errors: &mut Errors, class: &Value) {
     let name = class.member("metadata").text("name");
     if name.starts_with("system-") {
         if let Err(error) = known_system_class(class, name) {
@@ -72,7 +72,7 @@ fn known_system_class(class: &Value, name: &str) -> Result<(), String> {
 }
 
 /// Upstream: `ValidatePriorityClassUpdate`.
-fn update_priority_class(errors: &mut Errors, class: &Value, old: &Value) {
+fn validate_priority_class_update(errors: &mut Errors, class: &Value, old: &Value) {
     if class.int("value") != old.int("value") {
         errors.push(Error::forbidden(&Path::new("value"), "may not be changed in an update."));
     }
@@ -114,12 +114,12 @@ mod tests {
     fn the_highest_priorities_are_reserved() {
         let class = |name: &str, value: i64| json!({"metadata": {"name": name}, "value": value});
         assert_eq!(
-            messages_of(create_priority_class, &class("a", 1_000_000_001)),
+            messages_of(validate_priority_class, &class("a", 1_000_000_001)),
             ["value: Forbidden: maximum allowed value of a user defined priority is 1000000000"]
         );
-        assert_eq!(messages_of(create_priority_class, &class("system-mine", 1)).len(), 1);
+        assert_eq!(messages_of(validate_priority_class, &class("system-mine", 1)).len(), 1);
         assert!(
-            messages_of(create_priority_class, &class("system-node-critical", 2_000_001_000))
+            messages_of(validate_priority_class, &class("system-node-critical", 2_000_001_000))
                 .is_empty()
         );
     }

@@ -14,12 +14,12 @@ use crate::kind::{Column, Kind, Table};
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("storagemigration.k8s.io", "StorageVersionMigration", "storageversionmigrations")
         .table(&STORAGE_VERSION_MIGRATION)
-        .rules(create)
+        .rules(validate_migration)
         .needs_version()
         .status_rules_as_update()];
 
 /// Upstream: `ValidateStorageVersionMigration`.
-fn create(errors: &mut Errors, migration: &Value) {
+fn validate_migration(errors: &mut Errors, migration: &Value) {
     let resource = migration.member("spec").member("resource");
     let path = Path::new("spec").child("resource");
     let (name, name_path) = (resource.text("resource"), path.child("resource"));
@@ -67,13 +67,14 @@ mod tests {
 
     #[test]
     fn a_migration_requires_a_resource() {
-        let errors = messages_of(create, &json!({"spec": {"resource": {"group": "apps"}}}));
+        let errors =
+            messages_of(validate_migration, &json!({"spec": {"resource": {"group": "apps"}}}));
         assert_eq!(
             errors,
             ["spec.resource.resource: Required value: resource is required to be set"]
         );
         let known = json!({"spec": {"resource": {"group": "apps", "resource": "deployments"}}});
-        assert!(messages_of(create, &known).is_empty());
+        assert!(messages_of(validate_migration, &known).is_empty());
     }
 
     #[test]

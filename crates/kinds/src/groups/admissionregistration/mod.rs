@@ -17,7 +17,7 @@ pub(super) const KINDS: &[Kind] = &[
         "validatingwebhookconfigurations",
     )
     .table(&table::WEBHOOKS)
-    .rules(validation::create_webhooks)
+    .rules(validation::validate_webhooks)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
     .tells_empty_from_absent()
@@ -28,7 +28,7 @@ pub(super) const KINDS: &[Kind] = &[
         "mutatingwebhookconfigurations",
     )
     .table(&table::WEBHOOKS)
-    .rules(validation::create_webhooks)
+    .rules(validation::validate_webhooks)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
     .tells_empty_from_absent()
@@ -39,7 +39,7 @@ pub(super) const KINDS: &[Kind] = &[
         "validatingadmissionpolicies",
     )
     .table(&table::VALIDATING_POLICY)
-    .rules(policies::create_policy)
+    .rules(policies::validate_policy)
     .fill(defaults::default_admission_policy)
     .status(empty)
     .generation(SPEC)
@@ -52,7 +52,7 @@ pub(super) const KINDS: &[Kind] = &[
         "validatingadmissionpolicybindings",
     )
     .table(&table::POLICY_BINDING)
-    .rules(policies::create_policy_binding)
+    .rules(policies::validate_policy_binding)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
     .needs_version(),
@@ -62,7 +62,7 @@ pub(super) const KINDS: &[Kind] = &[
         "mutatingadmissionpolicies",
     )
     .table(&table::MUTATING_POLICY)
-    .rules(policies::create_mutating_policy)
+    .rules(policies::validate_mutating_policy)
     .fill(defaults::default_admission_policy)
     .generation(SPEC)
     .needs_version(),
@@ -72,7 +72,7 @@ pub(super) const KINDS: &[Kind] = &[
         "mutatingadmissionpolicybindings",
     )
     .table(&table::POLICY_BINDING)
-    .rules(policies::create_mutating_binding)
+    .rules(policies::validate_mutating_binding)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
     .needs_version(),

@@ -40,7 +40,7 @@ impl<'p> CompileErrors<'p> {
 }
 
 /// Upstream: `ValidateValidatingAdmissionPolicy`.
-pub(super) fn create_policy(errors: &mut Errors, policy: &Value) {
+pub(super) fn validate_policy(errors: &mut Errors, policy: &Value) {
     let (spec, path) = (policy.member("spec"), Path::new("spec"));
     let compiled = Policy::compile(spec);
     let problems = CompileErrors(compiled.problems());
@@ -61,7 +61,7 @@ pub(super) fn create_policy(errors: &mut Errors, policy: &Value) {
 }
 
 /// Upstream: `ValidateMutatingAdmissionPolicy`.
-pub(super) fn create_mutating_policy(errors: &mut Errors, policy: &Value) {
+pub(super) fn validate_mutating_policy(errors: &mut Errors, policy: &Value) {
     let (spec, path) = (policy.member("spec"), Path::new("spec"));
     let compiled = Mutations::compile(spec);
     let problems = CompileErrors(compiled.problems());
@@ -80,7 +80,7 @@ pub(super) fn create_mutating_policy(errors: &mut Errors, policy: &Value) {
 }
 
 /// Upstream: `ValidateValidatingAdmissionPolicyBinding`.
-pub(super) fn create_policy_binding(errors: &mut Errors, binding: &Value) {
+pub(super) fn validate_policy_binding(errors: &mut Errors, binding: &Value) {
     let (spec, path) = (binding.member("spec"), Path::new("spec"));
     check_binding(errors, spec, &path);
     let (actions, path) = (spec.items("validationActions"), path.child("validationActions"));
@@ -112,7 +112,7 @@ pub(super) fn create_policy_binding(errors: &mut Errors, binding: &Value) {
 }
 
 /// Upstream: `ValidateMutatingAdmissionPolicyBinding`.
-pub(super) fn create_mutating_binding(errors: &mut Errors, binding: &Value) {
+pub(super) fn validate_mutating_binding(errors: &mut Errors, binding: &Value) {
     let (spec, path) = (binding.member("spec"), Path::new("spec"));
     check_binding(errors, spec, &path);
     check_operations(errors, spec.member("matchResources"), &path.child("matchResources"));
@@ -403,7 +403,7 @@ mod tests {
                 { "expression": "true", "message": " ", "messageExpression": "1" }],
             "auditAnnotations": [{ "key": "k", "valueExpression": "1" }],
         }));
-        let texts = messages_of(create_policy, &object);
+        let texts = messages_of(validate_policy, &object);
         let ends = [
             "undeclared reference to 'params' (in container '')\n | params.x\n | ^",
             "spec.variables[1].name: Invalid value: \"in\": must be a valid CEL identifier",
@@ -430,7 +430,7 @@ mod tests {
                 "jsonPatch": { "expression": " [JSONPatch{}] " } },
             { "patchType": "ApplyConfiguration", "applyConfiguration": apply }] }));
         assert_eq!(
-            messages_of(create_mutating_policy, &object),
+            messages_of(validate_mutating_policy, &object),
             [
                 "spec.mutations[0].patchType: Required value",
                 "spec.mutations[1].jsonPatch: Required value: must be specified when patchType is \
@@ -448,7 +448,7 @@ mod tests {
             { "operations": ["DELETE"], "apiGroups": [""], "apiVersions": ["v1"],
                 "resources": ["*"] }] } } });
         assert_eq!(
-            messages_of(create_mutating_binding, &object),
+            messages_of(validate_mutating_binding, &object),
             [
                 "spec.paramRef.name: Invalid value: \"x/y\": may not contain '/'",
                 "spec.paramRef.name: Forbidden: name and selector are mutually exclusive",
@@ -466,7 +466,7 @@ mod tests {
             let kind = json!({ "apiVersion": api_version, "kind": kind });
             let object = policy(&json!({ "paramKind": kind,
                 "validations": [{ "expression": "true" }] }));
-            messages_of(create_policy, &object).len()
+            messages_of(validate_policy, &object).len()
         };
         assert_eq!(
             [error_count("v1", "ConfigMap"), error_count("a.b/v1", "X"), error_count("", "")],

@@ -16,7 +16,7 @@ use crate::common::{checks, selector};
 const OPERATIONS: [&str; 5] = ["*", "CONNECT", "CREATE", "DELETE", "UPDATE"];
 
 /// Upstream: `ValidateValidatingWebhookConfiguration`, `ValidateMutatingWebhookConfiguration`.
-pub(super) fn create_webhooks(errors: &mut Errors, configuration: &Value) {
+pub(super) fn validate_webhooks(errors: &mut Errors, configuration: &Value) {
     let mut seen = BTreeSet::new();
     for (index, webhook) in configuration.items("webhooks").iter().enumerate() {
         let path = Path::new("webhooks").index(index);
@@ -278,7 +278,7 @@ mod tests {
         let object = json!({"webhooks": [{"name": "a.b", "clientConfig": {}, "timeoutSeconds": 31,
             "rules": [{"operations": ["GET"], "apiGroups": ["*", "x"], "apiVersions": ["v1"],
                 "resources": ["*"]}]}]});
-        let texts = messages_of(create_webhooks, &object);
+        let texts = messages_of(validate_webhooks, &object);
         let fields: Vec<&str> = texts.iter().map(|text| text.split(": ").next().unwrap()).collect();
         assert_eq!(
             fields,

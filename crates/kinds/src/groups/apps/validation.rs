@@ -14,7 +14,7 @@ use crate::groups::core::pod::validation::pod_spec;
 use crate::groups::core::pod::workload::{NO_MATCH, always_running};
 
 /// Validates a new ControllerRevision.
-pub(super) fn create(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_controller_revision(errors: &mut Errors, object: &Value) {
     let path = Path::new("data");
     match object.member("data") {
         Value::Null => errors.push(Error::required(&path, "data is mandatory")),
@@ -25,14 +25,18 @@ pub(super) fn create(errors: &mut Errors, object: &Value) {
 }
 
 /// Validates a ControllerRevision update. [`crate::raw`] compares the immutable `data` bytewise.
-pub(super) fn update(errors: &mut Errors, object: &Value, _old: &Value) {
+pub(super) fn validate_controller_revision_update(
+    errors: &mut Errors,
+    object: &Value,
+    _old: &Value,
+) {
     checks::not_negative(errors, object, &Path::default(), &["revision"]);
 }
 
 const ROLLBACK_TO: &str = "deprecated.deployment.rollback.to";
 
 /// Upstream: `ValidateDeploymentSpec`.
-pub(super) fn create_deployment(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_deployment(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
 
     required_selector(errors, spec, &path, "deployment");
@@ -86,7 +90,7 @@ fn deployment_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateReplicaSetSpec`.
-pub(super) fn create_replica_set(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_replica_set(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
 
     // kube-apiserver's message says "deployment" for ReplicaSets too.
@@ -95,7 +99,7 @@ pub(super) fn create_replica_set(errors: &mut Errors, object: &Value) {
 }
 
 /// Upstream: `ValidateStatefulSetSpec`.
-pub(super) fn create_stateful_set(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_stateful_set(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     let policy_path = path.child("podManagementPolicy");
     match spec.text("podManagementPolicy") {
@@ -163,7 +167,7 @@ fn stateful_strategy(errors: &mut Errors, strategy: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateDaemonSetSpec`.
-pub(super) fn create_daemon_set(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_daemon_set(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     let selected = spec.member("selector");
     selector::validate(errors, selected, &path.child("selector"));
@@ -212,20 +216,20 @@ fn daemon_rolling_update(errors: &mut Errors, rolling: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateDeploymentUpdate`.
-pub(super) fn update_deployment(errors: &mut Errors, object: &Value, old: &Value) {
-    create_deployment(errors, object);
+pub(super) fn validate_deployment_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_deployment(errors, object);
     immutable_selector(errors, object, old);
 }
 
 /// Upstream: `ValidateReplicaSetUpdate`.
-pub(super) fn update_replica_set(errors: &mut Errors, object: &Value, old: &Value) {
-    create_replica_set(errors, object);
+pub(super) fn validate_replica_set_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_replica_set(errors, object);
     immutable_selector(errors, object, old);
 }
 
 /// Upstream: `ValidateDaemonSetUpdate`.
-pub(super) fn update_daemon_set(errors: &mut Errors, object: &Value, old: &Value) {
-    create_daemon_set(errors, object);
+pub(super) fn validate_daemon_set_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_daemon_set(errors, object);
     immutable_selector(errors, object, old);
 }
 
@@ -238,8 +242,8 @@ const STATEFUL_SET_IMMUTABLE_FIELDS: [&str; 4] =
     ["selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy"];
 
 /// Upstream: `ValidateStatefulSetUpdate`.
-pub(super) fn update_stateful_set(errors: &mut Errors, object: &Value, old: &Value) {
-    create_stateful_set(errors, object);
+pub(super) fn validate_stateful_set_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_stateful_set(errors, object);
     let (spec, before) = (object.member("spec"), old.member("spec"));
     for field in STATEFUL_SET_IMMUTABLE_FIELDS {
         if errors.features.has(Change::StatefulSetImmutableFields) {
@@ -339,7 +343,9 @@ mod tests {
 
     #[test]
     fn a_revision_holds_an_object() {
-        let of = |data: Value| messages(|errors| create(errors, &json!({ "data": data })));
+        let of = |data: Value| {
+            messages(|errors| validate_controller_revision(errors, &json!({ "data": data })))
+        };
         assert!(of(json!({})).is_empty());
         assert_eq!(of(Value::Null), ["data: Required value: data is mandatory"]);
         for data in [json!([1]), json!("x"), json!(5)] {
@@ -350,7 +356,13 @@ mod tests {
     #[test]
     fn the_number_of_a_revision_is_not_negative() {
         let of = |number: i64| {
-            messages(|errors| update(errors, &json!({ "revision": number }), &Value::Null))
+            messages(|errors| {
+                validate_controller_revision_update(
+                    errors,
+                    &json!({ "revision": number }),
+                    &Value::Null,
+                )
+            })
         };
         assert!(of(0).is_empty());
         assert_eq!(of(-1), ["revision: Invalid value: -1: must be greater than or equal to 0"]);
@@ -372,9 +384,9 @@ mod tests {
         defaults::fill("apps", kind, &mut object);
         let mut errors = Errors::default();
         match kind {
-            "Deployment" => create_deployment(&mut errors, &object),
-            "StatefulSet" => create_stateful_set(&mut errors, &object),
-            _ => create_daemon_set(&mut errors, &object),
+            "Deployment" => validate_deployment(&mut errors, &object),
+            "StatefulSet" => validate_stateful_set(&mut errors, &object),
+            _ => validate_daemon_set(&mut errors, &object),
         }
         errors.iter().map(ToString::to_string).collect()
     }
@@ -427,7 +439,7 @@ mod tests {
             ]
         );
         let mut errors = Errors::default();
-        update_stateful_set(&mut errors, &new, &old);
+        validate_stateful_set_update(&mut errors, &new, &old);
         let fixed = errors.iter().filter(|error| error.detail == "field is immutable");
         assert_eq!(
             fixed.map(|error| error.field.to_string()).collect::<Vec<_>>(),

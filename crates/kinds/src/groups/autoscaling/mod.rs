@@ -14,7 +14,7 @@ use crate::kind::{Kind, SPEC};
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("autoscaling", "HorizontalPodAutoscaler", "horizontalpodautoscalers")
         .table(&table::HORIZONTAL_POD_AUTOSCALER)
-        .rules(|errors, new| validation::create(errors, &convert::stored(new)))
+        .rules(|errors, new| validation::validate_autoscaler(errors, &convert::stored(new)))
         .fill(defaults::fill)
         .on_create(|new| convert::copy_status(new, &Value::Null))
         .on_update(convert::copy_status)

@@ -26,7 +26,7 @@ const WINDOW_SECONDS_MAX: i64 = 3600;
 const PERIOD_SECONDS_MAX: i64 = 1800;
 
 /// Expects the v2 form. Upstream: `ValidateHorizontalPodAutoscaler`.
-pub(super) fn create(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_autoscaler(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     let (min, max) = (spec.int("minReplicas"), spec.int("maxReplicas").unwrap_or(0));
     if min.is_some_and(|min| max < min) {
@@ -269,7 +269,7 @@ mod tests {
             "scaleTargetRef",
             json!({"kind": "Deployment", "name": "d", "apiVersion": "apps/v1"}),
         );
-        messages(|errors| create(errors, &json!({"spec": spec})))
+        messages(|errors| validate_autoscaler(errors, &json!({"spec": spec})))
     }
 
     #[test]

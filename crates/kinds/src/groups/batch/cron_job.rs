@@ -21,8 +21,8 @@ use crate::kind::{Column, Kind, SPEC, Table, Warnings};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "CronJob", "cronjobs")
     .table(&CRON_JOB)
     .warnings(of_cron_job)
-    .rules(create_cron_job)
-    .update_rules(update_cron_job)
+    .rules(validate_cron_job_create)
+    .update_rules(validate_cron_job_update)
     .fill(default_cron_job)
     .status(empty)
     .generation(SPEC)
@@ -50,7 +50,7 @@ fn default_cron_job(cron_job: &mut Value) {
 const CRON_JOB_NAME_CHARACTERS_MAX: usize = 52;
 
 /// Upstream: `ValidateCronJobCreate`.
-fn create_cron_job(errors: &mut Errors, object: &Value) {
+fn validate_cron_job_create(errors: &mut Errors, object: &Value) {
     validate_cron_job(errors, object);
     let name = object.member("metadata").text("name");
     if name.len() > CRON_JOB_NAME_CHARACTERS_MAX {
@@ -61,7 +61,7 @@ fn create_cron_job(errors: &mut Errors, object: &Value) {
 }
 
 /// Upstream: `ValidateCronJobUpdate`.
-fn update_cron_job(errors: &mut Errors, object: &Value, _: &Value) {
+fn validate_cron_job_update(errors: &mut Errors, object: &Value, _: &Value) {
     validate_cron_job(errors, object);
 }
 

@@ -18,8 +18,8 @@ pub(super) const KINDS: &[Kind] = &[
         .table(&table::CERTIFICATE_SIGNING_REQUEST)
         .selectable(&["spec.signerName"])
         .no_namespace_selector()
-        .rules(signing::create_signing_request)
-        .update_rules(signing::update_signing_request)
+        .rules(signing::validate_signing_request)
+        .update_rules(signing::validate_signing_request_update)
         .names(Names::Anything)
         .on_update(keep_spec)
         .status(empty)
@@ -29,22 +29,22 @@ pub(super) const KINDS: &[Kind] = &[
         .status_metadata(metadata::STATUS_METADATA)
         .subresources(&[("approval", Subresource::Rules(signing::decisions))])
         .lenient_generate_name()
-        .status_rules(signing::update_status),
+        .status_rules(signing::validate_status_update),
     Kind::new("certificates.k8s.io", "ClusterTrustBundle", "clustertrustbundles")
         .table(&table::CLUSTER_TRUST_BUNDLE)
         .selectable(&["spec.signerName"])
         .no_namespace_selector()
         .names(Names::PathSegment)
-        .rules(trust_bundle::create)
-        .update_rules(trust_bundle::update)
+        .rules(trust_bundle::validate_trust_bundle)
+        .update_rules(trust_bundle::validate_trust_bundle_update)
         .needs_version(),
     Kind::new("certificates.k8s.io", "PodCertificateRequest", "podcertificaterequests")
         .table(&table::POD_CERTIFICATE_REQUEST)
         .selectable(&["spec.nodeName", "spec.podName", "spec.signerName"])
-        .rules(pod_request::create)
-        .update_rules(pod_request::update)
+        .rules(pod_request::validate_pod_request)
+        .update_rules(pod_request::validate_pod_request_update)
         .needs_version()
-        .status_rules(pod_request_status::update),
+        .status_rules(pod_request_status::validate_pod_request_status_update),
 ];
 
 /// Restores the old `spec`: changes to it are ignored rather than rejected.

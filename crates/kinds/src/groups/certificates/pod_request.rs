@@ -16,7 +16,7 @@ const ANNOTATION_BYTES_MAX: usize = 256 * 1024;
 pub(super) const HOUR: i64 = 3600;
 
 /// Upstream: `ValidatePodCertificateRequestCreate`.
-pub(super) fn create(errors: &mut Errors, request: &Value) {
+pub(super) fn validate_pod_request(errors: &mut Errors, request: &Value) {
     let (spec, path) = (request.member("spec"), Path::new("spec"));
     if checks::required(errors, spec, &path, "signerName") {
         signer_name(errors, spec.text("signerName"), &path.child("signerName"));
@@ -44,7 +44,7 @@ pub(super) fn create(errors: &mut Errors, request: &Value) {
     errors.extend(stub_error(&stub(request)));
 }
 
-pub(super) fn update(errors: &mut Errors, request: &Value, old: &Value) {
+pub(super) fn validate_pod_request_update(errors: &mut Errors, request: &Value, old: &Value) {
     checks::immutable(errors, request, old, &Path::default(), "spec");
 }
 

@@ -17,7 +17,11 @@ const TIMES: [&str; 3] = ["notBefore", "notAfter", "beginRefreshAt"];
 const REFRESH_MARGIN_SECONDS: i64 = 600;
 
 /// Upstream: `ValidatePodCertificateRequestStatusUpdate`, without the check against the clock.
-pub(super) fn update(errors: &mut Errors, request: &Value, old: &Value) {
+pub(super) fn validate_pod_request_status_update(
+    errors: &mut Errors,
+    request: &Value,
+    old: &Value,
+) {
     let (status, before) = (request.member("status"), old.member("status"));
     validate_conditions(errors, status);
     if !errors.is_empty() || checks::is_same(status, before) {

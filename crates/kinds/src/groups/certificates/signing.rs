@@ -42,7 +42,7 @@ const USAGES: [&str; 23] = [
 ];
 
 /// Upstream: `ValidateCertificateSigningRequestCreate`.
-pub(super) fn create_signing_request(errors: &mut Errors, request: &Value) {
+pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
     let (spec, path) = (request.member("spec"), Path::new("spec"));
     if let Err(why) = check_request(&STANDARD.decode(spec.text("request")).unwrap_or_default()) {
         let shown = match spec.text("request") {
@@ -55,11 +55,11 @@ pub(super) fn create_signing_request(errors: &mut Errors, request: &Value) {
 }
 
 /// Validates an update without parsing and verifying an unchanged `spec.request` again.
-pub(super) fn update_signing_request(errors: &mut Errors, request: &Value, old: &Value) {
+pub(super) fn validate_signing_request_update(errors: &mut Errors, request: &Value, old: &Value) {
     let spec = request.member("spec");
     match spec.text("request") == old.member("spec").text("request") {
         true => usages_and_signer(errors, spec),
-        false => create_signing_request(errors, request),
+        false => validate_signing_request(errors, request),
     }
 }
 
@@ -209,7 +209,7 @@ fn no_new_decisions(errors: &mut Errors, request: &Value, old: &Value) {
     }
 }
 
-pub(super) fn update_status(errors: &mut Errors, object: &Value, old: &Value) {
+pub(super) fn validate_status_update(errors: &mut Errors, object: &Value, old: &Value) {
     decisions(errors, object, old);
     no_new_decisions(errors, object, old);
     certificate(errors, object, old);
@@ -230,9 +230,9 @@ mod tests {
             let request = STANDARD.encode(pem::encode("CERTIFICATE REQUEST", der));
             let spec = json!({ "request": request, "usages": ["any"], "signerName": "a.b/c" });
             let (object, mut errors) = (json!({ "spec": spec }), Errors::default());
-            update_signing_request(&mut errors, &object, &object);
+            validate_signing_request_update(&mut errors, &object, &object);
             assert!(errors.is_empty());
-            create_signing_request(&mut errors, &object);
+            validate_signing_request(&mut errors, &object);
             errors.iter().map(ToString::to_string).collect::<String>()
         };
         let mut der = csr.der().to_vec();

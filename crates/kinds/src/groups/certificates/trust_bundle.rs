@@ -17,7 +17,7 @@ const BUNDLE_BYTES_MAX: usize = 1024 * 1024;
 
 /// Also checks the name, whose format depends on the signer.
 /// Upstream: `ValidateClusterTrustBundle`.
-pub(super) fn create(errors: &mut Errors, bundle: &Value) {
+pub(super) fn validate_trust_bundle(errors: &mut Errors, bundle: &Value) {
     name(errors, bundle);
     trust_anchors(errors, bundle.member("spec").text("trustBundle"));
 }
@@ -30,7 +30,7 @@ fn name(errors: &mut Errors, bundle: &Value) {
 }
 
 /// Upstream: `ValidateClusterTrustBundleUpdate`.
-pub(super) fn update(errors: &mut Errors, bundle: &Value, old: &Value) {
+pub(super) fn validate_trust_bundle_update(errors: &mut Errors, bundle: &Value, old: &Value) {
     name(errors, bundle);
     let [spec, old] = [bundle, old].map(|bundle| bundle.member("spec"));
     if spec.text("trustBundle") != old.text("trustBundle") {
@@ -141,8 +141,8 @@ mod tests {
         ] {
             let bundle = json!({"metadata": {"name": "a"}, "spec": {"trustBundle": text}});
             let mut errors = Errors::default();
-            update(&mut errors, &bundle, &bundle);
-            create(&mut errors, &bundle);
+            validate_trust_bundle_update(&mut errors, &bundle, &bundle);
+            validate_trust_bundle(&mut errors, &bundle);
             assert_eq!(errors.iter().count(), usize::from(!expected.is_empty()), "{expected}");
             assert!(errors.iter().all(|error| error.to_string().ends_with(expected)), "{expected}");
         }
@@ -153,7 +153,7 @@ mod tests {
         let bundle =
             |signer: &str| json!({"metadata": {"name": "s:a"}, "spec": {"signerName": signer}});
         let mut errors = Errors::default();
-        update(&mut errors, &bundle("s"), &bundle("t"));
+        validate_trust_bundle_update(&mut errors, &bundle("s"), &bundle("t"));
         assert_eq!(errors.iter().count(), 1);
     }
 }

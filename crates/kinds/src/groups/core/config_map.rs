@@ -13,8 +13,8 @@ use crate::kind::{Column, Kind, Table};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "ConfigMap", "configmaps")
     .table(&CONFIG_MAP)
     .tells_empty_from_absent()
-    .rules(create_config_map)
-    .update_rules(update_config_map)];
+    .rules(validate_config_map)
+    .update_rules(validate_config_map_update)];
 
 /// The maximum total size of the data in a ConfigMap or Secret.
 pub(super) const DATA_BYTES_MAX: usize = 1024 * 1024;
@@ -22,7 +22,7 @@ pub(super) const DATA_BYTES_MAX: usize = 1024 * 1024;
 const IMMUTABLE_DETAIL: &str = "field is immutable when `immutable` is set";
 
 /// Upstream: `ValidateConfigMap`.
-fn create_config_map(errors: &mut Errors, object: &Value) {
+fn validate_config_map(errors: &mut Errors, object: &Value) {
     let mut bytes = 0;
     let path = Path::new("data");
     for (key, value) in object.entries("data") {
@@ -52,9 +52,9 @@ pub(crate) fn decoded_bytes(value: &Value) -> usize {
 }
 
 /// Upstream: `ValidateConfigMapUpdate`.
-fn update_config_map(errors: &mut Errors, object: &Value, old: &Value) {
+fn validate_config_map_update(errors: &mut Errors, object: &Value, old: &Value) {
     validate_immutable_data(errors, object, old, &["data", "binaryData"]);
-    create_config_map(errors, object);
+    validate_config_map(errors, object);
 }
 
 pub(super) fn validate_immutable_data(
@@ -96,7 +96,7 @@ mod tests {
 
     use super::*;
     use crate::common::testing::{cells, messages, some_cells};
-    use crate::groups::core::secret::{SECRET, update_secret};
+    use crate::groups::core::secret::{SECRET, validate_secret_update};
 
     #[test]
     fn immutable_data_cannot_change() {
@@ -106,15 +106,15 @@ mod tests {
             "immutable: Forbidden: field is immutable when `immutable` is set",
             "data: Forbidden: field is immutable when `immutable` is set",
         ];
-        assert_eq!(messages(|errors| update_config_map(errors, &new, &old)), expected);
-        assert_eq!(messages(|errors| update_secret(errors, &new, &old)), expected);
-        assert!(messages(|errors| update_config_map(errors, &old, &old)).is_empty());
+        assert_eq!(messages(|errors| validate_config_map_update(errors, &new, &old)), expected);
+        assert_eq!(messages(|errors| validate_secret_update(errors, &new, &old)), expected);
+        assert!(messages(|errors| validate_config_map_update(errors, &old, &old)).is_empty());
     }
 
     #[test]
     fn keys_must_be_valid_and_unique() {
         let object = json!({"data": {"a/b": "", "c": ""}, "binaryData": {"c": ""}});
-        let texts = messages(|errors| create_config_map(errors, &object));
+        let texts = messages(|errors| validate_config_map(errors, &object));
         assert!(texts[0].starts_with("data[a/b]: Invalid value: \"a/b\": a valid config key"));
         assert_eq!(
             texts[1],
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn oversized_data_is_rejected() {
         let object = json!({"data": {"a": "x".repeat(DATA_BYTES_MAX + 1)}});
-        assert_eq!(messages(|errors| create_config_map(errors, &object)).len(), 1);
+        assert_eq!(messages(|errors| validate_config_map(errors, &object)).len(), 1);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::kind::{Column, Kind, Table};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Endpoints", "endpoints")
     .etcd_folder("services/endpoints")
     .table(&ENDPOINTS)
-    .rules(create_endpoints)
+    .rules(validate_endpoints)
     .fill(fill_endpoints)
     .created_by_update()
     .deprecated("v1.33+", Some("discovery.k8s.io/v1 EndpointSlice"))];
@@ -26,7 +26,7 @@ fn fill_endpoints(endpoints: &mut Value) {
 }
 
 /// Upstream: `ValidateEndpoints`.
-fn create_endpoints(errors: &mut Errors, endpoints: &Value) {
+fn validate_endpoints(errors: &mut Errors, endpoints: &Value) {
     for (index, subset) in endpoints.items("subsets").iter().enumerate() {
         let path = Path::new("subsets").index(index);
         if subset.is_blank("addresses") && subset.is_blank("notReadyAddresses") {

@@ -14,7 +14,7 @@ use crate::kind::{Column, Deletion, Kind, Names, Table};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Event", "events")
     .table(&CORE)
     .selectable(CORE_EVENT_FIELDS)
-    .rules(create_core)
+    .rules(validate_core_event)
     .names(Names::Anything)
     .created_by_update()
     .deletion(Deletion { ignores_propagation: true, ..Deletion::PLAIN })
@@ -38,7 +38,7 @@ const WORD_CHARACTERS_MAX: usize = 128;
 const NOTE_CHARACTERS_MAX: usize = 1024;
 
 /// Validates a core Event on create and update. Upstream: `legacyValidateEvent`.
-fn create_core(errors: &mut Errors, event: &Value) {
+fn validate_core_event(errors: &mut Errors, event: &Value) {
     let namespace = event.member("metadata").text("namespace");
     let about = event.member("involvedObject").text("namespace");
     let fits = match (event.has("eventTime"), about) {
@@ -57,9 +57,9 @@ fn create_core(errors: &mut Errors, event: &Value) {
 }
 
 /// Validates a new `events.k8s.io` Event. Upstream: `ValidateEventCreate`.
-pub(crate) fn create(errors: &mut Errors, event: &Value) {
+pub(crate) fn validate_event(errors: &mut Errors, event: &Value) {
     let (event, root) = (&to_core(event), Path::default());
-    create_core(errors, event);
+    validate_core_event(errors, event);
     validate_series(errors, event);
     checks::required(errors, event, &root, "eventTime");
     let kind = event.text("type");
@@ -74,9 +74,9 @@ pub(crate) fn create(errors: &mut Errors, event: &Value) {
 }
 
 /// Only `series` is mutable in an `events.k8s.io` Event. Upstream: `ValidateEventUpdate`.
-pub(crate) fn update(errors: &mut Errors, event: &Value, old: &Value) {
+pub(crate) fn validate_event_update(errors: &mut Errors, event: &Value, old: &Value) {
     let (event, old) = (&to_core(event), &to_core(old));
-    create_core(errors, event);
+    validate_core_event(errors, event);
     if event.member("series") != old.member("series") {
         validate_series(errors, event);
     }
@@ -255,10 +255,10 @@ mod tests {
     #[test]
     fn namespace_must_match_the_involved_object() {
         let event = |about: &str| json!({"metadata": {"namespace": "default"}, "involvedObject": {"namespace": about}});
-        assert!(messages_of(create_core, &event("default")).is_empty());
-        assert!(messages_of(create_core, &event("")).is_empty());
+        assert!(messages_of(validate_core_event, &event("default")).is_empty());
+        assert!(messages_of(validate_core_event, &event("")).is_empty());
         assert_eq!(
-            messages_of(create_core, &event("other")),
+            messages_of(validate_core_event, &event("other")),
             ["involvedObject.namespace: Invalid value: \"other\": does not match event.namespace"]
         );
     }
@@ -268,12 +268,12 @@ mod tests {
         let mut event = json!({"metadata": {"namespace": "default"}, "note": "n".repeat(1025),
             "reportingController": "c"});
         assert_eq!(
-            messages_of(create, &event),
+            messages_of(validate_event, &event),
             ["eventTime: Required value", "type: Invalid value: \"\": has invalid value: "]
         );
         event["eventTime"] = "2024-01-01T00:00:00.000000Z".into();
         assert_eq!(
-            messages_of(create, &event),
+            messages_of(validate_event, &event),
             [
                 "reportingInstance: Required value",
                 "action: Required value",

@@ -14,7 +14,7 @@ use crate::common::{amounts, checks};
 use crate::kind::Kind;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "LimitRange", "limitranges")
-    .rules(create)
+    .rules(validate_limit_range)
     .fill(fill_limit_range)
     .created_by_update()
     .generates_name()];
@@ -66,7 +66,7 @@ const ORDERS: [Order; 6] = [
 ];
 
 /// Upstream: `ValidateLimitRange`.
-fn create(errors: &mut Errors, object: &Value) {
+fn validate_limit_range(errors: &mut Errors, object: &Value) {
     let path = Path::new("spec").child("limits");
     let limits = object.member("spec").items("limits");
     let mut seen = BTreeSet::new();
@@ -196,7 +196,7 @@ mod tests {
         let object = json!({"spec": {"limits": [{"type": "Container", "min": {"cpu": "2"},
             "max": {"cpu": "1"}, "default": {"cpu": "1"}, "defaultRequest": {"cpu": "3"}},
             {"type": "Pot"}, {"type": "PersistentVolumeClaim"}]}});
-        let texts = messages(|errors| create(errors, &object));
+        let texts = messages(|errors| validate_limit_range(errors, &object));
         assert_eq!(
             texts,
             [

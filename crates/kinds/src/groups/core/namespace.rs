@@ -14,7 +14,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Namespace", "namespaces")
     .table(&NAMESPACE)
     .selectable(&["status.phase"])
     .no_namespace_selector()
-    .rules(create_namespace)
+    .rules(validate_namespace)
     .names(Names::Label)
     .fill(fill_namespace)
     .on_create(prepare_create_namespace)
@@ -81,7 +81,7 @@ fn prepare_update_namespace(namespace: &mut Value, old: &Value) {
 }
 
 /// Upstream: `ValidateNamespace`.
-fn create_namespace(errors: &mut Errors, object: &Value) {
+fn validate_namespace(errors: &mut Errors, object: &Value) {
     let path = Path::new("spec").child("finalizers");
     for (_, name) in checks::strings(object.member("spec"), "finalizers") {
         validate_finalizer(errors, name, &path);

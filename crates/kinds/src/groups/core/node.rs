@@ -21,8 +21,8 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
     .selectable(&["spec.unschedulable"])
     .no_namespace_selector()
     .warnings(node)
-    .rules(create)
-    .update_rules(update)
+    .rules(validate_node)
+    .update_rules(validate_node_update)
     .fill(fill_node)
     .retired(&[&["spec", "configSource"], &["status", "config"]])
     // A kubelet registers its Node with a status.
@@ -59,7 +59,7 @@ const AVOID_PODS: &str = "scheduler.alpha.kubernetes.io/preferAvoidPods";
 const TAINTS: &str = "scheduler.alpha.kubernetes.io/taints";
 
 /// Upstream: `ValidateNode`.
-fn create(errors: &mut Errors, node: &Value) {
+fn validate_node(errors: &mut Errors, node: &Value) {
     validate_annotations(errors, node.member("metadata").member("annotations"));
     // kube-apiserver reports errors in `spec.taints` under `metadata.taints`.
     validate_taints(
@@ -135,7 +135,7 @@ fn validate_taints(errors: &mut Errors, taints: &[Value], path: &Path) {
 }
 
 /// Upstream: `ValidateNodeUpdate`.
-fn update(errors: &mut Errors, node: &Value, old: &Value) {
+fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     let (spec, before, path) = (node.member("spec"), old.member("spec"), Path::new("spec"));
     let mut seen = BTreeSet::new();
     for (index, address) in node.member("status").items("addresses").iter().enumerate() {
@@ -154,7 +154,7 @@ fn update(errors: &mut Errors, node: &Value, old: &Value) {
     if spec.text("externalID") != before.text("externalID") {
         errors.push(Error::forbidden(&path.child("externalID"), "may not be updated"));
     }
-    create(errors, node);
+    validate_node(errors, node);
 }
 
 fn node(object: &Value, _: Option<&Value>, warnings: &mut Warnings) {
@@ -257,7 +257,7 @@ mod tests {
     fn taints_are_unique_by_key_and_effect() {
         let taint = json!({"key": "a", "effect": "NoSchedule"});
         let object = json!({"spec": {"taints": [taint, taint]}});
-        let texts = messages_of(create, &object);
+        let texts = messages_of(validate_node, &object);
         assert!(texts[0].ends_with("taints must be unique by key and effect pair"), "{texts:?}");
     }
 

@@ -26,8 +26,8 @@ use crate::kind::{Column, Kind, Table, Warnings};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "PersistentVolume", "persistentvolumes")
     .table(&PERSISTENT_VOLUME)
     .warnings(|new, _, warnings| volume_warnings(new, warnings))
-    .rules(create_volume)
-    .update_rules(update_volume)
+    .rules(validate_volume_create)
+    .update_rules(validate_volume_update)
     .fill(fill_volume)
     .on_create(prepare_create_volume)
     .on_update(keep_status)
@@ -123,7 +123,7 @@ pub(super) fn validate_positive_quantity(errors: &mut Errors, value: &Value, pat
 }
 
 /// Upstream: `ValidatePersistentVolume`.
-fn create_volume(errors: &mut Errors, object: &Value) {
+fn validate_volume_create(errors: &mut Errors, object: &Value) {
     let spec = object.member("spec");
     validate_volume(errors, spec, &Path::new("spec"));
     if volume_source::is_too_long_for_iscsi(object.member("metadata").text("name"), spec) {
@@ -219,8 +219,8 @@ fn source(spec: &Value) -> Value {
 }
 
 /// Upstream: `ValidatePersistentVolumeUpdate`.
-fn update_volume(errors: &mut Errors, object: &Value, old: &Value) {
-    create_volume(errors, object);
+fn validate_volume_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_volume_create(errors, object);
     let (spec, before) = (object.member("spec"), old.member("spec"));
     let (mut now, was) = (source(spec), source(before));
     // This secret may be added later, so that an old volume can be expanded.
@@ -408,7 +408,7 @@ mod tests {
     fn a_volume_has_a_size_and_a_source() {
         let empty = json!({"spec": {}});
         assert_eq!(
-            messages(|errors| create_volume(errors, &empty)),
+            messages(|errors| validate_volume_create(errors, &empty)),
             [
                 "spec.accessModes: Required value",
                 "spec.capacity: Required value",

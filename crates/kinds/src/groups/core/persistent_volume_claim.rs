@@ -28,8 +28,8 @@ pub(crate) const KINDS: &[Kind] =
     &[Kind::new("", "PersistentVolumeClaim", "persistentvolumeclaims")
         .table(&PERSISTENT_VOLUME_CLAIM)
         .warnings(|new, _, warnings| claim_warnings(new, warnings))
-        .rules(create_claim)
-        .update_rules(update_claim)
+        .rules(validate_claim_create)
+        .update_rules(validate_claim_update)
         .fill(fill_claim)
         .on_read(|claim| claim.ensure("status").set_default("phase", "Pending"))
         .on_create(prepare_create_claim)
@@ -84,7 +84,7 @@ fn normalize_data_sources(spec: &mut Value, old: &Value) {
 }
 
 /// Upstream: `ValidatePersistentVolumeClaim`.
-fn create_claim(errors: &mut Errors, claim: &Value) {
+fn validate_claim_create(errors: &mut Errors, claim: &Value) {
     validate_claim(errors, claim.member("spec"), &Path::new("spec"));
 }
 
@@ -157,7 +157,7 @@ pub(crate) fn validate_claim(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidatePersistentVolumeClaimUpdate`.
-fn update_claim(errors: &mut Errors, claim: &Value, old: &Value) {
+fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
     let path = Path::new("spec");
     validate_claim(errors, claim.member("spec"), &path);
     let bound = old.member("status").text("phase") == "Bound";
@@ -364,14 +364,14 @@ mod tests {
     fn access_modes_and_storage_are_required() {
         let empty = json!({"spec": {}});
         assert_eq!(
-            messages(|errors| create_claim(errors, &empty)),
+            messages(|errors| validate_claim_create(errors, &empty)),
             [
                 "spec.accessModes: Required value: at least 1 access mode is required",
                 "spec.resources[storage]: Required value",
             ]
         );
         assert_eq!(
-            messages(|errors| create_claim(errors, &claim("0", ""))),
+            messages(|errors| validate_claim_create(errors, &claim("0", ""))),
             ["spec.resources[storage]: Invalid value: \"0\": must be greater than zero"]
         );
     }
@@ -379,7 +379,9 @@ mod tests {
     #[test]
     fn only_a_bound_claim_grows() {
         let grown = |phase: &str| {
-            messages(|errors| update_claim(errors, &claim("2Gi", phase), &claim("1Gi", phase)))
+            messages(|errors| {
+                validate_claim_update(errors, &claim("2Gi", phase), &claim("1Gi", phase))
+            })
         };
         assert!(
             grown("Pending")[0].starts_with("spec: Forbidden: spec is immutable after creation")
@@ -387,9 +389,12 @@ mod tests {
         assert!(grown("Bound").is_empty());
         let mut old = claim("3Gi", "Bound");
         old["status"]["capacity"] = json!({"storage": "1Gi"});
-        assert!(messages(|errors| update_claim(errors, &claim("2Gi", "Bound"), &old)).is_empty());
+        assert!(
+            messages(|errors| validate_claim_update(errors, &claim("2Gi", "Bound"), &old))
+                .is_empty()
+        );
         assert_eq!(
-            messages(|errors| update_claim(errors, &claim("1Gi", "Bound"), &old)),
+            messages(|errors| validate_claim_update(errors, &claim("1Gi", "Bound"), &old)),
             [
                 "spec.resources.requests.storage: Forbidden: field can not be less than status.capacity"
             ]

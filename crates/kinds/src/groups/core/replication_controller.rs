@@ -21,7 +21,7 @@ pub(crate) const KINDS: &[Kind] =
         .table(&REPLICATION_CONTROLLER)
         .selectable(&["status.replicas"])
         .warnings(workload::replicated)
-        .rules(create_replication_controller)
+        .rules(validate_replication_controller)
         .fill(fill_replication_controller)
         .on_read(inherit_template_labels)
         .status(|_| json!({"replicas": 0}))
@@ -44,7 +44,7 @@ fn fill_replication_controller(object: &mut Value) {
 }
 
 /// Upstream: `ValidateReplicationControllerSpec`.
-fn create_replication_controller(errors: &mut Errors, object: &Value) {
+fn validate_replication_controller(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     checks::not_negative(errors, spec, &path, &["minReadySeconds"]);
     let any = checks::required(errors, spec, &path, "selector");

@@ -20,8 +20,8 @@ use crate::kind::{Column, Kind, Table};
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "ResourceQuota", "resourcequotas")
     .table(&RESOURCE_QUOTA)
     .fill(round_quota)
-    .rules(create)
-    .update_rules(update)
+    .rules(validate_quota)
+    .update_rules(validate_quota_update)
     .status(empty)
     .lenient_generate_name()
     .status_rules(status)];
@@ -44,7 +44,7 @@ const CONFLICTS: [[&str; 2]; 2] =
     [["BestEffort", "NotBestEffort"], ["Terminating", "NotTerminating"]];
 
 /// Upstream: `ValidateResourceQuota`.
-fn create(errors: &mut Errors, object: &Value) {
+fn validate_quota(errors: &mut Errors, object: &Value) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     for (name, value) in spec.entries("hard") {
         let path = path.child("hard").key(name);
@@ -112,8 +112,8 @@ fn validate_selector(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// `spec.scopes` is immutable. Upstream: `ValidateResourceQuotaUpdate`.
-fn update(errors: &mut Errors, object: &Value, old: &Value) {
-    create(errors, object);
+fn validate_quota_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_quota(errors, object);
     let (spec, before) = (object.member("spec"), old.member("spec"));
     let sorted = |spec: &Value| {
         let mut scopes = spec.items("scopes").to_vec();
@@ -239,7 +239,9 @@ mod tests {
     fn errors_of(hard: &[&str], scopes: &[&str]) -> Vec<String> {
         let hard: serde_json::Map<_, _> =
             hard.iter().map(|name| ((*name).to_owned(), json!("1"))).collect();
-        messages(|errors| create(errors, &json!({"spec": {"hard": hard, "scopes": scopes}})))
+        messages(|errors| {
+            validate_quota(errors, &json!({"spec": {"hard": hard, "scopes": scopes}}))
+        })
     }
 
     /// The expected messages are kube-apiserver's.

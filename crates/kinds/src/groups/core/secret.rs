@@ -21,8 +21,8 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Secret", "secrets")
     .table(&SECRET)
     .selectable(&["type"])
     .warnings(|new, _, warnings| tls_warnings(new, warnings))
-    .rules(create_secret)
-    .update_rules(update_secret)
+    .rules(validate_secret)
+    .update_rules(validate_secret_update)
     .fill(fill_secret)
     .on_update(prepare_update_secret)];
 
@@ -56,7 +56,7 @@ const SECRET_KEYS: [(&str, &[&str]); 3] = [
 ];
 
 /// Upstream: `ValidateSecret`.
-fn create_secret(errors: &mut Errors, object: &Value) {
+fn validate_secret(errors: &mut Errors, object: &Value) {
     let (path, data) = (Path::new("data"), object.member("data"));
     let mut bytes = 0;
     for (key, value) in object.entries("data") {
@@ -109,13 +109,13 @@ fn docker_config(errors: &mut Errors, encoded: &str, path: &Path) {
 }
 
 /// Upstream: `ValidateSecretUpdate`.
-pub(super) fn update_secret(errors: &mut Errors, object: &Value, old: &Value) {
+pub(super) fn validate_secret_update(errors: &mut Errors, object: &Value, old: &Value) {
     if object.text("type") != old.text("type") {
         let shown = Shown::json(object.member("type"));
         errors.push(Error::invalid(&Path::new("type"), shown, checks::IMMUTABLE));
     }
     validate_immutable_data(errors, object, old, &["data"]);
-    create_secret(errors, object);
+    validate_secret(errors, object);
 }
 
 const KEY: &str = "PRIVATE KEY";
@@ -209,7 +209,7 @@ mod tests {
     fn secret_types_require_their_keys() {
         let secret = |kind: &str, data: Value| {
             let object = json!({"type": kind, "data": data});
-            messages(|errors| create_secret(errors, &object))
+            messages(|errors| validate_secret(errors, &object))
         };
         assert_eq!(
             secret("kubernetes.io/service-account-token", json!({})),

@@ -17,7 +17,7 @@ const PATH_TYPES: [&str; 3] = ["Exact", "ImplementationSpecific", "Prefix"];
 const CONTROLLER_CHARACTERS_MAX: usize = 250;
 
 /// Upstream: `ValidateIngressCreate`.
-pub(super) fn create_ingress(errors: &mut Errors, ingress: &Value) {
+pub(super) fn validate_ingress_create(errors: &mut Errors, ingress: &Value) {
     validate_ingress(errors, ingress);
     let annotation = ingress.member("metadata").member("annotations").member(OLD_INGRESS_CLASS);
     let class = ingress.member("spec").member("ingressClassName");
@@ -183,7 +183,7 @@ fn validate_service(errors: &mut Errors, service: &Value, backend: &Path) {
 }
 
 /// Upstream: `ValidateIngressClass`.
-pub(super) fn create_ingress_class(errors: &mut Errors, class: &Value) {
+pub(super) fn validate_ingress_class(errors: &mut Errors, class: &Value) {
     let (spec, path) = (class.member("spec"), Path::new("spec"));
     let (controller, controller_path) = (spec.text("controller"), path.child("controller"));
     if controller.len() > CONTROLLER_CHARACTERS_MAX {
@@ -255,7 +255,7 @@ pub(crate) fn domain_prefixed(errors: &mut Errors, text: &str, path: &Path) {
 }
 
 /// Upstream: `ValidateIngressClassUpdate`.
-pub(super) fn update_ingress_class(errors: &mut Errors, class: &Value, old: &Value) {
+pub(super) fn validate_ingress_class_update(errors: &mut Errors, class: &Value, old: &Value) {
     let controller = class.member("spec").text("controller");
     if controller != old.member("spec").text("controller") {
         errors.push(
@@ -263,11 +263,11 @@ pub(super) fn update_ingress_class(errors: &mut Errors, class: &Value, old: &Val
                 .with_origin("immutable"),
         );
     }
-    create_ingress_class(errors, class);
+    validate_ingress_class(errors, class);
 }
 
 /// Upstream: `ValidateNetworkPolicySpec`.
-pub(super) fn create_network_policy(errors: &mut Errors, policy: &Value) {
+pub(super) fn validate_network_policy(errors: &mut Errors, policy: &Value) {
     let (spec, path) = (policy.member("spec"), Path::new("spec"));
     selector::validate(errors, spec.member("podSelector"), &path.child("podSelector"));
     for (direction, peers) in [("ingress", "from"), ("egress", "to")] {
@@ -378,7 +378,7 @@ fn validate_block(errors: &mut Errors, block: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateServiceCIDR`.
-pub(super) fn create_service_cidr(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_service_cidr(errors: &mut Errors, object: &Value) {
     let path = Path::new("spec").child("cidrs");
     let cidrs = object.member("spec").items("cidrs");
     if cidrs.is_empty() {
@@ -408,7 +408,7 @@ pub(super) fn create_service_cidr(errors: &mut Errors, object: &Value) {
 }
 
 /// Only allows adding a CIDR of the other IP family. Upstream: `ValidateServiceCIDRUpdate`.
-pub(super) fn update_service_cidr(errors: &mut Errors, object: &Value, old: &Value) {
+pub(super) fn validate_service_cidr_update(errors: &mut Errors, object: &Value, old: &Value) {
     let path = Path::new("spec").child("cidrs");
     let cidrs = object.member("spec").items("cidrs");
     let old_cidrs = old.member("spec").items("cidrs");
@@ -428,12 +428,12 @@ pub(super) fn update_service_cidr(errors: &mut Errors, object: &Value, old: &Val
         }
     }
     if gains_one {
-        create_service_cidr(errors, object);
+        validate_service_cidr(errors, object);
     }
 }
 
 /// The name must be an IP address in canonical form. Upstream: `ValidateIPAddress`.
-pub(super) fn create_address(errors: &mut Errors, object: &Value) {
+pub(super) fn validate_address(errors: &mut Errors, object: &Value) {
     address_name(errors, object, "generateName");
     address_name(errors, object, "name");
     let (spec, path) = (object.member("spec"), Path::new("spec").child("parentRef"));
@@ -466,8 +466,8 @@ fn address_name(errors: &mut Errors, object: &Value, field: &str) {
 }
 
 /// `spec.parentRef` is immutable. Upstream: `ValidateIPAddressUpdate`.
-pub(super) fn update_address(errors: &mut Errors, object: &Value, old: &Value) {
-    create_address(errors, object);
+pub(super) fn validate_address_update(errors: &mut Errors, object: &Value, old: &Value) {
+    validate_address(errors, object);
     let path = Path::new("spec");
     let parent = ("parentRef", "ParentReference");
     checks::immutable_of_type(errors, object.member("spec"), old.member("spec"), &path, parent);
@@ -483,14 +483,14 @@ mod tests {
     #[test]
     fn an_ingress_needs_a_default_backend_or_valid_rules() {
         assert_eq!(
-            messages_of(create_ingress, &json!({"spec": {}})),
+            messages_of(validate_ingress_create, &json!({"spec": {}})),
             ["spec: Invalid value: null: either `defaultBackend` or `rules` must be specified"]
         );
         let paths = json!([{"path": "x", "pathType": "Prefix", "backend": {"service": {"name": "s",
             "port": {}}}}]);
         let rules = json!([{"host": "1.2.3.4", "http": {"paths": paths}}]);
         assert_eq!(
-            messages_of(create_ingress, &json!({"spec": {"rules": rules}})),
+            messages_of(validate_ingress_create, &json!({"spec": {"rules": rules}})),
             [
                 "spec.rules[0].host: Invalid value: \"1.2.3.4\": must be a DNS name, not an IP address",
                 "spec.rules[0].http.paths[0].path: Invalid value: \"x\": must be an absolute path",
@@ -503,7 +503,7 @@ mod tests {
     fn a_peer_needs_either_selectors_or_an_ip_block() {
         let rule = json!({"from": [{}, {"podSelector": {}, "ipBlock": {"cidr": "10.0.0.0/8"}}]});
         assert_eq!(
-            messages_of(create_network_policy, &json!({"spec": {"ingress": [rule]}})),
+            messages_of(validate_network_policy, &json!({"spec": {"ingress": [rule]}})),
             [
                 "spec.ingress[0].from[0]: Required value: must specify a peer",
                 "spec.ingress[0].from[1]: Forbidden: may not specify both ipBlock and another peer",
@@ -514,9 +514,9 @@ mod tests {
     #[test]
     fn an_ip_address_name_must_be_canonical() {
         let address = |name: &str| json!({"metadata": {"name": name}, "spec": {"parentRef": {"resource": "r", "name": "n"}}});
-        assert!(messages_of(create_address, &address("10.0.0.1")).is_empty());
+        assert!(messages_of(validate_address, &address("10.0.0.1")).is_empty());
         assert_eq!(
-            messages_of(create_address, &address("FD00::1")),
+            messages_of(validate_address, &address("FD00::1")),
             [
                 "metadata.name: Invalid value: \"FD00::1\": must be a valid address in canonical format"
             ]
@@ -526,7 +526,7 @@ mod tests {
     #[test]
     fn the_controller_must_be_domain_prefixed() {
         assert_eq!(
-            messages_of(create_ingress_class, &json!({"spec": {"controller": "x"}})),
+            messages_of(validate_ingress_class, &json!({"spec": {"controller": "x"}})),
             ["spec.controller: Invalid value: \"x\": must be a domain-prefixed path (such as \
               \"acme.io/foo\")"]
         );

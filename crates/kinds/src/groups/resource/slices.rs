@@ -21,7 +21,7 @@ const ADVANCED_DEVICES_MAX: usize = 64;
 const COUNTER_SETS_MAX: usize = 8;
 
 /// Upstream: `ValidateResourceSlice`.
-pub(super) fn create(errors: &mut Errors, slice: &Value) {
+pub(super) fn validate_slice(errors: &mut Errors, slice: &Value) {
     const ONE: &str = "exactly one of `nodeName`, `nodeSelector`, `allNodes`, `perDeviceNodeSelection` is required";
     let (spec, path) = (slice.member("spec"), Path::new("spec"));
     volume_source::driver_name(errors, spec, &path, "driver");
@@ -61,7 +61,7 @@ pub(super) fn create(errors: &mut Errors, slice: &Value) {
 }
 
 /// Upstream: `ValidateResourceSliceUpdate`.
-pub(super) fn update(errors: &mut Errors, slice: &Value, old: &Value) {
+pub(super) fn validate_slice_update(errors: &mut Errors, slice: &Value, old: &Value) {
     let (spec, before, path) = (slice.member("spec"), old.member("spec"), Path::new("spec"));
     checks::immutable(
         errors,
@@ -73,7 +73,7 @@ pub(super) fn update(errors: &mut Errors, slice: &Value, old: &Value) {
     for field in ["driver", "nodeName"] {
         checks::immutable(errors, spec, before, &path, field);
     }
-    create(errors, slice);
+    validate_slice(errors, slice);
 }
 
 fn validate_device_node_selection(errors: &mut Errors, device: &Value, spec: &Value, path: &Path) {
@@ -179,7 +179,7 @@ mod tests {
     use crate::common::testing::messages;
 
     fn errors_of(spec: &Value) -> Vec<String> {
-        messages(|errors| create(errors, &json!({ "spec": spec })))
+        messages(|errors| validate_slice(errors, &json!({ "spec": spec })))
     }
 
     #[test]

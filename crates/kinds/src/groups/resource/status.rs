@@ -19,7 +19,7 @@ const CONDITIONS_MAX: usize = 8;
 const ADDRESSES_MAX: usize = 16;
 
 /// Upstream: `ValidateResourceClaimStatusUpdate`.
-pub(super) fn update(errors: &mut Errors, claim: &Value, old: &Value) {
+pub(super) fn validate_claim_status_update(errors: &mut Errors, claim: &Value, old: &Value) {
     let (status, before, path) =
         (claim.member("status"), old.member("status"), Path::new("status"));
     set(

@@ -23,7 +23,7 @@ const NO_REQUEST: &str = "must be the name of a request in the claim or the name
     subrequest separated by '/'";
 
 /// Upstream: `ValidateResourceClaim`.
-pub(super) fn create_claim(errors: &mut Errors, claim: &Value) {
+pub(super) fn validate_claim_create(errors: &mut Errors, claim: &Value) {
     validate_claim(
         errors,
         claim.member("spec").member("devices"),
@@ -32,15 +32,15 @@ pub(super) fn create_claim(errors: &mut Errors, claim: &Value) {
 }
 
 /// Upstream: `ValidateResourceClaimUpdate`.
-pub(super) fn update_claim(errors: &mut Errors, claim: &Value, old: &Value) {
+pub(super) fn validate_claim_update(errors: &mut Errors, claim: &Value, old: &Value) {
     checks::immutable_of_type(errors, claim, old, &Path::default(), ("spec", "ResourceClaimSpec"));
     if !errors.features.has(Change::DeviceValidationTags) {
-        create_claim(errors, claim);
+        validate_claim_create(errors, claim);
     }
 }
 
 /// Upstream: `ValidateResourceClaimTemplate`.
-pub(super) fn create_template(errors: &mut Errors, template: &Value) {
+pub(super) fn validate_template(errors: &mut Errors, template: &Value) {
     let (spec, path) = (template.member("spec"), Path::new("spec"));
     volume_source::validate_template_metadata(
         errors,
@@ -55,8 +55,8 @@ pub(super) fn create_template(errors: &mut Errors, template: &Value) {
 }
 
 /// Upstream: `ValidateResourceClaimTemplateUpdate`.
-pub(super) fn update_template(errors: &mut Errors, template: &Value, old: &Value) {
-    create_template(errors, template);
+pub(super) fn validate_template_update(errors: &mut Errors, template: &Value, old: &Value) {
+    validate_template(errors, template);
     checks::immutable_of_type(
         errors,
         template,
@@ -233,7 +233,7 @@ pub(super) fn validate_raw(errors: &mut Errors, raw: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateDeviceClass`.
-pub(super) fn create_class(errors: &mut Errors, class: &Value) {
+pub(super) fn validate_class(errors: &mut Errors, class: &Value) {
     let (spec, path) = (class.member("spec"), Path::new("spec"));
     device_selector::validate(errors, spec, &path);
     each(errors, spec, &path, ("config", ITEMS_MAX), validate_config);
@@ -249,7 +249,7 @@ pub(super) fn create_class(errors: &mut Errors, class: &Value) {
 }
 
 /// Upstream: `ValidateDeviceTaintRule`.
-pub(super) fn create_taint_rule(errors: &mut Errors, rule: &Value) {
+pub(super) fn validate_taint_rule(errors: &mut Errors, rule: &Value) {
     let (spec, path) = (rule.member("spec"), Path::new("spec"));
     let (selector, selector_path) = (spec.member("deviceSelector"), path.child("deviceSelector"));
     if selector.has("driver") {
@@ -289,7 +289,7 @@ mod tests {
             "firstAvailable": [{"name": "c", "allocationMode": "All", "count": 1}]}],
             "constraints": [{"requests": ["b/c", "x"]}], "config": [{}]}}});
         assert_eq!(
-            messages_of(create_claim, &claim),
+            messages_of(validate_claim_create, &claim),
             [
                 "spec.devices.requests[0]: Required value: exactly one of `exactly` or \
                  `firstAvailable` is required",

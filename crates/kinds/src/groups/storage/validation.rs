@@ -27,7 +27,7 @@ const TOKEN_SECONDS_MIN: i64 = 600;
 const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
 /// Upstream: `ValidateCSIDriver`.
-pub(super) fn create_driver(errors: &mut Errors, driver: &Value) {
+pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
     let (spec, path) = (driver.member("spec"), Path::new("spec"));
     // kube-apiserver misspells `attachRequired` in the error's path.
     for (field, reported) in [
@@ -87,8 +87,8 @@ fn validate_tokens(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateCSIDriverUpdate`.
-pub(super) fn update_driver(errors: &mut Errors, driver: &Value, old: &Value) {
-    create_driver(errors, driver);
+pub(super) fn validate_driver_update(errors: &mut Errors, driver: &Value, old: &Value) {
+    validate_driver(errors, driver);
     let (spec, before, path) = (driver.member("spec"), old.member("spec"), Path::new("spec"));
     for (field, reported) in
         [("attachRequired", "attachedRequired"), ("volumeLifecycleModes", "volumeLifecycleModes")]
@@ -101,7 +101,7 @@ pub(super) fn update_driver(errors: &mut Errors, driver: &Value, old: &Value) {
 }
 
 /// Upstream: `ValidateCSINode`.
-pub(super) fn create_node(errors: &mut Errors, node: &Value) {
+pub(super) fn validate_node(errors: &mut Errors, node: &Value) {
     let (drivers, path) =
         (node.member("spec").items("drivers"), Path::new("spec").child("drivers"));
     let mut seen = BTreeSet::new();
@@ -123,8 +123,8 @@ pub(super) fn create_node(errors: &mut Errors, node: &Value) {
 }
 
 /// Drivers may be added or removed, but an existing one may change only `allocatable`.
-pub(super) fn update_node(errors: &mut Errors, node: &Value, old: &Value) {
-    create_node(errors, node);
+pub(super) fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
+    validate_node(errors, node);
     let is_mutable = errors.features.on(Gate::MutableCSINodeAllocatableCount);
     let fixed = |driver: &Value| {
         let mut driver = driver.clone();
@@ -158,7 +158,7 @@ fn validate_topology(errors: &mut Errors, driver: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateCSIStorageCapacity`.
-pub(super) fn create_capacity(errors: &mut Errors, capacity: &Value) {
+pub(super) fn validate_capacity(errors: &mut Errors, capacity: &Value) {
     let topology = "nodeTopology";
     selector::validate(errors, capacity.member(topology), &Path::new(topology));
     let class = capacity.text("storageClassName");
@@ -172,8 +172,8 @@ pub(super) fn create_capacity(errors: &mut Errors, capacity: &Value) {
 }
 
 /// Upstream: `ValidateCSIStorageCapacityUpdate`.
-pub(super) fn update_capacity(errors: &mut Errors, capacity: &Value, old: &Value) {
-    create_capacity(errors, capacity);
+pub(super) fn validate_capacity_update(errors: &mut Errors, capacity: &Value, old: &Value) {
+    validate_capacity(errors, capacity);
     for field in ["nodeTopology", "storageClassName"] {
         if capacity.member(field) != old.member(field) {
             let shown = Shown::json(capacity.member(field));
@@ -189,7 +189,7 @@ fn validate_attachment(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateVolumeAttachmentV1`, which an update skips.
-pub(super) fn create_attachment(errors: &mut Errors, attachment: &Value) {
+pub(super) fn validate_attachment_create(errors: &mut Errors, attachment: &Value) {
     let (spec, path) = (attachment.member("spec"), Path::new("spec"));
     validate_attachment(errors, spec, &path);
     let name = "persistentVolumeName";
@@ -235,7 +235,7 @@ pub(super) fn attachment_status(errors: &mut Errors, object: &Value, _: &Value) 
 }
 
 /// Upstream: `ValidateVolumeAttachmentUpdate`.
-pub(super) fn update_attachment(errors: &mut Errors, attachment: &Value, old: &Value) {
+pub(super) fn validate_attachment_update(errors: &mut Errors, attachment: &Value, old: &Value) {
     let (spec, path) = (attachment.member("spec"), Path::new("spec"));
     checks::required(errors, spec, &path, "attacher");
     validate_attachment(errors, spec, &path);
@@ -274,7 +274,7 @@ fn validate_inline_volume(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateStorageClass`.
-pub(super) fn create_class(errors: &mut Errors, class: &Value) {
+pub(super) fn validate_class(errors: &mut Errors, class: &Value) {
     let root = Path::default();
     driver_name(errors, "provisioner", class.text("provisioner"));
     parameter_names(errors, class);
@@ -330,8 +330,8 @@ fn validate_topologies(errors: &mut Errors, class: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateStorageClassUpdate`.
-pub(super) fn update_class(errors: &mut Errors, class: &Value, old: &Value) {
-    create_class(errors, class);
+pub(super) fn validate_class_update(errors: &mut Errors, class: &Value, old: &Value) {
+    validate_class(errors, class);
     for field in ["provisioner", "parameters", "reclaimPolicy", "volumeBindingMode"] {
         if field == "volumeBindingMode" || errors.features.has(Change::BetaValidationTags) {
             checks::immutable_as_declared(errors, class, old, &Path::default(), field);
@@ -345,7 +345,7 @@ pub(super) fn update_class(errors: &mut Errors, class: &Value, old: &Value) {
 }
 
 /// Upstream: `ValidateVolumeAttributesClass`.
-pub(super) fn create_attributes_class(errors: &mut Errors, class: &Value) {
+pub(super) fn validate_attributes_class(errors: &mut Errors, class: &Value) {
     if checks::required(errors, class, &Path::default(), "driverName") {
         driver_name(errors, "driverName", class.text("driverName"));
     }
@@ -357,8 +357,8 @@ pub(super) fn create_attributes_class(errors: &mut Errors, class: &Value) {
 }
 
 /// Upstream: `ValidateVolumeAttributesClassUpdate`.
-pub(super) fn update_attributes_class(errors: &mut Errors, class: &Value, old: &Value) {
-    create_attributes_class(errors, class);
+pub(super) fn validate_attributes_class_update(errors: &mut Errors, class: &Value, old: &Value) {
+    validate_attributes_class(errors, class);
     for field in ["driverName", "parameters"] {
         if class.member(field) != old.member(field) {
             let detail = format!("updates to {field} are forbidden.");
@@ -380,7 +380,7 @@ mod tests {
             "seLinuxMount": false, "fsGroupPolicy": "x", "volumeLifecycleModes": ["y"],
             "tokenRequests": [{"audience": "a", "expirationSeconds": 5}, {"audience": "a"}]}});
         assert_eq!(
-            messages_of(create_driver, &driver),
+            messages_of(validate_driver, &driver),
             [
                 "spec.podInfoOnMount: Required value",
                 "spec.fsGroupPolicy: Unsupported value: \"x\": supported values: \"File\", \
@@ -396,7 +396,7 @@ mod tests {
 
     #[test]
     fn an_attachment_needs_an_attacher_and_a_valid_source() {
-        let reported = messages_of(create_attachment, &json!({"spec": {"nodeName": "n"}}));
+        let reported = messages_of(validate_attachment_create, &json!({"spec": {"nodeName": "n"}}));
         assert_eq!(
             reported,
             [
@@ -408,7 +408,7 @@ mod tests {
         let inline = json!({"spec": {"nodeName": "n", "attacher": "a.b", "source":
             {"inlineVolumeSpec": {"hostPath": {"path": "/"}}}}});
         assert_eq!(
-            messages_of(create_attachment, &inline),
+            messages_of(validate_attachment_create, &inline),
             [
                 "spec.source.inlineVolumeSpec.csi: Required value: has to be specified in the \
                  context of inline volumes",
@@ -424,7 +424,7 @@ mod tests {
         new["provisioner"] = "a/c".into();
         new["volumeBindingMode"] = "WaitForFirstConsumer".into();
         assert_eq!(
-            messages(|errors| update_class(errors, &new, &old)),
+            messages(|errors| validate_class_update(errors, &new, &old)),
             [
                 "provisioner: Invalid value: null: field is immutable",
                 "volumeBindingMode: Invalid value: null: field is immutable",

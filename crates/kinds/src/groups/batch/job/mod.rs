@@ -18,8 +18,8 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .table(&table::JOB)
     .selectable(&["status.successful"])
     .warnings(warnings::job)
-    .rules(validation::create_job)
-    .update_rules(validation::update_job)
+    .rules(validation::validate_job)
+    .update_rules(validation::validate_job_update)
     .fill(defaults::default_job)
     .on_read(inherit_template_labels)
     .on_create(defaults::prepare_create_job)
@@ -27,7 +27,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .generation(SPEC)
     .deletion(Deletion { orphans: true, warning: Some(ORPHAN_WARNING), ..Deletion::PLAIN })
     .selector_error(|field| format!("field label {} not supported for Job", go_quote(field)))
-    .status_rules(status::update)];
+    .status_rules(status::validate_job_status_update)];
 
 const ORPHAN_WARNING: &str = "child pods are preserved by default when jobs are deleted; set \
     propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this \

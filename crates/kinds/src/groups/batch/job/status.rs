@@ -11,7 +11,7 @@ use crate::common::Errors;
 use crate::common::checks;
 
 /// Tolerates inconsistencies that the old status already had. Upstream: `ValidateJobUpdateStatus`.
-pub(super) fn update(errors: &mut Errors, job: &Value, old: &Value) {
+pub(super) fn validate_job_status_update(errors: &mut Errors, job: &Value, old: &Value) {
     let (status, before) = (Status::of(job), Status::of(old));
     let counts = ["active", "succeeded", "failed", "ready", "terminating"];
     checks::not_negative(errors, status.value, &Path::new("status"), &counts);

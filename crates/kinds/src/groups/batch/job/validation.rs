@@ -16,7 +16,7 @@ use crate::groups::networking;
 const MANAGER_BYTES_MAX: usize = 63;
 
 /// Upstream: `ValidateJob`.
-pub(super) fn create_job(errors: &mut Errors, job: &Value) {
+pub(super) fn validate_job(errors: &mut Errors, job: &Value) {
     validate_generated_selector(errors, job);
     let (spec, path) = (job.member("spec"), Path::new("spec"));
     validate_spec(errors, spec, &path);
@@ -98,8 +98,8 @@ pub(crate) fn validate_spec(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 /// Upstream: `ValidateJobUpdate`.
-pub(super) fn update_job(errors: &mut Errors, job: &Value, old: &Value) {
-    create_job(errors, job);
+pub(super) fn validate_job_update(errors: &mut Errors, job: &Value, old: &Value) {
+    validate_job(errors, job);
     let (spec, before, path) = (job.member("spec"), old.member("spec"), Path::new("spec"));
     validate_completions(errors, spec, before, &path);
     checks::immutable(errors, spec, before, &path, "selector");
@@ -201,18 +201,18 @@ mod tests {
         let mut always = job(&json!({}));
         always["spec"]["template"]["spec"]["restartPolicy"] = "Always".into();
         assert_eq!(
-            messages(|errors| create_job(errors, &always)),
+            messages(|errors| validate_job(errors, &always)),
             [
                 "spec.template.spec.restartPolicy: Required value: valid values: \"OnFailure\", \"Never\""
             ]
         );
-        assert_eq!(messages(|errors| create_job(errors, &job(&json!({})))), Vec::<String>::new());
+        assert_eq!(messages(|errors| validate_job(errors, &job(&json!({})))), Vec::<String>::new());
     }
 
     #[test]
     fn a_custom_selector_requires_manual_selector() {
         let own = json!({"selector": {"matchLabels": {"a": "b"}}});
-        let texts = messages(|errors| create_job(errors, &job(&own)));
+        let texts = messages(|errors| validate_job(errors, &job(&own)));
         assert!(texts[0].contains("`selector` not auto-generated"), "{texts:?}");
     }
 
@@ -221,11 +221,11 @@ mod tests {
         let old = job(&json!({}));
         let mut new = old.clone();
         new["spec"]["template"]["spec"]["nodeSelector"] = json!({"a": "b"});
-        let changed = messages(|errors| update_job(errors, &new, &old));
+        let changed = messages(|errors| validate_job_update(errors, &new, &old));
         assert!(changed[0].starts_with("spec.template: Invalid value: {"), "{changed:?}");
         let mut waiting = old;
         waiting["spec"]["suspend"] = true.into();
-        assert!(messages(|errors| update_job(errors, &new, &waiting)).is_empty());
+        assert!(messages(|errors| validate_job_update(errors, &new, &waiting)).is_empty());
     }
 
     #[test]
@@ -233,8 +233,8 @@ mod tests {
         let old = job(&json!({"completionMode": "Indexed", "completions": 3, "parallelism": 3}));
         let mut new = old.clone();
         new["spec"]["completions"] = 4.into();
-        assert_eq!(messages(|errors| update_job(errors, &new, &old)).len(), 1);
+        assert_eq!(messages(|errors| validate_job_update(errors, &new, &old)).len(), 1);
         new["spec"]["parallelism"] = 4.into();
-        assert!(messages(|errors| update_job(errors, &new, &old)).is_empty());
+        assert!(messages(|errors| validate_job_update(errors, &new, &old)).is_empty());
     }
 }

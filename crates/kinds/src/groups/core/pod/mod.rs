@@ -15,8 +15,8 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     .selectable(POD_FIELDS)
     .renamed_fields(&[("spec.host", "spec.nodeName")])
     .warnings(warnings::pod)
-    .rules(validation::create)
-    .update_rules(validation::update)
+    .rules(validation::validate_pod)
+    .update_rules(validation::validate_pod_update)
     .fill(defaults::fill)
     .gated_defaults(defaults::pod_resources::fill)
     .late_defaults(defaults::pod_resources::fill)
@@ -46,9 +46,9 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
         ("binding", Subresource::Unvalidated),
         ("eviction", Subresource::TagsOnly),
         ("ephemeralcontainers", Subresource::Rules(validation::ephemeral_containers_update)),
-        ("resize", Subresource::Rules(validation::resize::update)),
+        ("resize", Subresource::Rules(validation::resize::validate_update)),
     ])
-    .status_rules(status::update)];
+    .status_rules(status::validate_pod_status_update)];
 
 const POD_FIELDS: &[&str] = &[
     "spec.hostNetwork",

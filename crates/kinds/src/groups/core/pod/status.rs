@@ -14,11 +14,11 @@ use crate::common::checks;
 use crate::services::family_of;
 
 /// Upstream: `ValidatePodStatusUpdate`.
-pub(super) fn update(errors: &mut Errors, pod: &Value, old: &Value) {
+pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: &Value) {
     if pod.member("metadata").member("annotations") != old.member("metadata").member("annotations")
     {
         let path = Path::new("metadata").child("annotations");
-        pod_annotations::update(errors, pod, old, &path);
+        pod_annotations::validate_update(errors, pod, old, &path);
         pod_annotations::validate(errors, pod, &path);
     }
     let (spec, path) = (pod.member("spec"), Path::new("status"));

@@ -34,7 +34,7 @@ const MAY_CHANGE: &str = "pod updates may not change fields other than \
     `spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)";
 
 /// Upstream: `ValidatePodCreate`.
-pub(super) fn create(errors: &mut Errors, pod: &Value) {
+pub(super) fn validate_pod(errors: &mut Errors, pod: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     validate(errors, pod);
     if !spec.is_blank("schedulingGates") && !spec.is_blank("nodeName") {
@@ -49,9 +49,9 @@ pub(super) fn create(errors: &mut Errors, pod: &Value) {
 }
 
 /// Upstream: `ValidatePodUpdate`.
-pub(super) fn update(errors: &mut Errors, pod: &Value, old: &Value) {
+pub(super) fn validate_pod_update(errors: &mut Errors, pod: &Value, old: &Value) {
     validate(errors, pod);
-    pod_annotations::update(errors, pod, old, &Path::new("metadata").child("annotations"));
+    pod_annotations::validate_update(errors, pod, old, &Path::new("metadata").child("annotations"));
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec"));
     for list in ["containers", "initContainers"] {
         let path = path.child(list);
@@ -66,7 +66,7 @@ pub(super) fn update(errors: &mut Errors, pod: &Value, old: &Value) {
         return;
     }
     validate_tolerations_update(errors, spec, old, &path);
-    scheduling_gates::update(errors, spec, old, &path);
+    scheduling_gates::validate_update(errors, spec, old, &path);
     let unchanged = reset_mutable_fields(spec, old);
     if !checks::is_same(&unchanged, old) {
         let difference =
@@ -238,7 +238,7 @@ mod tests {
         fill("", "Pod", &mut old);
         let mut new = old.clone();
         change(&mut new["spec"]);
-        messages(|errors| update(errors, &new, &old))
+        messages(|errors| validate_pod_update(errors, &new, &old))
     }
 
     #[test]

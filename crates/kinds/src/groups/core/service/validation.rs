@@ -17,7 +17,7 @@ const TOPOLOGY_HINTS: &str = "service.kubernetes.io/topology-aware-hints";
 const SOURCE_RANGES: &str = "service.beta.kubernetes.io/load-balancer-source-ranges";
 
 /// Upstream: `ValidateServiceCreate`.
-pub(super) fn create(errors: &mut Errors, service: &Value) {
+pub(super) fn validate_service(errors: &mut Errors, service: &Value) {
     let annotations = service.member("metadata").member("annotations");
     if annotations.has(TOPOLOGY_MODE)
         && annotations.has(TOPOLOGY_HINTS)
@@ -31,7 +31,7 @@ pub(super) fn create(errors: &mut Errors, service: &Value) {
 }
 
 /// Upstream: `ValidateServiceUpdate`.
-pub(super) fn update(errors: &mut Errors, service: &Value, old: &Value) {
+pub(super) fn validate_service_update(errors: &mut Errors, service: &Value, old: &Value) {
     let (spec, before, path) = (service.member("spec"), old.member("spec"), Path::new("spec"));
     let external = |spec: &Value| spec.text("type") == "ExternalName";
     if !external(spec) && !external(before) {
@@ -59,12 +59,12 @@ pub(super) fn update(errors: &mut Errors, service: &Value, old: &Value) {
     if are_balancers && are_local && matches!(ports, [Some(now), Some(had)] if now != had) {
         errors.push(Error::forbidden(&path.child("healthCheckNodePort"), checks::IMMUTABLE));
     }
-    create(errors, service);
+    validate_service(errors, service);
 }
 
 /// The rules for a Service as it was sent, to which allocation has added nothing.
 pub(super) fn unallocated(errors: &mut Errors, service: &Value) {
-    create(errors, service);
+    validate_service(errors, service);
     let spec = service.member("spec");
     if super::defaults::needs_health_check(spec) && !spec.has("healthCheckNodePort") {
         errors.push(Error::required(&"spec.healthCheckNodePort", ""));
@@ -350,7 +350,7 @@ mod tests {
         let mut service = json!({"spec": spec});
         defaults::fill("", "Service", &mut service);
         defaults::prepare_create("", "Service", &mut service);
-        messages(|errors| create(errors, &service))
+        messages(|errors| validate_service(errors, &service))
     }
 
     #[test]
@@ -394,7 +394,7 @@ mod tests {
                 "ports": [{"port": 1, "targetPort": 1, "protocol": "TCP"}]}})
         };
         let mut errors = Errors::default();
-        update(&mut errors, &spec("10.0.0.2"), &spec("10.0.0.1"));
+        validate_service_update(&mut errors, &spec("10.0.0.2"), &spec("10.0.0.1"));
         assert_eq!(
             errors.iter().map(ToString::to_string).collect::<Vec<_>>(),
             ["spec.clusterIPs[0]: Invalid value: [\"10.0.0.2\"]: may not change once set"]

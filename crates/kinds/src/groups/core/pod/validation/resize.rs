@@ -15,7 +15,7 @@ const RESIZABLE: [&str; 2] = ["cpu", "memory"];
 const RESTART: &str = "RestartContainer";
 
 /// Upstream: `ValidatePodResize`.
-pub(crate) fn update(errors: &mut Errors, pod: &Value, old: &Value) {
+pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
     let (spec, path) = (pod.member("spec"), Path::new("spec"));
     let old_spec = old.member("spec");
     let has_own = |spec: &Value| {
@@ -264,7 +264,7 @@ mod tests {
     }
 
     fn errors(new: &Value, old: &Value) -> Vec<String> {
-        messages(|errors| update(errors, new, old))
+        messages(|errors| validate_update(errors, new, old))
     }
 
     #[test]

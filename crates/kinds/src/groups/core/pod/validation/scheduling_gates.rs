@@ -18,7 +18,7 @@ const TERMS: [&str; 4] = [
 ];
 
 /// Gates can only be removed. While a pod is gated, its node selection can only be narrowed.
-pub(super) fn update(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
+pub(super) fn validate_update(errors: &mut Errors, spec: &Value, old: &Value, path: &Path) {
     let gates: BTreeSet<_> =
         old.items("schedulingGates").iter().map(|gate| gate.text("name")).collect();
     let names = spec.items("schedulingGates").iter().map(|gate| gate.text("name"));
