@@ -20,6 +20,7 @@ const TOLERATED: [(&str, &str); 6] = [
     ("unschedulable", "NoSchedule"),
 ];
 
+/// Upstream: `DaemonSetsController.syncDaemonSet`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (set, cluster) = (pass.object, pass.cluster);
     let Some(mut pods) = pass.claim(Resource::Pod, |_| true).filter(|_| !set.is_deleted) else {
@@ -73,6 +74,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }));
 }
 
+/// Upstream: `rollingUpdate`.
 fn roll(pass: &mut Pass<'_>, outdated: &[&Object], desired: i64, available: i64) {
     let strategy = pass.object.spec().member("updateStrategy");
     if strategy.text("type") != "RollingUpdate" {
@@ -118,6 +120,7 @@ fn new_daemon(pass: &Pass<'_>, hash: &str) -> Value {
 }
 
 /// Leaves the binding to the scheduler, which may choose only this node.
+/// Upstream: `ReplaceDaemonSetPodNodeNameNodeAffinity`.
 fn pinned(mut pod: Value, node: &str) -> Value {
     let field = json!({ "key": "metadata.name", "operator": "In", "values": [node] });
     let selector = json!({ "nodeSelectorTerms": [{ "matchFields": [field] }] });

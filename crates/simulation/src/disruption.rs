@@ -12,6 +12,7 @@ use crate::{Cluster, Pass, conditions, time};
 /// The deletion follows within the same request.
 const EVICTION_SECONDS: i64 = 3;
 
+/// Upstream: `DisruptionController.trySync`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (budget, spec) = (pass.object, pass.object.spec());
     let pods = pass.cluster.selected_by(budget);
@@ -71,6 +72,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
 }
 
 /// The sum of the replicas of the pods' workloads; `None` if one has no known scale.
+/// Upstream: `getExpectedScale`.
 fn scale(cluster: &Cluster, pods: &[&Object]) -> Option<i64> {
     let mut replicas = BTreeMap::new();
     for pod in pods.iter().filter(|pod| pod.controller().is_some()) {

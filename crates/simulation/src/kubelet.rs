@@ -24,6 +24,7 @@ enum Stage {
     Ended(u8),
 }
 
+/// Upstream: `Kubelet.generateAPIPodStatus`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let pod = pass.object;
     let Some(node) = pass

@@ -30,6 +30,7 @@ pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
 }
 
 /// Fills in what a node's status lacks. What a test has written stays.
+/// Upstream: `Kubelet.setNodeStatus`.
 pub(crate) fn register(pass: &mut Pass<'_>) {
     let mut status = pass.object.status().clone();
     let Some(address) = address::assign(pass) else { return };
@@ -61,6 +62,7 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
 }
 
 /// Keeps the taints that follow from a node's conditions and from a cordon.
+/// Upstream: `doNoScheduleTaintingPass`.
 pub(crate) fn taint(pass: &mut Pass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
@@ -90,6 +92,7 @@ pub(crate) fn taint(pass: &mut Pass<'_>) {
     pass.update(node, |node| node.ensure("spec").set("taints", taints));
 }
 
+/// Upstream: `retryUpdateLease`.
 pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
     let node = pass.object;
     let lease = pass.cluster.get(Resource::Lease, LEASES, node.name());
@@ -112,6 +115,7 @@ pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
 }
 
 /// Ends a pod that no kubelet will end. One that names a node which never existed waits for it.
+/// Upstream: `PodGCController.gcOrphaned`.
 pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
     let pod = pass.object;
     let was_placed = !pod.node().is_empty() && conditions::holds(pod.status(), "PodScheduled");

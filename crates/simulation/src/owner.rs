@@ -11,6 +11,7 @@ use crate::{Pass, Verb};
 
 impl<'a> Pass<'a> {
     /// The objects that this one controls. `None` if some must be adopted or released first.
+    /// Upstream: `ClaimObject`.
     pub(crate) fn claim(
         &mut self,
         resource: Resource,
@@ -58,6 +59,7 @@ impl<'a> Pass<'a> {
         json!({ "namespace": *self.object.id.namespace, "labels": labels, "ownerReferences": [self.object.as_owner()] })
     }
 
+    /// Upstream: `GetPodFromTemplate`.
     pub(crate) fn new_pod(&self, template: &Value) -> Value {
         let given = template.member("metadata");
         let mut metadata = self.child_metadata(given.member("labels"));
@@ -95,7 +97,7 @@ impl<'a> Pass<'a> {
     }
 }
 
-/// Puts the pods first whose loss matters least.
+/// Puts the pods first whose loss matters least. Upstream: `getPodsToDelete`.
 pub(crate) fn sort_for_deletion(pods: &mut [&Object]) {
     pods.sort_by_cached_key(|&pod| {
         let cost = pod

@@ -9,6 +9,7 @@ use crate::{Pass, Verb, conditions};
 
 pub(crate) const REPLICA_FAILURE: &str = "ReplicaFailure";
 
+/// Upstream: `ReplicaSetController.syncReplicaSet`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let set = pass.object;
     let Some(mut pods) =

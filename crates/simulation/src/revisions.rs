@@ -18,6 +18,7 @@ pub(crate) struct History<'a> {
 
 impl<'a> History<'a> {
     /// `None` if the latest revision must be written first. It gets its hash as `hash_label`.
+    /// Upstream: `getStatefulSetRevisions` and `constructHistory`.
     pub(crate) fn of(pass: &mut Pass<'a>, hash_label: &str) -> Option<Self> {
         let (owner, mut old) = (pass.object, pass.claim(Resource::Revision, |_| true)?);
         old.sort_by_key(|revision| number(&revision.value, "revision"));
@@ -51,6 +52,7 @@ impl<'a> History<'a> {
     }
 
     /// Deletes the unused revisions beyond `revisionHistoryLimit`.
+    /// Upstream: `truncateHistory` and `cleanupHistory`.
     pub(crate) fn trim(&self, pass: &mut Pass<'_>, is_used: impl Fn(&Object) -> bool) {
         let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit"))
             .unwrap_or(usize::MAX);

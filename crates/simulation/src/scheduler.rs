@@ -17,6 +17,7 @@ const CLAIM_TAKEN: &str =
 /// The lacking resources that are named for one node. A pod can request tens of thousands.
 const SHORTAGES_MAX: usize = 10;
 
+/// Upstream: `Scheduler.ScheduleOne`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (pod, spec) = (pass.object, pass.object.spec());
     if !pod.node().is_empty()
@@ -93,6 +94,7 @@ fn is_taken(pass: &Pass<'_>, claim: &Object) -> bool {
         && users.any(|pod| !pod.has_ended && pass.cluster.node_of(pod).is_some())
 }
 
+/// Upstream: `schedulePod`.
 fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String> {
     let cluster = pass.cluster;
     let repelled = placement::repelled_from(cluster, pass.object);

@@ -15,6 +15,7 @@ const ENDPOINTS_MANAGER: (&str, &str) =
 const SLICE_SIZE: usize = 100;
 const ENDPOINTS_MAX: usize = 1000;
 
+/// Upstream: `endpointslice.Controller.syncService`.
 pub(crate) fn sync_slices(pass: &mut Pass<'_>) {
     let (cluster, service) = (pass.cluster, pass.object);
     if service.selector.is_none() || service.is_deleted {
@@ -84,6 +85,7 @@ fn slice_endpoint(pass: &Pass<'_>, pod: &Object) -> Value {
     endpoint
 }
 
+/// Upstream: `endpoint.Controller.syncService`.
 pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
     let service = pass.object;
     if service.selector.is_none() || service.is_deleted {
@@ -127,6 +129,7 @@ pub(crate) fn sync_endpoints(pass: &mut Pass<'_>) {
 }
 
 /// Endpoints have no owner, so the garbage collector leaves them.
+/// Upstream: `checkLeftoverEndpoints`.
 pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
     let endpoints = pass.object;
     if endpoints.labels()[ENDPOINTS_MANAGER.0] == ENDPOINTS_MANAGER.1
@@ -137,6 +140,7 @@ pub(crate) fn collect_endpoints(pass: &mut Pass<'_>) {
     }
 }
 
+/// Upstream: `syncLoadBalancerIfNeeded`.
 pub(crate) fn balance(pass: &mut Pass<'_>) {
     let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
     if spec["type"] == "LoadBalancer"

@@ -22,6 +22,7 @@ struct Members<'a> {
     is_ordered: bool,
 }
 
+/// Upstream: `UpdateStatefulSet`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (set, spec) = (pass.object, pass.object.spec());
     let ordinal = |pod: &Object| {
@@ -74,6 +75,7 @@ impl Members<'_> {
     }
 
     /// Creates missing pods and replaces ended ones. Returns whether the next phase may begin.
+    /// Upstream: `processReplica`.
     fn grow(&self, pass: &mut Pass<'_>) -> bool {
         for ordinal in self.ordinals.clone() {
             match self.pods.get(&ordinal) {
@@ -95,6 +97,7 @@ impl Members<'_> {
     }
 
     /// Removes the pods outside the range. Returns whether the next phase may begin.
+    /// Upstream: `processCondemned`.
     fn shrink(&self, pass: &mut Pass<'_>) -> bool {
         let first_unavailable =
             self.pods.values().find(|pod| !pass.is_available(pod, self.set)).map(|pod| &pod.id);
@@ -216,7 +219,7 @@ impl Members<'_> {
     }
 
     /// Expresses the retention policy as owner references, for the garbage collector. It also
-    /// counts the claims of the pods.
+    /// counts the claims of the pods. Upstream: `UpdatePodClaimForRetentionPolicy`.
     fn own_claims(&self, pass: &mut Pass<'_>) {
         for (ordinal, &pod) in &self.pods {
             let goes_with_pod =

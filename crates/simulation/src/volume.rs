@@ -69,6 +69,7 @@ pub(crate) fn can_mount(cluster: &Cluster, claim: &Object, node: &Object) -> boo
     }
 }
 
+/// Upstream: `PersistentVolumeController.syncClaim`.
 pub(crate) fn bind(pass: &mut Pass<'_>) {
     let (cluster, claim) = (pass.cluster, pass.object);
     if claim.is_deleted {
@@ -143,6 +144,7 @@ fn bind_to(pass: &mut Pass<'_>, volume: &Object) {
     }
 }
 
+/// Upstream: `PersistentVolumeController.syncVolume`.
 pub(crate) fn set_phase(pass: &mut Pass<'_>) {
     let volume = pass.object;
     let claim = claim_of(volume).and_then(|claim| pass.cluster.object(&claim));
@@ -162,6 +164,7 @@ pub(crate) fn set_phase(pass: &mut Pass<'_>) {
 }
 
 /// Acts on the annotation that kube-controller-manager also sets, as an external provisioner does.
+/// Upstream: `ProvisionController.provisionClaimOperation`.
 pub(crate) fn provision(pass: &mut Pass<'_>) {
     let (cluster, claim, spec) = (pass.cluster, pass.object, pass.object.spec());
     let Some((named, class)) = claim.annotation(PROVISIONER).zip(class(cluster, claim)) else {
@@ -198,6 +201,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
 }
 
+/// Upstream: `ProvisionController.deleteVolumeOperation`.
 pub(crate) fn reclaim(pass: &mut Pass<'_>) {
     let (volume, policy) = (pass.object, pass.object.spec().text("persistentVolumeReclaimPolicy"));
     if volume.status()["phase"] == "Released"
@@ -227,6 +231,7 @@ fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     }
 }
 
+/// Upstream: `findBestMatchForClaim`.
 fn smallest_fit<'a>(
     cluster: &'a Cluster,
     claim: &Object,
@@ -244,6 +249,7 @@ fn smallest_fit<'a>(
         })
 }
 
+/// Upstream: `checkVolumeSatisfyClaim`.
 fn fits(volume: &Object, claim: &Object) -> bool {
     let (offered, asked) = (volume.spec(), claim.spec());
     !volume.is_deleted

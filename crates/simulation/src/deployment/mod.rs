@@ -55,6 +55,7 @@ impl<'a> Sets<'a> {
     }
 }
 
+/// Upstream: `DeploymentController.syncDeployment`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let deployment = pass.object;
     let Some(sets) = Sets::of(pass) else { return };
@@ -107,6 +108,7 @@ fn size(pass: &mut Pass<'_>, set: &Object) -> Size {
 }
 
 /// Applies a changed replica count outside a rollout. Returns whether there is one.
+/// Upstream: `scale`.
 fn scale(pass: &mut Pass<'_>, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
     let desired = pass.object.replicas();
     let mut active: Vec<_> =
@@ -130,6 +132,7 @@ fn scale(pass: &mut Pass<'_>, sets: &Sets<'_>, sizes: &mut [Size]) -> bool {
     true
 }
 
+/// Upstream: `getNewReplicaSet`.
 fn create_set(pass: &mut Pass<'_>, sets: &Sets<'_>, replicas: i64) {
     let spec = pass.object.spec();
     let (mut template, mut selector) = (spec["template"].clone(), spec["selector"].clone());
@@ -179,6 +182,7 @@ fn set_replicas(set: &mut Value, deployment: &Object, replicas: i64) {
 }
 
 /// Gives a ReplicaSet the Deployment's annotations and its latest revision.
+/// Upstream: `SetNewReplicaSetAnnotations`.
 fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
     set["spec"].set("minReadySeconds", number(deployment.spec(), "minReadySeconds"));
     let annotations = set["metadata"].ensure("annotations");
@@ -200,6 +204,7 @@ fn make_current(set: &mut Value, deployment: &Object, revision: i64) {
     annotations.set(REVISION, revision.to_string());
 }
 
+/// Upstream: `cleanupDeployment`.
 fn trim_history(pass: &mut Pass<'_>, sets: &Sets<'_>) {
     let limit = usize::try_from(number(pass.object.spec(), "revisionHistoryLimit")).unwrap_or(0);
     let mut old: Vec<_> = sets.old.iter().filter(|set| !set.is_deleted).collect();

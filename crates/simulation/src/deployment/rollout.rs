@@ -42,6 +42,7 @@ impl Bounds {
     }
 
     /// Takes one step towards the last ReplicaSet. Returns whether that one may exist yet.
+    /// Upstream: `rolloutRolling` and `rolloutRecreate`.
     pub(super) fn step(&self, sizes: &mut [Size]) -> bool {
         let sum = |of: fn(&Size) -> i64| sizes.iter().map(of).sum::<i64>();
         let room = self.most - sum(|size| size.replicas.max(size.active));

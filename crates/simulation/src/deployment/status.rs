@@ -15,6 +15,7 @@ const PAUSED: &str = "DeploymentPaused";
 const TIMED_OUT: &str = "ProgressDeadlineExceeded";
 
 /// `asked` is the sum of the ReplicaSets' replicas, and `creates` whether this plan makes the new one.
+/// Upstream: `calculateStatus`.
 pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool) -> Value {
     let (deployment, now) = (pass.object, pass.timestamp());
     let sum = |field| sets.all().map(|set| number(set.status(), field)).sum::<i64>();
@@ -63,6 +64,7 @@ pub(super) fn of(pass: &mut Pass<'_>, sets: &Sets<'_>, asked: i64, creates: bool
     status
 }
 
+/// Upstream: `DeploymentComplete`.
 pub(super) fn is_complete(deployment: &Object, status: &Value) -> bool {
     ["replicas", "updatedReplicas", "availableReplicas"]
         .iter()
@@ -97,6 +99,7 @@ fn beginning(pass: &Pass<'_>, sets: &Sets<'_>, creates: bool) -> Option<Value> {
 }
 
 /// The Progressing condition when a rollout advances, ends or times out.
+/// Upstream: `syncRolloutStatus`.
 fn progress(pass: &mut Pass<'_>, name: &str, status: &Value) -> Option<Value> {
     let (deployment, current) = (pass.object, conditions::find(status, PROGRESSING));
     let growth = |field| number(status, field) - number(deployment.status(), field);

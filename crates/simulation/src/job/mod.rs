@@ -18,6 +18,7 @@ use crate::{Pass, Verb, conditions, time};
 const SUCCEEDING: &str = "SuccessCriteriaMet";
 const FAILING: &str = "FailureTarget";
 
+/// Upstream: `syncJob`.
 pub(crate) fn sync(pass: &mut Pass<'_>) {
     let (job, spec) = (pass.object, pass.object.spec());
     if !is_managed(job) || ending(job).is_some() {
@@ -157,7 +158,7 @@ fn set_condition(status: &mut Value, mut condition: Value, now: &Value) {
     conditions::set(status, condition, now);
 }
 
-/// Creates and deletes pods until as many are active as should be.
+/// Creates and deletes pods until as many are active as should be. Upstream: `manageJob`.
 fn run_pods(pass: &mut Pass<'_>, tally: &Tally<'_>, pods: &[&Object], mut active: Vec<&Object>) {
     let (job, spec) = (pass.object, pass.object.spec());
     let remaining = match spec.int("completions") {
@@ -236,7 +237,7 @@ fn retry_time(pods: &[&Object]) -> Option<time::Millis> {
     Some(last_failure + time::backoff(count(ends("Failed"), |end| Some(end) > last_success)))
 }
 
-/// Removes the finalizer from a pod that no Job will count.
+/// Removes the finalizer from a pod that no Job will count. Upstream: `syncOrphanPod`.
 pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
     let pod = pass.object;
     let is_awaited = |job: &Object| !is_managed(job) || (!job.is_deleted && ending(job).is_none());
@@ -246,6 +247,7 @@ pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
 }
 
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.
+/// Upstream: `ttlafterfinished.Controller.processJob`.
 pub(crate) fn expire(pass: &mut Pass<'_>) {
     let job = pass.object;
     let expiry = ending(job).and_then(|end| {

@@ -24,6 +24,7 @@ pub(super) struct Tally<'a> {
 }
 
 impl<'a> Tally<'a> {
+    /// Upstream: `trackJobStatusAndRemoveFinalizers`.
     pub(super) fn update(job: &Object, pods: &[&'a Object], status: &mut Value) -> Self {
         let fails_when_deleted = job.spec()["podReplacementPolicy"] != "Failed";
         let has_outcome = |pod: &&Object| {
