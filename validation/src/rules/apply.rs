@@ -1,7 +1,7 @@
 //! The check behind each validation tag.
 
 use validation_tags::model::{Constant, Definition, Kind, Type};
-use validation_tags::{Literal, Rule, Tag};
+use validation_tags::{Literal, Payload, Rule, Tag};
 
 use super::engine::{Engine, Node, Outcome};
 use super::formats;
@@ -33,6 +33,13 @@ impl Engine<'_> {
                 .into(),
             Rule::Update(constraint) => self.apply_constraint(*constraint, node),
             Rule::CustomValidation => self.apply_function(node),
+            Rule::Monotonic => {
+                let name = rule.name().to_owned();
+                self.apply_custom(
+                    &Tag { name, arguments: Vec::new(), payload: Payload::None },
+                    node,
+                )
+            }
             Rule::Custom(tag) => self.apply_custom(tag, node),
             _ => self.apply_to_target(rule, node),
         }
@@ -192,13 +199,6 @@ impl Engine<'_> {
                 let detail = format!("must not be equal to {shown_value}");
                 error("neq", Error::invalid(path, shown(), detail))
             }
-            Rule::Monotonic if self.is_update => match node.old {
-                Some(old) if non_nil.int() < old.int() => {
-                    let detail = format!("may not be decreased from {}", old.int());
-                    error("monotonic", Error::invalid(path, shown(), detail))
-                }
-                _ => Outcome::default(),
-            },
             _ => Outcome::default(),
         }
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use api::schema::tag::Tag;
 use serde_json::Value;
 
+use super::built_in;
 use crate::field::{ErrorList, PathRef};
 
 /// A function called by a `customValidation` tag. It receives the field path, the new value and, on
@@ -50,11 +51,11 @@ impl CustomRules {
     }
 
     pub(super) fn has(&self, name: &str) -> bool {
-        self.functions.contains_key(name) || self.tags.contains_key(name)
+        self.functions.contains_key(name) || self.tag(name).is_some()
     }
 
     pub(super) fn tag(&self, name: &str) -> Option<&dyn CustomTag> {
-        self.tags.get(name).map(AsRef::as_ref)
+        built_in::find(name).or_else(|| self.tags.get(name).map(AsRef::as_ref))
     }
 
     pub(super) fn find(&self, owner: &str, field: Option<&str>) -> Option<CustomRule> {

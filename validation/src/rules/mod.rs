@@ -4,6 +4,7 @@
 //! run time, and then validates objects in canonical form.
 
 mod apply;
+mod built_in;
 mod custom;
 mod describe;
 mod engine;

@@ -141,7 +141,8 @@ impl Reader<'_> {
             "unique" => Rule::Unique(self.list_kind()?),
             "update" => Rule::Update(self.constraint()?),
             "zeroOrOneOfMember" => Rule::ZeroOrOneOfMember { union: self.union() },
-            _ => return Err(RuleError::Unknown),
+            // `Rule` is released and can gain no variant, so the engine finds later tags by name.
+            _ => Rule::Custom(self.tag.clone()),
         })
     }
 
@@ -254,5 +255,31 @@ fn plain_text(literal: &Literal) -> String {
     match literal {
         Literal::Text(text) | Literal::Int(text) => text.clone(),
         Literal::Bool(value) => value.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table::info;
+
+    #[test]
+    fn a_row_without_a_variant_is_checked_and_read_as_a_custom_rule() {
+        let row = TagInfo { name: "multipleOf", ..*info("minimum").unwrap() };
+        let read = |text: &str| {
+            Reader { tag: &text.parse().unwrap() }.read(&row, &mut |_| Err(RuleError::Unknown))
+        };
+        let text = "+k8s:multipleOf=6";
+        assert_eq!(read(text), Ok(Rule::Custom(text.parse().unwrap())));
+        assert_eq!(read("+k8s:multipleOf"), Err(RuleError::MissingPayload("int")));
+    }
+
+    #[test]
+    fn a_custom_rule_short_circuits_if_its_row_says_so() {
+        let stops = |text: &str| Rule::Custom(text.parse().unwrap()).short_circuits();
+        assert_eq!(
+            ["+k8s:immutable", "+k8s:monotonic", "+own:immutable"].map(stops),
+            [true, false, false]
+        );
     }
 }

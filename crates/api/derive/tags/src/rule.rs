@@ -67,7 +67,7 @@ pub enum Rule {
     ZeroOrOneOfMember {
         union: String,
     },
-    /// A custom tag, which is implemented outside the table.
+    /// A tag whose code the engine finds by name: a custom tag, or a row without a variant.
     Custom(Tag),
 }
 
@@ -231,6 +231,7 @@ impl Rule {
             | Self::IfDisabled(_, rule)
             | Self::Item { rule, .. }
             | Self::Subfield(_, rule) => rule.short_circuits(),
+            Self::Custom(tag) => info(&tag.name).is_some_and(|row| row.short_circuits),
             _ => false,
         }
     }

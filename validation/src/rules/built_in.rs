@@ -1,0 +1,75 @@
+//! The `k8s:` tags that are written as a [`CustomTag`]. Every validator has them.
+
+use serde_json::{Number, Value};
+use validation_tags::Tag;
+
+use super::CustomTag;
+use crate::field::{Error, ErrorList, PathRef, Shown};
+
+/// Each is named as its row in [`validation_tags::TAGS`].
+const BUILT_IN: &[&dyn CustomTag] = &[&Monotonic];
+
+pub(super) fn find(name: &str) -> Option<&'static dyn CustomTag> {
+    BUILT_IN.iter().copied().find(|tag| tag.name() == name)
+}
+
+struct Monotonic;
+
+impl CustomTag for Monotonic {
+    fn name(&self) -> &'static str {
+        "monotonic"
+    }
+
+    fn check(&self, _: &Tag, path: &PathRef<'_>, new: &Value, old: Option<&Value>) -> ErrorList {
+        let int = |value: &Value| value.as_number().and_then(Number::as_i128).unwrap_or_default();
+        let error = |old| {
+            Error::invalid(path, Shown::json(new), format!("may not be decreased from {old}"))
+                .with_origin(self.name())
+        };
+        old.map(int).filter(|old| int(new) < *old).map(error).into_iter().collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::Schema;
+    use api::schema::Described;
+    use serde::Serialize;
+    use serde_json::json;
+
+    use super::super::{CustomRules, Request, Validator};
+    use super::*;
+
+    /// A counter.
+    #[derive(Serialize, Schema)]
+    #[k8s(package = "example.v1alpha1")]
+    struct Counter {
+        /// Its value.
+        #[k8s(validate(optional, minimum = 0, monotonic))]
+        count: i32,
+    }
+
+    #[test]
+    fn each_has_a_row_and_is_known_to_every_validator() {
+        for name in BUILT_IN.iter().map(|tag| tag.name()) {
+            assert!(validation_tags::info(name).is_some(), "{name}");
+            assert!(CustomRules::default().has(name), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_built_in_tag_runs_without_being_registered() {
+        let validator =
+            Validator::new(Counter::type_def().unwrap(), CustomRules::default()).unwrap();
+        let errors = validator.validate(Request {
+            object: &json!({"count": 2}),
+            old: Some(&json!({"count": 3})),
+            subresource: "",
+            options: &Default::default(),
+        });
+        assert_eq!(
+            errors.aggregate().unwrap(),
+            "count: Invalid value: 2: may not be decreased from 3"
+        );
+    }
+}
