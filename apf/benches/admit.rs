@@ -2,6 +2,7 @@
 //!
 //! Targets: below 1 µs with the default FlowSchemas, below 3 µs with 100.
 
+#![expect(clippy::disallowed_methods, reason = "benchmarks may use the released shorthands")]
 #![expect(clippy::expect_used, clippy::panic, reason = "a benchmark that cannot run should say so")]
 
 use std::future::Future;

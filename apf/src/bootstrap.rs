@@ -14,6 +14,7 @@ use api::flowcontrol::v1::{
 use api::meta::ObjectMeta;
 use features::{Change, Release};
 
+pub use crate::compat::{flow_schemas, is_obsolete_flow_schema};
 use crate::config::EXEMPT;
 
 /// The annotation that controls whether the server may reset a spec to its bootstrap value.
@@ -71,18 +72,13 @@ impl BootstrapSpec for PriorityLevelConfigurationSpec {
 }
 
 /// The bootstrap FlowSchemas in creation order: suggested, then mandatory.
-pub fn flow_schemas() -> impl Iterator<Item = BootstrapObject<FlowSchemaSpec>> {
-    in_order_of_creation(flow_schema_specs())
-}
-
-/// Like [`flow_schemas`], for a release.
 pub fn flow_schemas_in(release: Release) -> impl Iterator<Item = BootstrapObject<FlowSchemaSpec>> {
     static REMOVED: LazyLock<Vec<Bootstrap<FlowSchemaSpec>>> = LazyLock::new(|| {
         #[expect(clippy::expect_used, reason = "a test compares the file with a recording")]
         serde_json::from_str(include_str!("removed_flow_schemas.json")).expect("FlowSchemas")
     });
     let removed = if release.has(Change::FewerFlowSchemas) { &[][..] } else { &REMOVED };
-    in_order_of_creation(removed).chain(flow_schemas())
+    in_order_of_creation(removed).chain(in_order_of_creation(flow_schema_specs()))
 }
 
 /// The bootstrap PriorityLevelConfigurations in creation order: suggested, then mandatory.
@@ -152,12 +148,6 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
     }
 }
 
-/// Whether a stored FlowSchema was a bootstrap object of another version and has to be deleted.
-#[must_use]
-pub fn is_obsolete_flow_schema(metadata: &ObjectMeta) -> bool {
-    autoupdate(metadata) == Some(true) && flow_schemas().all(|object| object.name != metadata.name)
-}
-
 /// Whether a stored priority level is another version's bootstrap object and must be deleted.
 #[must_use]
 pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
@@ -165,7 +155,7 @@ pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
         && priority_levels().all(|object| object.name != metadata.name)
 }
 
-fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
+pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
     match metadata.annotations.get(AUTOUPDATE_ANNOTATION)?.as_str() {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Some(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Some(false),
@@ -174,6 +164,7 @@ fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
     use crate::test_support::{Json, vectors};

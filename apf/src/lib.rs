@@ -56,6 +56,7 @@ pub mod allocation;
 pub mod bootstrap;
 pub mod borrowing;
 pub mod classify;
+mod compat;
 pub mod config;
 pub mod controller;
 pub mod digest;
@@ -64,6 +65,8 @@ mod durations;
 pub mod estimate;
 pub mod gate;
 pub mod integrator;
+#[doc(hidden)]
+pub mod internal;
 pub mod level;
 pub mod max_in_flight;
 pub mod metrics;

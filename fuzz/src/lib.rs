@@ -2,6 +2,8 @@
 //!
 //! A target is a file in `targets`; `fuzz/run` builds and runs them.
 
+#![allow(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 pub mod kinds;
 pub mod seeds;
 pub mod targets;

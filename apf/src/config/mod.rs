@@ -13,6 +13,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use features::Release;
 
 use crate::bootstrap;
 
@@ -58,7 +59,8 @@ pub struct Digested {
 
 /// Built-in replacements for missing mandatory FlowSchemas. They have no UID.
 static FALLBACK_SCHEMAS: LazyLock<BTreeMap<&str, Arc<FlowSchema>>> = LazyLock::new(|| {
-    let objects = bootstrap::flow_schemas().filter(|object| object.mandatory);
+    // Every release has the same mandatory ones.
+    let objects = bootstrap::flow_schemas_in(Release::LATEST).filter(|object| object.mandatory);
     objects.map(|object| (object.name, Arc::new(object.build()))).collect()
 });
 

@@ -102,7 +102,7 @@ impl FlowController {
         };
         let controller = Self {
             options,
-            release: Release::LATEST,
+            release: Release::default(),
             in_use: ArcSwap::default(),
             levels: Mutex::new(levels),
             watches: Arc::default(),

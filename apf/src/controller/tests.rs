@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use std::future::Future;
 use std::pin::pin;
 use std::sync::Arc;

@@ -142,12 +142,6 @@ impl WorkEstimate {
 impl Estimator<'_> {
     /// Estimates the work of a request. `query` is its raw query string.
     #[must_use]
-    pub fn estimate(&self, target: &Target<'_>, query: &str) -> Estimated {
-        self.estimate_in(Release::LATEST, target, query)
-    }
-
-    /// Like [`Self::estimate`], as a release does it.
-    #[must_use]
     pub fn estimate_in(&self, release: Release, target: &Target<'_>, query: &str) -> Estimated {
         let (work, watch_count) = match target {
             Target::NonResource { .. } => (WorkEstimate::ONE_SEAT, None),

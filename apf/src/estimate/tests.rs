@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use super::*;
 use crate::test_support::{Json, vectors};
 

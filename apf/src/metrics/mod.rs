@@ -88,14 +88,4 @@ impl Metric {
         };
         format!("{prefix}[{}] {}", self.stability.as_str(), self.meaning)
     }
-
-    /// The type in the Prometheus `# TYPE` line.
-    #[must_use]
-    pub const fn exposed_type(&self) -> &'static str {
-        match self.kind {
-            Kind::Counter => "counter",
-            Kind::Gauge => "gauge",
-            Kind::Histogram(_) | Kind::TimingHistogram(_) => "histogram",
-        }
-    }
 }

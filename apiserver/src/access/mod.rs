@@ -414,7 +414,8 @@ mod tests {
         let target = ResourceTarget { group: api_group, resource, namespace, ..Default::default() };
         let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
         let mut policy = PolicyObjects::default();
-        default_policy().for_each(|object| policy.add(&object.unwrap()).unwrap());
+        default_policy_for(Features::default())
+            .for_each(|object| policy.add(&object.unwrap()).unwrap());
         RbacIndex::build(&policy).authorize(&attributes).is_allowed()
     }
 

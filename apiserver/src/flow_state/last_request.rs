@@ -47,6 +47,7 @@ impl LastRequest {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use apf::controller::{FlowController, Options};
     use apf::digest::{RequestDigest, Target};

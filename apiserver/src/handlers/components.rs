@@ -4,6 +4,7 @@
 use std::sync::{Arc, LazyLock};
 
 use api::status::{GroupResource, Status};
+use features::Release;
 use http::Method;
 use kinds::table;
 use openapi::recorded;
@@ -35,8 +36,11 @@ static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {
     let core = GroupVersion::new("", "v1");
     let mut recorded = recorded::group_versions().iter();
     let core = recorded.find(|recorded| *recorded.group_version() == core)?;
-    let described = core.resources().into_iter().find(|resource| resource.plural == PLURAL)?;
-    let table = table::of("", PLURAL);
+    let described = core
+        .resources_in(Release::LATEST)
+        .into_iter()
+        .find(|resource| resource.plural == PLURAL)?;
+    let table = table::in_release("", PLURAL, Release::LATEST);
     Some(Resource::built_in(core.group_version(), described, table, Box::new(Computed)))
 });
 

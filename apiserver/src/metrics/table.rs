@@ -427,6 +427,7 @@ const SERVER: &[Metric] = &[
 ];
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::Value;
 

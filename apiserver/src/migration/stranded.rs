@@ -2,6 +2,7 @@
 
 use api::json::Fields as _;
 use bytes::Bytes;
+use features::Release;
 use openapi::recorded;
 use serde_json::Value;
 use storage::{KeyValue, Revision};
@@ -64,7 +65,7 @@ impl Scope {
 /// A CRD can have the name of a built-in resource, whose objects are not its own.
 fn is_built_in(group: &str, plural: &str) -> bool {
     let versions = recorded::group_versions().iter().filter(|it| it.group_version().group == group);
-    versions.flat_map(recorded::RecordedVersion::resources).any(|it| it.plural == plural)
+    versions.flat_map(|version| version.resources_in(Release::LATEST)).any(|it| it.plural == plural)
 }
 
 #[derive(Debug)]

@@ -187,6 +187,7 @@ fn set_validity(params: &mut CertificateParams, now: i64) {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
 

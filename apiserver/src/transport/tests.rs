@@ -1,5 +1,7 @@
 //! Connections as clients see them: over sockets, and over pipes in virtual time.
 
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 mod certificates;
 mod http;
 mod limits;

@@ -167,13 +167,6 @@ impl Outcome {
         let reason = api::status::Reason::InternalError;
         Self::of_status(&Status::failure(500, Some(reason), message), 500)
     }
-
-    /// The outcome of a request whose client disconnected before the response.
-    #[must_use]
-    pub fn closed_early() -> Self {
-        let status = json!({ "status": "Success", "message": "Connection closed early" });
-        Self::of_status_value(&status, 200)
-    }
 }
 
 /// The audit event of a request at one stage.

@@ -5,6 +5,7 @@
 //! files and reads no clock.
 
 mod compact;
+mod compat;
 mod event;
 pub mod line;
 mod managed_fields;

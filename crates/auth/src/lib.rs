@@ -6,6 +6,7 @@
 
 pub mod authenticate;
 pub mod authorize;
+mod compat;
 pub mod impersonate;
 #[doc(hidden)]
 pub mod internal;

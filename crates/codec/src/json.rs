@@ -10,6 +10,8 @@ use validation::text::json_escape;
 
 pub use members::Members;
 
+pub use crate::compat::push_string;
+
 /// Compact JSON without a newline at the end.
 #[must_use]
 pub fn to_vec(value: &impl Serialize) -> Vec<u8> {
@@ -20,12 +22,6 @@ pub fn to_vec(value: &impl Serialize) -> Vec<u8> {
 #[must_use]
 pub fn to_vec_pretty(value: &impl Serialize) -> Vec<u8> {
     write(value, Escaping(PrettyFormatter::with_indent(b"  ")))
-}
-
-/// Appends `text` as a JSON string.
-#[doc(hidden)]
-pub fn push_string(out: &mut Vec<u8>, text: &str) {
-    out.extend(to_vec(&text));
 }
 
 fn write(value: &impl Serialize, formatter: impl Formatter) -> Vec<u8> {

@@ -3,6 +3,7 @@
 
 pub mod accept;
 pub mod body;
+mod compat;
 pub mod continue_token;
 pub mod json;
 pub mod older_versions;

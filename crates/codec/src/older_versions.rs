@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api::flowcontrol::{GROUP, v1};
 use api::schema::{Field, List, Presence, Shape, TypeDef, TypeRef};
-use features::ResourceHistory;
+use features::{Release, ResourceHistory};
 use kinds::convert::{OLDER_VERSIONS, Shares, shares};
 use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource, Serves};
@@ -21,7 +21,7 @@ pub fn flow_control() -> Vec<(GroupVersion, Resource)> {
         let key = recorded.group_version();
         key.group == GROUP && key.version == v1::VERSION
     });
-    let current = current.map(recorded::RecordedVersion::resources).unwrap_or_default();
+    let current = current.map(|version| version.resources_in(Release::LATEST)).unwrap_or_default();
     let versions = OLDER_VERSIONS.iter().filter_map(|version| Some((*version, shares(version)?)));
     let all = versions.flat_map(|(version, shares)| {
         let older = Older { package: format!("io.k8s.api.flowcontrol.{version}."), shares };

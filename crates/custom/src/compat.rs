@@ -1,4 +1,14 @@
-//! Paths of release 0.1.0 whose items now live in `expressions`.
+//! Paths of release 0.1.0 whose items now live in `expressions`, and released functions that the
+//! product does not call; `clippy.toml` bans those.
+
+use std::collections::BTreeSet;
+
+use features::Release;
+use serde_json::Value;
+use validation::field::ErrorList;
+
+use crate::definition::{unrecognized_formats_in, validate_create_in, validate_update_in};
+use crate::{Definition, DefinitionError, Version};
 
 pub use expressions::format::label_problem;
 pub use expressions::{admission, authentication};
@@ -7,6 +17,45 @@ pub use expressions::{admission, authentication};
 pub mod cel {
     pub use expressions::cel::compat::{Program, Value};
     pub use expressions::cel::*;
+}
+
+/// [`unrecognized_formats_in`] for the default release.
+#[must_use]
+pub fn unrecognized_formats(definition: &Value) -> BTreeSet<&str> {
+    unrecognized_formats_in(definition, Release::default())
+}
+
+/// [`validate_create_in`] for the default release.
+pub fn validate_create(definition: &Value, errors: &mut ErrorList) {
+    validate_create_in(errors, definition, Release::default());
+}
+
+/// [`validate_update_in`] for the default release.
+pub fn validate_update(definition: &Value, old: &Value, errors: &mut ErrorList) {
+    validate_update_in(errors, definition, old, Release::default());
+}
+
+impl Definition {
+    /// Parses a defaulted CRD, including the versions that are not served, and compiles its CEL
+    /// rules.
+    ///
+    /// # Errors
+    ///
+    /// If it has no spec, or a schema or rule does not compile. [`validate_create`] rejects such a
+    /// CRD.
+    pub fn parse(definition: &Value) -> Result<Self, DefinitionError> {
+        let definition = Self::parse_valid_in(definition, Release::default())?;
+        for Version { name, schema, .. } in &definition.versions {
+            let failed = |source| DefinitionError::Schema { version: name.clone(), source };
+            schema.compile_rules().map_err(failed)?;
+        }
+        Ok(definition)
+    }
+
+    /// [`Self::parse_valid_in`] for the default release.
+    pub fn parse_valid(definition: &Value) -> Result<Self, DefinitionError> {
+        Self::parse_valid_in(definition, Release::default())
+    }
 }
 
 #[cfg(test)]

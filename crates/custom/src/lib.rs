@@ -18,7 +18,7 @@ mod rules;
 pub mod schema;
 
 #[doc(hidden)]
-pub use compat::*;
+pub use compat::{admission, authentication, cel, label_problem};
 pub use definition::{
     Definition, DefinitionError, Version, validate_create, validate_status_update, validate_update,
 };

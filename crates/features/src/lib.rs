@@ -22,7 +22,7 @@ pub use table::gates::Gate;
 
 use gate::{GateSet, Support};
 
-/// A release, and the feature gates that are on. The default is the latest release's.
+/// A release, and the feature gates that are on. The default is that of [`Release::default`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Features {
     release: Release,
@@ -33,7 +33,7 @@ pub struct Features {
 
 impl Default for Features {
     fn default() -> Self {
-        const { Self::of(Release::LATEST) }
+        const { Self::of(Release::DEFAULT) }
     }
 }
 

@@ -18,13 +18,15 @@ pub struct Release(pub(crate) u8);
 
 impl Default for Release {
     fn default() -> Self {
-        Self::LATEST
+        Self::DEFAULT
     }
 }
 
 impl Release {
     pub(crate) const OLDEST: Self = Self(RELEASES[0].0);
-    /// The default release.
+    /// Released programs that name no release rely on this one, so it stays when a later one is added.
+    pub(crate) const DEFAULT: Self = Self(37);
+    /// The newest release, which need not be [`Self::default`].
     pub const LATEST: Self = Self(RELEASES[RELEASES.len() - 1].0);
 
     /// All releases, oldest first.

@@ -17,8 +17,11 @@
 //! # Ok::<(), insight::RequestError>(())
 //! ```
 
+mod compat;
 mod configuration;
 pub mod explain;
+#[doc(hidden)]
+pub mod internal;
 pub mod lint;
 pub mod live;
 mod metrics;

@@ -17,7 +17,7 @@ pub struct Metrics {
     resources: BTreeMap<String, BTreeMap<String, Stored>>,
     /// Before 1.34 lists cost by their objects, not by their bytes.
     costs_by_count: bool,
-    release: Release,
+    pub(crate) release: Release,
     pub(crate) levels: BTreeMap<String, LevelMetrics>,
     /// When the server started, in seconds since 1970.
     pub(crate) started: Option<f64>,

@@ -50,12 +50,6 @@ impl<T> Entry<T> {
 impl Objects {
     /// The objects that every server starts with.
     #[must_use]
-    pub fn bootstrap() -> Self {
-        Self::bootstrap_in(Release::LATEST)
-    }
-
-    /// Like [`Self::bootstrap`], for a release.
-    #[must_use]
     pub fn bootstrap_in(release: Release) -> Self {
         let mut objects = Self::default();
         bootstrap::flow_schemas_in(release)

@@ -1,12 +1,10 @@
 //! [`BuiltInKind`]: a version of a kind, as one release with its feature gates has it.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, LazyLock, OnceLock};
+use std::sync::{Arc, OnceLock};
 
-use api::json::Fields;
 use api::schema::TypeDef;
 use features::{Features, Gate};
-use openapi::recorded;
 use serde_json::Value;
 use validation::rules::Validator;
 
@@ -32,7 +30,7 @@ impl BuiltInKind {
         Self::of_row(groups::find(group, &type_def.name), Some(type_def), features)
     }
 
-    fn of_row(
+    pub(crate) fn of_row(
         row: Option<&'static Kind>,
         type_def: Option<Arc<TypeDef>>,
         features: Features,
@@ -45,28 +43,6 @@ impl BuiltInKind {
             tags: OnceLock::new(),
             gated: OnceLock::new(),
         }
-    }
-
-    /// A kind with the default features, in the object's version or else the preferred one.
-    pub(crate) fn latest(group: &str, kind: &str, object: &Value) -> &'static Self {
-        type Versions = Vec<(&'static str, &'static str, BuiltInKind)>;
-        static KINDS: LazyLock<BTreeMap<String, Versions>> = LazyLock::new(|| {
-            let mut kinds = BTreeMap::<_, Versions>::new();
-            for recorded in recorded::group_versions() {
-                let key = recorded.group_version();
-                for resource in recorded.resources() {
-                    let kind = BuiltInKind::new(&key.group, resource.type_def, Features::default());
-                    kinds.entry(resource.kind).or_default().push((&key.group, &key.version, kind));
-                }
-            }
-            kinds
-        });
-        static UNKNOWN: LazyLock<BuiltInKind> =
-            LazyLock::new(|| BuiltInKind::of_row(None, None, Features::default()));
-        let wanted = object.text("apiVersion").rsplit('/').next();
-        let mut versions = KINDS.get(kind).into_iter().flatten().filter(|(own, ..)| *own == group);
-        let own = versions.clone().find(|(_, version, _)| Some(*version) == wanted);
-        own.or_else(|| versions.next()).map_or(&UNKNOWN, |(.., kind)| kind)
     }
 
     pub(crate) fn gated(&self) -> &GatedFields {

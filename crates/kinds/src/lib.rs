@@ -3,17 +3,17 @@
 //! tables in the crate `openapi`.
 //!
 //! A new object is decoded with its type table, and [`api::quantity`] normalizes its quantities.
-//! The table's defaults and [`defaults::fill`] are applied, and it gets its name, UID and creation
-//! time. Then the [`admission`] plugins and [`defaults::prepare_create`] run, the caller allocates
-//! addresses and ports, and [`rules::validate_create`] validates it. Before it is stored, it is
+//! The table's defaults and [`BuiltInKind::fill`] are applied, and it gets its name, UID and creation
+//! time. Then the [`admission`] plugins and [`BuiltInKind::prepare_create`] run, the caller allocates
+//! addresses and ports, and [`BuiltInKind::validate`] validates it. Before it is stored, it is
 //! decoded once more to restore the field order. An update takes the same steps with the
-//! corresponding functions. They assume the latest release with its default feature gates;
-//! [`BuiltInKind`] takes any.
+//! corresponding methods.
 
 pub mod admission;
 pub mod api_service;
 mod built_in;
 mod common;
+mod compat;
 pub mod convert;
 pub mod defaults;
 pub mod definition;

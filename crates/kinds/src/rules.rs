@@ -9,11 +9,13 @@ use std::collections::BTreeSet;
 use features::{Features, Gate, Release};
 use serde_json::Value;
 use validation::field::{Error, ErrorList};
-use validation::flowcontrol::{Context, Gates};
-use validation::lifecycle::Silent;
+use validation::flowcontrol::Context;
 
 use crate::BuiltInKind;
 use crate::common::{Errors, metadata};
+pub use crate::compat::{
+    Write, validate, validate_create, validate_part_update, validate_status_update, validate_update,
+};
 use crate::kind::{Kind, Names, StatusRules, Subresource};
 pub use own_tags::meaning_of_own_tag;
 pub use wording::reword;
@@ -32,30 +34,8 @@ const LENIENT: [(Gate, bool); 10] = [
     (Gate::UserNamespacesHostNetworkSupport, true),
 ];
 
-/// A write to validate.
-#[derive(Debug, Clone, Copy)]
-pub struct Write<'a> {
-    /// The API group.
-    pub group: &'a str,
-    /// The kind.
-    pub kind: &'a str,
-    /// Empty for the main resource.
-    pub subresource: &'a str,
-    /// The new object, already defaulted and prepared.
-    pub object: &'a Value,
-    /// The stored object, in an update.
-    pub old: Option<&'a Value>,
-}
-
-/// The errors that the handwritten rules find, then those of the validation tags.
-#[must_use]
-pub fn validate(write: Write<'_>, context: Context<'_>) -> ErrorList {
-    let Write { group, kind, subresource, object, old } = write;
-    BuiltInKind::latest(group, kind, object).validate(subresource, object, old, context)
-}
-
 impl BuiltInKind {
-    /// See [`validate`].
+    /// The errors that the handwritten rules find, then those of the validation tags.
     #[must_use]
     pub fn validate(
         &self,
@@ -141,38 +121,6 @@ fn handwritten(
     Some(errors.list)
 }
 
-fn with_default_gates(write: Write<'_>) -> ErrorList {
-    validate(write, Context { gates: Gates::default(), observer: &Silent })
-}
-
-/// [`validate`] for a new object, with the default feature gates.
-#[must_use]
-pub fn validate_create(group: &str, kind: &str, object: &Value) -> ErrorList {
-    with_default_gates(Write { group, kind, subresource: "", object, old: None })
-}
-
-/// [`validate`] for an update, with the default feature gates.
-#[must_use]
-pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
-    validate_part_update((group, kind, ""), object, old)
-}
-
-/// [`validate`] for a status update, with the default feature gates.
-#[must_use]
-pub fn validate_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
-    validate_part_update((group, kind, "status"), object, old)
-}
-
-/// [`validate`] for a subresource update, with the default feature gates.
-#[must_use]
-pub fn validate_part_update(
-    (group, kind, subresource): (&str, &str, &str),
-    object: &Value,
-    old: &Value,
-) -> ErrorList {
-    with_default_gates(Write { group, kind, subresource, object, old: Some(old) })
-}
-
 fn validate_object(errors: &mut Errors, kind: &Kind, object: &Value) {
     if kind.names != Names::Anything {
         metadata::validate_create(errors, object, kind.names);
@@ -201,6 +149,7 @@ fn validate_object_update(errors: &mut Errors, kind: &Kind, object: &Value, old:
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

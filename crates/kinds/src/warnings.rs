@@ -4,23 +4,12 @@
 use serde_json::Value;
 
 use crate::BuiltInKind;
+pub use crate::compat::{before_creation, warnings_of as of};
 use crate::kind::Warnings;
 
-/// The warnings for a create, or for an update if `old` is given. Upstream: the strategy's
-/// `WarningsOnCreate` and `WarningsOnUpdate`.
-#[must_use]
-pub fn of(group: &str, kind: &str, object: &Value, old: Option<&Value>) -> Vec<String> {
-    BuiltInKind::latest(group, kind, object).warnings(object, old)
-}
-
-/// The warnings for a create that are sent before validation, even if the object is invalid.
-#[must_use]
-pub fn before_creation(group: &str, kind: &str, object: &Value) -> Vec<String> {
-    BuiltInKind::latest(group, kind, object).early_warnings(object)
-}
-
 impl BuiltInKind {
-    /// See [`of`].
+    /// The warnings for a create, or for an update if `old` is given. Upstream: the strategy's
+    /// `WarningsOnCreate` and `WarningsOnUpdate`.
     #[must_use]
     pub fn warnings(&self, object: &Value, old: Option<&Value>) -> Vec<String> {
         let mut warnings = Warnings { list: Vec::new(), features: self.features };
@@ -28,7 +17,7 @@ impl BuiltInKind {
         warnings.list
     }
 
-    /// See [`before_creation`].
+    /// The warnings for a create that are sent before validation, even if the object is invalid.
     #[must_use]
     pub fn early_warnings(&self, object: &Value) -> Vec<String> {
         let mut warnings = Warnings { list: Vec::new(), features: self.features };

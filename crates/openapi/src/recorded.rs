@@ -14,10 +14,11 @@ use std::sync::{Arc, LazyLock};
 use api::schema::TypeDef;
 use features::Release;
 
-use crate::resource::{Group, GroupVersion, Resource, Version};
+use crate::resource::{GroupVersion, Resource};
 
+pub use crate::compat::groups;
 #[doc(hidden)]
-pub use tags::tag_options;
+pub use crate::compat::tag_options;
 pub use tags::tag_options_for;
 
 /// A built-in group version.
@@ -34,13 +35,7 @@ impl RecordedVersion {
         &self.group_version
     }
 
-    /// Parses the resources of this group version, with the [`TypeDef`]s of their kinds.
-    #[must_use]
-    pub fn resources(&self) -> Vec<Resource> {
-        self.resources_in(Release::LATEST)
-    }
-
-    /// Like [`Self::resources`], with only the fields that a release has.
+    /// Parses the resources of this group version, with the [`TypeDef`]s that a release has.
     #[must_use]
     pub fn resources_in(&self, release: Release) -> Vec<Resource> {
         resources::parse(self.line, release)
@@ -58,25 +53,10 @@ pub fn group_versions() -> &'static [RecordedVersion] {
     &VERSIONS
 }
 
-/// All built-in groups with their resources, in discovery order.
-#[must_use]
-pub fn groups() -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
-    for recorded in group_versions() {
-        let GroupVersion { group, version } = recorded.group_version().clone();
-        let version = Version { name: version, resources: recorded.resources() };
-        match groups.last_mut() {
-            Some(last) if last.name == group => last.versions.push(version),
-            _ => groups.push(Group { name: group, versions: vec![version] }),
-        }
-    }
-    groups
-}
-
-/// Looks up a type by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`.
+/// Looks up a type of the default release by its OpenAPI name, such as `io.k8s.api.core.v1.Pod`.
 #[must_use]
 pub fn type_def(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
-    types::find(openapi_name, Release::LATEST)
+    types::find(openapi_name, Release::default())
 }
 
 /// For a field of a struct that is inlined in JSON but nested in protobuf, returns the protobuf

@@ -66,18 +66,7 @@ pub struct Version {
     pub resources: Vec<Resource>,
 }
 
-impl Version {
-    /// Whether both versions have the same resources. Types are compared by pointer, because a
-    /// changed resource always gets a new [`TypeDef`].
-    #[must_use]
-    #[doc(hidden)]
-    pub fn is_same_as(&self, other: &Self) -> bool {
-        self.resources.len() == other.resources.len()
-            && self.resources.iter().zip(&other.resources).all(|(one, other)| {
-                one.plural == other.plural && Arc::ptr_eq(&one.type_def, &other.type_def)
-            })
-    }
-}
+impl Version {}
 
 impl Group {
     /// Iterates over the versions, each with its [`GroupVersion`].

@@ -5,6 +5,7 @@
 //! [`api::schema::TypeDef::apply_defaults`]). The results of the three patch formats must be
 //! decoded again, because a patch can write any value anywhere.
 
+mod compat;
 mod duplicates;
 mod error;
 pub mod fieldset;

@@ -3,7 +3,8 @@
 use std::io::Read;
 use std::path::PathBuf;
 
-use insight::lint::{Policy, Rule, lint};
+use insight::internal::lint_in;
+use insight::lint::{Policy, Rule};
 use insight::{Configuration, Objects};
 
 use super::cluster::{self, Cluster};
@@ -39,11 +40,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     }
     let Cluster { base, new, server, .. } = cluster.read([], stdin)?;
     let policy = Policy { allowed: allow, denied: deny };
+    let release = cluster.emulated_version;
     let report = match new {
-        Some(new) => lint(&new, &base, &policy)?,
-        None => lint(
+        Some(new) => lint_in(release, &new, &base, &policy)?,
+        None => lint_in(
+            release,
             &base,
-            &Configuration::new(Objects::bootstrap_in(arguments.cluster.emulated_version), server),
+            &Configuration::new(Objects::bootstrap_in(release), server),
             &policy,
         )?,
     };

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use api::flowcontrol::GROUP;
 use codec::yaml::Outline;
+use features::Features;
 use insight::{Objects, Origin};
 use registry::RuntimeConfig;
 use registry::resources::Resources;
@@ -30,7 +31,7 @@ struct Loader {
 /// Ignores objects of other kinds. Of two objects with the same name, the later one wins.
 pub(super) fn load(inputs: &Inputs, stdin: &mut dyn Read) -> Result<Objects, Error> {
     let every_version = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
-    let resources = Resources::built_in(&every_version);
+    let resources = Resources::for_features(Features::default(), &every_version);
     let mut loader = Loader { resources, objects: Objects::default(), faults: Vec::new() };
     let files = inputs.read(stdin);
     for file in &files {

@@ -28,8 +28,9 @@ pub(super) fn dropped(field: String, gate: Gate, release: Release) -> Problem {
 /// Why `served` lacks an object's version; `None` unless its kind is built in. [`merge`] completes
 /// the message.
 pub(super) fn not_served(object: &Object, served: &Resources) -> Option<Problem> {
-    static LATEST: LazyLock<Resources> =
-        LazyLock::new(|| Resources::built_in(&registry::RuntimeConfig::default()));
+    static LATEST: LazyLock<Resources> = LazyLock::new(|| {
+        Resources::for_features(Features::of(Release::LATEST), &registry::RuntimeConfig::default())
+    });
     let version = object.api_version().rsplit('/').next()?;
     // The kinds of `extensions` moved to other groups.
     let is_its_group = |group: &str| [group, "extensions"].contains(&object.group());

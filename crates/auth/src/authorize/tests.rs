@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use super::*;
 use crate::authorize::node::NodeAuthorizer;
 use crate::authorize::rbac::{RbacAuthorizer, RbacIndex};

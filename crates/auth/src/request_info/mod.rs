@@ -117,15 +117,6 @@ impl RequestInfo {
         requirements.into_iter().find(|(name, _)| name == field).map(|(_, value)| value)
     }
 
-    /// The in-flight limit that the request counts against.
-    #[must_use]
-    pub fn mutating_kind(&self) -> MutatingKind {
-        match self.verb.as_str() {
-            "get" | "list" | "watch" => MutatingKind::ReadOnly,
-            _ => MutatingKind::Mutating,
-        }
-    }
-
     /// Consumes prefix, group and version. `None` for non-resource paths.
     fn take_group_version<'s, 'p>(&mut self, segments: &'s [&'p str]) -> Option<&'s [&'p str]> {
         let [prefix, rest @ ..] = segments else { return None };

@@ -7,6 +7,7 @@ use api::meta::aggregated::ApiGroupDiscoveryList;
 use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions};
 use api::meta::status::Status;
 use api::schema::{Described, TypeDef};
+use features::Release;
 use openapi::recorded;
 use openapi::resource::Serves;
 use serde_json::Value;
@@ -28,7 +29,7 @@ static TYPES: LazyLock<BTreeMap<(String, String, String), Arc<TypeDef>>> = LazyL
     let mut types = BTreeMap::new();
     for recorded in recorded::group_versions() {
         let key = recorded.group_version();
-        for resource in recorded.resources() {
+        for resource in recorded.resources_in(Release::LATEST) {
             for (key, alias) in older_versions::aliases(key, &resource) {
                 types.insert((key.group, key.version, alias.kind), alias.type_def);
             }

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use serde_json::json;
 
 use super::*;

@@ -51,8 +51,7 @@ impl Bootstrapped for FlowSchema {
     }
 
     fn is_obsolete(metadata: &ObjectMeta, release: Release) -> bool {
-        bootstrap::is_obsolete_flow_schema(metadata)
-            && bootstrap::flow_schemas_in(release).all(|object| object.name != metadata.name)
+        apf::internal::is_obsolete_flow_schema_in(release, metadata)
     }
 }
 

@@ -9,12 +9,6 @@ use serde_json::Value;
 
 /// Returns the `format` values, in any version, that the server does not know.
 #[must_use]
-pub fn unrecognized_formats(definition: &Value) -> BTreeSet<&str> {
-    unrecognized_formats_in(definition, Release::LATEST)
-}
-
-/// Like [`unrecognized_formats`], for a release.
-#[must_use]
 pub fn unrecognized_formats_in(definition: &Value, release: Release) -> BTreeSet<&str> {
     let mut found = BTreeSet::new();
     for version in definition.member("spec").items("versions") {
@@ -65,6 +59,9 @@ mod tests {
         let definition = json!({ "spec": { "versions": [version.clone(), version] } });
         let older = Release::containing("1.34").unwrap();
         assert_eq!(unrecognized_formats_in(&definition, older), ["url"].into());
-        assert_eq!(unrecognized_formats(&definition), ["uint8", "url"].into());
+        assert_eq!(
+            unrecognized_formats_in(&definition, Release::default()),
+            ["uint8", "url"].into()
+        );
     }
 }

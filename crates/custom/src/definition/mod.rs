@@ -27,16 +27,14 @@ use serde_json::{Map, Value};
 use validation::text;
 
 pub(crate) use field_path::resolve as resolve_field_path;
-pub use formats::{unrecognized_formats, unrecognized_formats_in};
+pub use formats::unrecognized_formats_in;
 pub use nested::{decode_nested_schemas, nested_schemas_need_pruning, prune_nested_schemas};
-pub use validate::{
-    validate_create, validate_create_in, validate_status_update, validate_update,
-    validate_update_in,
-};
+pub use validate::{validate_create_in, validate_status_update, validate_update_in};
 pub use version_order::version_order;
 
 #[doc(hidden)]
 pub use crate::compat::label_problem;
+pub use crate::compat::{unrecognized_formats, validate_create, validate_update};
 use crate::float::truncate;
 use crate::schema::{Schema, SchemaError};
 use json_path::JsonPath;
@@ -249,37 +247,12 @@ pub enum DefinitionError {
 }
 
 impl Definition {
-    /// Parses a defaulted CRD, including the versions that are not served, and compiles its CEL
-    /// rules.
-    ///
-    /// # Errors
-    ///
-    /// If it has no spec, or a schema or rule does not compile. [`validate_create`] rejects such a
-    /// CRD.
-    pub fn parse(definition: &Value) -> Result<Self, DefinitionError> {
-        let definition = Self::parse_valid(definition)?;
-        for Version { name, schema, .. } in &definition.versions {
-            let failed = |source| DefinitionError::Schema { version: name.clone(), source };
-            schema.compile_rules().map_err(failed)?;
-        }
-        Ok(definition)
-    }
-
-    /// Like [`Self::parse`], for a CRD that has passed validation. Its CEL rules are compiled only
-    /// when the first object is validated.
+    /// Parses a CRD that has passed validation, including the versions that are not served. Its CEL
+    /// rules are compiled only when the first object is validated.
     ///
     /// # Errors
     ///
     /// If it has no spec, or a schema is not structural.
-    pub fn parse_valid(definition: &Value) -> Result<Self, DefinitionError> {
-        Self::parse_valid_in(definition, Release::LATEST)
-    }
-
-    /// Like [`Self::parse_valid`], with schemas that validate as a release does.
-    ///
-    /// # Errors
-    ///
-    /// The same.
     pub fn parse_valid_in(definition: &Value, release: Release) -> Result<Self, DefinitionError> {
         parse::definition(definition, release)
     }

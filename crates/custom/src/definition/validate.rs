@@ -44,11 +44,6 @@ const ALLOWED_AT_ROOT: [(&str, &str); 22] = [
 
 /// Validates a new CRD, like Kubernetes' `ValidateCustomResourceDefinition`. The caller defaults
 /// it, initializes its `status` and validates the generic metadata.
-pub fn validate_create(definition: &Value, errors: &mut ErrorList) {
-    validate_create_in(errors, definition, Release::LATEST);
-}
-
-/// Like [`validate_create`], as a release does it.
 pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: Release) {
     let spec = definition.member("spec");
     metadata::validate_name(definition, errors);
@@ -60,11 +55,6 @@ pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: R
 
 /// Validates a CRD update, like Kubernetes' `ValidateCustomResourceDefinitionUpdate`. The group and
 /// plural are immutable, and so are the scope and kind once the CRD is established.
-pub fn validate_update(definition: &Value, old: &Value, errors: &mut ErrorList) {
-    validate_update_in(errors, definition, old, Release::LATEST);
-}
-
-/// Like [`validate_update`], as a release does it.
 pub fn validate_update_in(
     errors: &mut ErrorList,
     definition: &Value,

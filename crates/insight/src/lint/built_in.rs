@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use apf::classify::is_all;
 use api::flowcontrol::v1::ResourcePolicyRule;
+use features::Release;
 use openapi::recorded;
 
 use super::Impossible;
@@ -19,7 +20,7 @@ struct Known {
 static KNOWN: LazyLock<BTreeMap<String, Vec<Known>>> = LazyLock::new(|| {
     let mut known = BTreeMap::<_, Vec<_>>::new();
     for version in recorded::group_versions() {
-        for resource in version.resources() {
+        for resource in version.resources_in(Release::LATEST) {
             let (group, namespaced) = (&*version.group_version().group, resource.namespaced);
             for name in
                 [resource.plural.clone(), resource.singular].into_iter().chain(resource.short_names)

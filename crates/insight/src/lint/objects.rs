@@ -3,6 +3,7 @@
 use apf::bootstrap::{self, AUTOUPDATE_ANNOTATION, BootstrapObject, BootstrapSpec};
 use api::flowcontrol::v1::{FlowSchema, VERSION};
 use api::meta::ObjectMeta;
+use features::Release;
 
 use super::prober::Prober;
 use super::report::{About, LEVEL, SCHEMA};
@@ -11,14 +12,15 @@ use crate::Entry;
 use crate::configuration::level_name;
 use crate::objects::autoupdate;
 
-pub(super) fn check(prober: &Prober<'_>) -> Vec<Finding> {
+pub(super) fn check(prober: &Prober<'_>, release: Release) -> Vec<Finding> {
     let objects = &prober.configuration.objects;
     let mut findings = Vec::new();
     for (name, entry) in &objects.schemas {
         let about = About { kind: SCHEMA, name, origin: entry.origin.as_ref() };
         let FlowSchema { metadata, spec, .. } = &*entry.object;
         findings.push(removed_version(about));
-        findings.push(reverted(about, entry, (metadata, spec), bootstrap::flow_schemas()));
+        let originals = bootstrap::flow_schemas_in(release);
+        findings.push(reverted(about, entry, (metadata, spec), originals));
         findings.push(dangling(prober, about, &entry.object).filter(|_| !entry.is_built_in));
     }
     for (name, entry) in &objects.levels {
@@ -96,4 +98,32 @@ fn dangling(prober: &Prober<'_>, about: About<'_>, schema: &FlowSchema) -> Optio
     let message = format!("schema {name} is ignored: its level {level} {why}");
     let field = "spec.priorityLevelConfiguration.name";
     Some(about.finding(Rule::Dangling, field, message, fix).shown_by(witness))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Configuration, Objects, Server};
+
+    #[test]
+    fn a_flow_schema_is_compared_with_the_bootstrap_object_of_the_release() {
+        let [old, new] = ["1.33", "1.34"].map(|it| Release::containing(it).unwrap());
+        let messages = |release, schema: &FlowSchema| -> Vec<String> {
+            let mut objects = Objects::bootstrap_in(release);
+            objects.add_schema(schema.clone(), None);
+            let configuration = Configuration::new(objects, Server::default());
+            check(&Prober::new(&configuration), release).into_iter().map(|it| it.message).collect()
+        };
+        let reverted = |fate| {
+            [format!(
+                "{SCHEMA} endpoint-controller has autoupdate on: kube-apiserver {fate} within a minute"
+            )]
+        };
+        let mut originals = bootstrap::flow_schemas_in(old);
+        let mut schema = originals.find(|it| it.name == "endpoint-controller").unwrap().build();
+        assert_eq!(messages(old, &schema), [""; 0]);
+        assert_eq!(messages(new, &schema), reverted("deletes it as obsolete"));
+        schema.spec.rules.clear();
+        assert_eq!(messages(old, &schema), reverted("restores its spec"));
+    }
 }

@@ -12,13 +12,15 @@ use std::collections::BTreeMap;
 use apf::config::{EXEMPT, LevelKind};
 use apf::dump::{LevelRow, NoDump, QueueRow, RequestRow, SenderRow};
 use api::json::Fields as _;
+use features::Release;
 use serde_json::Value;
 
 pub(crate) use self::flows::Flow;
 use self::flows::Flows;
 use self::history::History;
 use self::servers::Servers;
-use crate::lint::{Finding, Policy, lint};
+use crate::lint::run::lint_in;
+use crate::lint::{Finding, Policy};
 use crate::metrics::LevelMetrics;
 use crate::simulate::Point;
 use crate::{Configuration, Metrics, Objects, Request, Server, explain};
@@ -70,9 +72,12 @@ impl Linted {
         let server = Server::default();
         let server = Server { seats: seats.unwrap_or(server.seats), ..server };
         let configuration = Configuration::new(objects.into_cluster(), server);
-        let report = lint(
+        // Any release will do: all have the same levels, and a cluster marks its built-in objects.
+        let release = Release::default();
+        let report = lint_in(
+            release,
             &configuration,
-            &Configuration::new(Objects::bootstrap(), server),
+            &Configuration::new(Objects::bootstrap_in(release), server),
             &Policy::default(),
         );
         Self {

@@ -6,6 +6,7 @@ mod size;
 
 use std::fmt;
 
+use features::Release;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -109,7 +110,7 @@ pub fn suggest(
         }
     };
     let new = draft.applied(shares)?;
-    notes.extend(new_findings(before, &new)?);
+    notes.extend(new_findings(simulation.metrics.release, before, &new)?);
     let simulation = Simulation { new: Some(&new), ..*simulation };
     Ok(Suggestion {
         goal,
@@ -122,9 +123,14 @@ pub fn suggest(
 }
 
 /// What lint says only with the suggestion, such as that an older FlowSchema is now shadowed.
-fn new_findings(before: &Configuration, new: &Configuration) -> Result<Vec<String>, Error> {
-    let findings =
-        |configuration| lint::lint(configuration, before, &Policy::default()).map(|it| it.findings);
+fn new_findings(
+    release: Release,
+    before: &Configuration,
+    new: &Configuration,
+) -> Result<Vec<String>, Error> {
+    let findings = |configuration| {
+        lint::run::lint_in(release, configuration, before, &Policy::default()).map(|it| it.findings)
+    };
     let key = |finding: &lint::Finding| (finding.rule, finding.name.clone());
     let known: std::collections::BTreeSet<_> = findings(before)?.iter().map(key).collect();
     let added = findings(new)?.into_iter().filter(|finding| !known.contains(&key(finding)));

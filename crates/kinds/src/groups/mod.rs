@@ -80,6 +80,7 @@ static KINDS: &[&[Kind]] = &[
 ];
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use std::collections::BTreeSet;
 

@@ -48,6 +48,7 @@ impl BuiltInKind {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use validation::rules::describe;
 

@@ -33,12 +33,6 @@ static LINES: LazyLock<BTreeMap<&str, Vec<&str>>> = LazyLock::new(|| {
     lines
 });
 
-/// [`tag_options_for`] the default feature gates.
-#[must_use]
-pub fn tag_options() -> BTreeMap<String, bool> {
-    tag_options_for(&Features::default())
-}
-
 /// The values of the feature gates that `ifEnabled` and `ifDisabled` tags name.
 #[must_use]
 pub fn tag_options_for(features: &Features) -> BTreeMap<String, bool> {

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};

@@ -145,15 +145,7 @@ impl FieldSet {
         });
     }
 
-    /// The paths that are neither in the other set nor below one of its paths.
-    #[must_use]
-    pub fn recursive_difference(&self, other: &Self) -> Self {
-        let mut difference = self.clone();
-        difference.remove_recursively(other);
-        difference
-    }
-
-    /// [`Self::recursive_difference`] in place.
+    /// Removes the paths of the other set, and those below them.
     pub(crate) fn remove_recursively(&mut self, other: &Self) {
         self.nodes.retain_mut(|(element, node)| {
             let Some(theirs) = other.node(element) else { return true };
@@ -245,6 +237,7 @@ impl FromIterator<Path> for FieldSet {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
 

@@ -103,6 +103,7 @@ fn with_key(element: &PathElement, item: Value) -> Value {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use api::flowcontrol::v1::FlowSchema;
     use api::schema::Described;

@@ -1,5 +1,7 @@
 //! Property tests over random objects and writes.
 
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use super::server::{GROUP_VERSION, Kind, Server, Target, Write};
 use api::decode::{Tree, decode_value};
 use patch::fieldset::{FieldSet, Path, PathElement};

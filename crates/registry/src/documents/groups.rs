@@ -73,7 +73,7 @@ fn add_unstored(groups: &mut ByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
-        let resources = core.flat_map(recorded::RecordedVersion::resources);
+        let resources = core.flat_map(|version| version.resources_in(Release::LATEST));
         resources.filter(|each| matches!(&*each.plural, "bindings" | "componentstatuses")).collect()
     });
     for described in &*UNSTORED {
@@ -92,7 +92,10 @@ fn reviews() -> &'static [(GroupVersion, Described)] {
             .filter(|recorded| REVIEW_GROUPS.contains(&recorded.group_version().group.as_str()));
         let of_version = |recorded: &recorded::RecordedVersion| {
             let key = recorded.group_version().clone();
-            recorded.resources().into_iter().map(move |described| (key.clone(), described))
+            recorded
+                .resources_in(Release::LATEST)
+                .into_iter()
+                .map(move |described| (key.clone(), described))
         };
         recorded.flat_map(of_version).collect()
     });

@@ -192,6 +192,7 @@ fn drop_shard_selector(document: &mut Value) {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use openapi::{recorded, v2};
 

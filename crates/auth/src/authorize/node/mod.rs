@@ -39,14 +39,6 @@ impl NodeAuthorizer {
     ///
     /// # Errors
     /// [`bootstrap::BootstrapError`] if the default policy cannot be read.
-    pub fn try_new() -> Result<Self, bootstrap::BootstrapError> {
-        Self::for_features(&Features::default())
-    }
-
-    /// Like [`Self::try_new`], with the permissions that nodes have in a release.
-    ///
-    /// # Errors
-    /// The same.
     pub fn for_features(features: &Features) -> Result<Self, bootstrap::BootstrapError> {
         let policy = bootstrap::policy_mentioning(ROLE, features)?;
         let role = policy.cluster_roles.into_iter().find(|role| role.metadata.name == ROLE);

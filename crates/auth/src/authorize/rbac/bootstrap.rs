@@ -8,6 +8,7 @@ use features::Features;
 use serde_json::{Map, Value, json};
 
 use super::objects::{ObjectError, PolicyObjects};
+pub use crate::compat::{objects, policy};
 
 const POLICY: &str = include_str!("../../../data/bootstrap-policy.jsonl");
 const API_VERSION: &str = "rbac.authorization.k8s.io/v1";
@@ -28,26 +29,10 @@ pub struct BootstrapError {
 ///
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
-pub fn objects() -> impl Iterator<Item = Result<Value, BootstrapError>> {
-    objects_for(Features::default())
-}
-
-/// Like [`objects`], for a release and its feature gates.
-///
-/// # Errors
-/// [`BootstrapError`] if the data is broken.
 pub fn objects_for(features: Features) -> impl Iterator<Item = Result<Value, BootstrapError>> {
     POLICY.lines().enumerate().filter_map(move |(index, line)| {
         object(line, &features).map_err(|error| at(index, error.into())).transpose()
     })
-}
-
-/// The default roles and bindings, parsed for the authorizer.
-///
-/// # Errors
-/// [`BootstrapError`] if the data is broken.
-pub fn policy() -> Result<PolicyObjects, BootstrapError> {
-    policy_mentioning("", &Features::default())
 }
 
 /// The default roles and bindings whose JSON contains `text`.

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use std::sync::Arc;
 
 use serde_json::{Value, json};

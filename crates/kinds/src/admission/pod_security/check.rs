@@ -44,13 +44,7 @@ impl Check {
 }
 
 /// Returns all of a pod's violations of a standard.
-#[must_use]
-pub fn check(standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
-    check_in(Release::LATEST, standard, pod)
-}
-
-/// A release knows only the standards up to its own version.
-pub(super) fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
+pub(crate) fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
     let minor = release.cap(match standard.version {
         Version::Minor(minor) => minor,
         Version::Latest => u64::MAX,

@@ -38,18 +38,6 @@ pub fn first_of_each<T>(pods: Vec<T>, controller: impl Fn(&T) -> Option<&str>) -
 impl PodSecurity {
     /// Returns warnings about the pods of a namespace that violate a new standard. `is_late` is
     /// called after each pod, and ends the check early by returning true.
-    #[must_use]
-    pub fn existing(
-        &self,
-        namespace: &str,
-        standard: Standard,
-        pods: impl ExactSizeIterator<Item = Value>,
-        is_late: impl FnMut() -> bool,
-    ) -> Vec<String> {
-        self.existing_in(Release::LATEST, namespace, standard, pods, is_late)
-    }
-
-    /// Like [`Self::existing`], with the standards that a release knows.
     pub fn existing_in(
         &self,
         release: Release,
@@ -116,6 +104,7 @@ impl Group {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

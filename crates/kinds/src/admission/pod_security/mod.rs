@@ -11,7 +11,9 @@ mod plugin;
 mod pod;
 mod policy;
 
-pub use check::{Finding, check, details, reasons};
+pub use crate::compat::check;
+pub(crate) use check::check_in;
+pub use check::{Finding, details, reasons};
 pub use existing::first_of_each;
 pub use level::{Level, NoLevel, NoVersion, Standard, Version};
 pub use plugin::{ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Verdict};

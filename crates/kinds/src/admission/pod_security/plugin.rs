@@ -75,12 +75,6 @@ pub enum NamespaceVerdict {
 impl PodSecurity {
     /// Checks a new or updated pod. Upstream: `Admission.ValidatePod`.
     #[must_use]
-    pub fn pod(&self, place: Place<'_>, pod: &Value, old: Option<&Value>) -> Verdict {
-        self.pod_in(Release::LATEST, place, pod, old)
-    }
-
-    /// Like [`Self::pod`], with the standards that a release knows.
-    #[must_use]
     pub fn pod_in(
         &self,
         release: Release,
@@ -115,12 +109,6 @@ impl PodSecurity {
     }
 
     /// Checks an object's pod template, but never rejects it. Upstream: `ValidatePodController`.
-    #[must_use]
-    pub fn template(&self, place: Place<'_>, kind: &str, object: &Value) -> Verdict {
-        self.template_in(Release::LATEST, place, kind, object)
-    }
-
-    /// Like [`Self::template`], with the standards that a release knows.
     #[must_use]
     pub fn template_in(
         &self,
@@ -259,6 +247,7 @@ fn is_significant(pod: &Value, old: &Value) -> bool {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

@@ -55,9 +55,9 @@ fn field(type_name: &str, text: &'static str) -> Field {
     Field { name, json_name: json_name.to_lowercase(), field_type, zero, history }
 }
 
-/// Converts a value to the internal type `type_name`.
+/// Converts a value to the internal type `type_name` of the default release.
 pub(crate) fn kept(type_name: &str, value: &Value) -> Value {
-    kept_in(Release::LATEST, type_name, value)
+    kept_in(Release::default(), type_name, value)
 }
 
 /// Like [`kept`], without the fields that a release lacks.
@@ -153,7 +153,7 @@ mod tests {
     fn a_diff_has_three_lines_of_context() {
         let container = |tty: bool| json!({ "name": "<c>", "tty": tty });
         assert_eq!(
-            difference(Release::LATEST, "Container", &container(false), &container(true)),
+            difference(Release::default(), "Container", &container(false), &container(true)),
             "@@ -23,5 +23,5 @@\n  \"SecurityContext\": null,\n  \"Stdin\": false,\n  \
              \"StdinOnce\": false,\n- \"TTY\": false\n+ \"TTY\": true\n }\n"
         );

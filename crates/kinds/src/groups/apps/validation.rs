@@ -361,7 +361,7 @@ mod tests {
                     errors,
                     &json!({ "revision": number }),
                     &Value::Null,
-                )
+                );
             })
         };
         assert!(of(0).is_empty());

@@ -380,7 +380,7 @@ mod tests {
     fn only_a_bound_claim_grows() {
         let grown = |phase: &str| {
             messages(|errors| {
-                validate_claim_update(errors, &claim("2Gi", phase), &claim("1Gi", phase))
+                validate_claim_update(errors, &claim("2Gi", phase), &claim("1Gi", phase));
             })
         };
         assert!(

@@ -240,7 +240,7 @@ mod tests {
         let hard: serde_json::Map<_, _> =
             hard.iter().map(|name| ((*name).to_owned(), json!("1"))).collect();
         messages(|errors| {
-            validate_quota(errors, &json!({"spec": {"hard": hard, "scopes": scopes}}))
+            validate_quota(errors, &json!({"spec": {"hard": hard, "scopes": scopes}}));
         })
     }
 

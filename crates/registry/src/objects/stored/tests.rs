@@ -1,5 +1,7 @@
 //! Serving the stored bytes must give the same result as serving a parsed object.
 
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use api::meta::ObjectMeta;
 use serde_json::json;
 use storage::{Key, Revision};

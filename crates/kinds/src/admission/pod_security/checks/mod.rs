@@ -170,6 +170,7 @@ fn forbidden_values<'a>(
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

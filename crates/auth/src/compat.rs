@@ -1,0 +1,40 @@
+//! Released functions that the product does not call; `clippy.toml` bans them.
+
+use features::Features;
+use serde_json::Value;
+
+use crate::authorize::node::NodeAuthorizer;
+use crate::authorize::rbac::PolicyObjects;
+use crate::authorize::rbac::bootstrap::{BootstrapError, objects_for, policy_mentioning};
+use crate::request_info::{MutatingKind, RequestInfo};
+
+/// [`objects_for`] for the default release.
+pub fn objects() -> impl Iterator<Item = Result<Value, BootstrapError>> {
+    objects_for(Features::default())
+}
+
+/// The default roles and bindings, parsed for the authorizer.
+///
+/// # Errors
+/// [`BootstrapError`] if the data is broken.
+pub fn policy() -> Result<PolicyObjects, BootstrapError> {
+    policy_mentioning("", &Features::default())
+}
+
+impl NodeAuthorizer {
+    /// [`Self::for_features`] for the default release.
+    pub fn try_new() -> Result<Self, BootstrapError> {
+        Self::for_features(&Features::default())
+    }
+}
+
+impl RequestInfo {
+    /// The in-flight limit that the request counts against.
+    #[must_use]
+    pub fn mutating_kind(&self) -> MutatingKind {
+        match self.verb.as_str() {
+            "get" | "list" | "watch" => MutatingKind::ReadOnly,
+            _ => MutatingKind::Mutating,
+        }
+    }
+}

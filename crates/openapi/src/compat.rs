@@ -1,0 +1,52 @@
+//! Released functions that the product does not call; `clippy.toml` bans them.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use features::{Features, Release};
+
+use crate::recorded::{RecordedVersion, group_versions, tag_options_for};
+use crate::resource::{Group, GroupVersion, Resource, Version};
+
+impl RecordedVersion {
+    /// [`Self::resources_in`] for the default release.
+    #[must_use]
+    pub fn resources(&self) -> Vec<Resource> {
+        self.resources_in(Release::default())
+    }
+}
+
+/// All built-in groups with their resources in the default release, in discovery order.
+#[must_use]
+pub fn groups() -> Vec<Group> {
+    let mut groups: Vec<Group> = Vec::new();
+    for recorded in group_versions() {
+        let GroupVersion { group, version } = recorded.group_version().clone();
+        let version =
+            Version { name: version, resources: recorded.resources_in(Release::default()) };
+        match groups.last_mut() {
+            Some(last) if last.name == group => last.versions.push(version),
+            _ => groups.push(Group { name: group, versions: vec![version] }),
+        }
+    }
+    groups
+}
+
+/// [`tag_options_for`] the default feature gates.
+#[must_use]
+pub fn tag_options() -> BTreeMap<String, bool> {
+    tag_options_for(&Features::default())
+}
+
+impl Version {
+    /// Whether both versions have the same resources. Types are compared by pointer, because a
+    /// changed resource always gets a new `TypeDef`.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        self.resources.len() == other.resources.len()
+            && self.resources.iter().zip(&other.resources).all(|(one, other)| {
+                one.plural == other.plural && Arc::ptr_eq(&one.type_def, &other.type_def)
+            })
+    }
+}
