@@ -11,25 +11,31 @@ permissions:
 jobs:
   gate:
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    # Enough for a run without a cache on two cores.
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: Swatinem/rust-cache@v2
       - uses: actions/setup-go@v6
         with:
           go-version-file: e2e/clients/envtest/go.mod
           cache-dependency-path: e2e/clients/envtest/go.sum
       - uses: mamba-org/setup-micromamba@v2
       - run: .ci/run
+      # The cache would keep only a part of each installed tool.
+      - run: rm -rf target/tools
 
   macos:
     runs-on: macos-15
-    timeout-minutes: 45
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - uses: Swatinem/rust-cache@v2
       - run: cargo test --locked --workspace --no-run
-      - run: cargo test --locked --workspace --test test_server --test run --test released
+      - run: cargo test --locked --workspace --test test_server --test released
+      - run: "cargo test --locked --workspace --test server run::"
 
   licenses:
     runs-on: ubuntu-24.04

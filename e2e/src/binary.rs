@@ -45,10 +45,11 @@ fn build(own: &Path) -> Result<PathBuf, Error> {
         None | Some("debug") => "dev",
         Some(profile) => profile,
     };
-    // Features depend on the selected targets. Selecting a workspace test gives the features of
-    // `cargo test --workspace`, which has already built the binary; any others would rebuild it.
+    // Features depend on the selected targets. Selecting any test, here the smallest, gives the
+    // features of `cargo test --workspace`, which has already built the binary; any others would
+    // rebuild it.
     let selection: &[&str] = match own.parent().is_some_and(|folder| folder.ends_with("deps")) {
-        true => &["--workspace", "--bin", "apiserver", "--test", "test_server"],
+        true => &["--workspace", "--bin", "apiserver", "--test", "documentation"],
         false => &["--package", "apiserver"],
     };
     let mut command = Command::new(cargo);

@@ -1,7 +1,8 @@
-//! `TestServer`, as the tests of another crate use it.
+//! `TestServer`, as the tests of another crate use it, and the commands that need no server or only that one.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
+mod apf;
 mod audit_events;
 mod audit_webhook;
 mod client;
@@ -14,6 +15,8 @@ mod faults;
 mod gates;
 mod isolation;
 mod manifests;
+mod panics;
+mod remote;
 mod selectors;
 mod settings;
 mod webhook_credentials;

@@ -1,0 +1,218 @@
+//! `apiserver apf` as a user runs it: files, lines, flags and exit codes.
+
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+
+const DATA: &str = "crates/insight/tests/data";
+const METRICS: &str = "apiserver_flowcontrol_upper_limit_seats{priority_level=\"exempt\"} 30\n";
+
+fn root() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
+}
+
+fn read(path: &str) -> String {
+    std::fs::read_to_string(root().join(path)).unwrap()
+}
+
+/// The exit code, and standard output followed by standard error.
+fn apf(arguments: &str, stdin: impl AsRef<[u8]>) -> (i32, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_apiserver"));
+    command.current_dir(root()).arg("apf").args(arguments.split_whitespace());
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    child.stdin.take().unwrap().write_all(stdin.as_ref()).unwrap();
+    let output = child.wait_with_output().unwrap();
+    (
+        output.status.code().unwrap(),
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+    )
+}
+
+/// `line rule` for each finding.
+fn findings(arguments: &str, stdin: impl AsRef<[u8]>) -> Vec<String> {
+    let (_, text) = apf(&format!("lint -o json {arguments}"), stdin);
+    let report: Value = serde_json::from_str(&text).map_err(|_| &text).unwrap();
+    let findings = report["findings"].as_array().unwrap().iter();
+    findings.map(|it| format!("{} {}", it["line"], it["rule"].as_str().unwrap())).collect()
+}
+
+fn level(version: &str, metadata: &str, shares: &str) -> String {
+    format!(
+        "apiVersion: flowcontrol.apiserver.k8s.io/{version}\nkind: PriorityLevelConfiguration\n\
+         metadata: {metadata}\nspec:\n  type: Limited\n  limited:\n    {shares}\n    \
+         borrowingLimitPercent: 0\n    limitResponse: {{type: Reject}}\n"
+    )
+}
+
+#[test]
+fn each_finding_is_on_the_line_of_its_field() {
+    let expected = [
+        "6 shadowed",
+        "11 wide-exempt",
+        "23 shadowed",
+        "30 dangling",
+        "46 never-matches",
+        "49 never-matches",
+        "50 never-matches",
+        "51 never-matches",
+        "52 never-matches",
+        "53 never-matches",
+        "64 scope-gap",
+        "64 list-without-watch",
+        "70 tie",
+        "80 one-flow",
+        "85 leases-in-bulk",
+        "85 discovery-gap",
+    ];
+    assert_eq!(findings(&format!("{DATA}/lint/matching.yaml"), ""), expected);
+    let expected = ["7 cap-borrows", "13 unused-level", "17 dilution", "18 starved"];
+    assert_eq!(findings(&format!("-f {DATA}/lint/levels.yaml"), ""), expected);
+}
+
+#[test]
+fn files_read_the_same_however_they_were_saved() {
+    let text = read(&format!("{DATA}/lint/levels.yaml"));
+    let mixed = format!("\u{feff}{text}---\n---\napiVersion: v1\nkind: Pod\n---\nreplicas: 3");
+    let utf_16: Vec<u8> =
+        mixed.replace('\n', "\r\n").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert_eq!(findings("-f -", utf_16), findings("-f -", &text));
+    assert_eq!(findings(&format!("-f {DATA}/lint"), "").len(), 20);
+}
+
+#[test]
+fn old_versions_are_converted_and_reported() {
+    let old = level("v1beta2", "{name: a}", "assuredConcurrencyShares: 7");
+    assert_eq!(findings("-", &old), ["1 removed-version", "3 unused-level"]);
+    let (_, text) = apf("lint -", &old);
+    assert!(text.lines().any(|line| line.split_whitespace().take(2).eq(["a", "7"])), "{text}");
+}
+
+#[test]
+fn objects_that_the_server_would_undo_are_reported() {
+    let with = |name: &str, autoupdate: &str| {
+        let annotations = format!("{{apf.kubernetes.io/autoupdate-spec: \"{autoupdate}\"}}");
+        let annotations = if autoupdate.is_empty() { "{}" } else { &annotations };
+        let metadata = format!("{{name: {name}, annotations: {annotations}}}");
+        findings("- --allow unused-level", level("v1", &metadata, "nominalConcurrencyShares: 21"))
+    };
+    assert_eq!(with("global-default", ""), ["3 reverted"]);
+    assert_eq!(with("global-default", "false"), [""; 0]);
+    assert_eq!(with("a-copy", "true"), ["3 reverted"]);
+}
+
+#[test]
+fn warnings_fail_unless_allowed_and_notes_only_if_denied() {
+    let code = |flags: &str| apf(&format!("lint {DATA}/lint/levels.yaml {flags}"), "").0;
+    let allow = "--allow cap-borrows,starved --allow dilution";
+    assert_eq!([code(""), code(allow), code(&format!("{allow} --deny unused-level"))], [1, 0, 1]);
+}
+
+#[test]
+fn unreadable_input_exits_with_2_and_names_its_cause() {
+    let invalid = level("v1", "{name: a}", "nominalConcurrencyShares: -1");
+    let workload = "duration: 1m\nclients:\n  - as: a\n    rate: fast\n";
+    for (arguments, stdin, cause) in [
+        (
+            "lint -",
+            &*invalid,
+            "-:7: PriorityLevelConfiguration \"a\": spec.limited.nominalConcurrencyShares",
+        ),
+        (
+            "lint -",
+            "apiVersion: v1\nkind: Pod\n",
+            "-: no FlowSchema and no PriorityLevelConfiguration",
+        ),
+        ("lint --base -", &invalid.replace("-1", "1"), "--base needs both kinds"),
+        ("lint none.yaml", "", "none.yaml: No such file"),
+        ("lint manifests --allow shadow", "", "unknown rule \"shadow\""),
+        ("explain GET /api", "", "give a request, such as --as alice"),
+        ("explain --as a list pods", "", "unknown method \"list\""),
+        ("explain --as a /api --metrics -", "hello\n", "-: no metrics of kube-apiserver"),
+        ("simulate --workload -", workload, "-:4: clients[0].rate: invalid type"),
+        ("simulate --audit - -f -", "", "only one file can be standard input"),
+        ("simulate --audit README.md", "", "the first is README.md:1: not JSON"),
+        ("simulate --workload a --servers 2", "", "--audit"),
+        ("simulate --audit a --remove flowschema/none", "", "the base has no FlowSchema \"none\""),
+        ("simulate --audit a --remove level/system", "", "would create priority level"),
+        ("simulate --audit a --metrics - --seats 9 --new-seats 8", METRICS, "has 30 seats"),
+        ("top --audit a --metrics - --seats 9", METRICS, "--seats contradicts the metrics"),
+        ("top --audit a --by pod", "", "use one of user, verb"),
+        ("suggest --jail a --protect b", "", "name one user"),
+        ("", "", "name a command"),
+    ] {
+        let (code, text) = apf(arguments, stdin);
+        assert!(code == 2 && text.contains(cause), "{arguments}: {code} {text}");
+    }
+}
+
+#[test]
+fn our_manifests_pass() {
+    let files =
+        std::fs::read_dir(root().join("manifests")).unwrap().map(|entry| entry.unwrap().path());
+    let files: Vec<_> = files.filter(|path| path.is_file()).collect();
+    assert!(files.len() >= 5);
+    for file in files {
+        let (code, text) = apf("lint -", std::fs::read(&file).unwrap());
+        assert_eq!(code, 0, "{}: {text}", file.display());
+    }
+}
+
+#[test]
+fn the_manual_has_every_rule_and_a_workload_that_runs() {
+    let page = read("docs/apf-lint.md");
+    for rule in insight::lint::Rule::ALL {
+        assert!(page.contains(&format!("\n| `{}` |", rule.id())), "{rule:?}");
+    }
+    let page = read("docs/apf-simulate.md");
+    let workload = page.split("```").nth(1).unwrap().trim_start_matches("yaml").replace("5m", "5s");
+    let (code, text) = apf("simulate --workload -", workload);
+    assert!(code == 0 && text.contains("global-default/alice"), "{text}");
+}
+
+#[test]
+fn a_simulation_is_repeatable_and_its_expectations_set_the_exit_code() {
+    let run = |flags: &str| {
+        let log =
+            format!("--audit {DATA}/one-level-p3.audit.jsonl.gz --seats 30 --request-timeout 20s");
+        apf(&format!("simulate {log} {flags}"), "")
+    };
+    assert_eq!(run("-o html --scale 1.5"), run("-o html --scale 1.5"));
+    // Without its configuration the replay misses the log.
+    assert_eq!([run("").0, run("--expect rejected<1000").0], [0, 1]);
+}
+
+#[test]
+fn other_seats_than_the_metrics_have_are_a_what_if() {
+    let simulate = format!("simulate --audit {DATA}/one-level-p3.audit.jsonl.gz");
+    let (_, text) = apf(&format!("{simulate} --metrics - --seats 90"), METRICS);
+    assert!(text.contains("1 server of 30 seats (new: 90)") && text.contains("gains"), "{text}");
+    assert_eq!(apf(&format!("{simulate} --seats 30 --new-seats 90"), "").1, text);
+}
+
+#[test]
+fn a_suggestion_is_valid_for_any_name_and_its_removal_is_a_what_if() {
+    for user in ["system:serviceaccount:ci:bot", "yes", "#'\"{\u{1b}\u{ffff}:"] {
+        let (_, manifests) = apf(&format!("suggest --protect {user}"), "");
+        assert_eq!(findings("-", &manifests), [""; 0]);
+        let (_, text) = apf(&format!("explain -f - --as {user} /api/v1/pods"), &manifests);
+        assert!(text.contains("level protect"), "{text}");
+    }
+    let simulate = format!("simulate --audit {DATA}/one-level-p3.audit.jsonl.gz --base -");
+    let (_, jail) = apf("suggest --jail alice", "");
+    let (_, text) = apf(&format!("{simulate} --remove flowschema/jail-alice"), jail);
+    assert!(text.contains("catch-all (was jail-alice)"), "{text}");
+}
+
+#[test]
+fn the_bootstrap_objects_are_those_of_the_release() {
+    let request = "explain --as system:serviceaccount:kube-system:a PUT /apis/coordination.k8s.io/v1/namespaces/b/leases/c";
+    let shown =
+        ["1.33", "1.34"].map(|release| apf(&format!("{request} --emulated-version={release}"), ""));
+    assert_eq!(
+        shown.map(|(code, text)| (code, text.contains("workload-leader-election"))),
+        [(0, true), (0, false)]
+    );
+}

@@ -1,0 +1,123 @@
+//! A request that panics is answered and gives back what it held: over a socket, on a server whose
+//! clock breaks.
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use api::time::{Clock, SystemClock};
+use apiserver::options::{self, Command};
+use apiserver::server;
+use apiserver::transport::Shutdown;
+use bytes::Bytes;
+use http::{Request, StatusCode};
+use http_body_util::{BodyExt as _, Full};
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+use rustls::{ClientConfig, RootCertStore};
+use rustls_pki_types::pem::PemObject as _;
+use rustls_pki_types::{CertificateDer, ServerName};
+use tokio::net::TcpStream;
+use tokio::task::{self, Id};
+use tokio_rustls::TlsConnector;
+
+/// More than the seats of a level of a server that takes one request of a kind at a time.
+const PANICS: usize = 20;
+
+/// A clock that breaks when a task asks for the time again: in the request's handler, when who sends
+/// it was found out. No two requests are served by one task here but one after the other.
+#[derive(Default)]
+struct Fragile {
+    /// Who asked since it became fragile; `None` while it is not.
+    asked: Mutex<Option<Vec<Id>>>,
+}
+
+impl Clock for Fragile {
+    fn now(&self) -> SystemTime {
+        let mut state = self.asked.lock();
+        if let (Some(asked), Some(task)) = (state.as_mut(), task::try_id()) {
+            if asked.contains(&task) {
+                *state = None;
+                drop(state);
+                std::panic::panic_any("the clock broke");
+            }
+            asked.push(task);
+        }
+        SystemClock.now()
+    }
+}
+
+/// A server's address and the certificate of its authority.
+async fn serve(folder: &std::path::Path, clock: Arc<Fragile>) -> (String, Vec<u8>) {
+    let (tokens, data) = (folder.join("tokens"), folder.join("data"));
+    std::fs::write(&tokens, "alicetoken,alice,uid\n").unwrap();
+    let flags = [
+        "kube-apiserver".to_owned(),
+        "--secure-port=0".to_owned(),
+        "--storage-backend=memory".to_owned(),
+        "--authorization-mode=AlwaysAllow".to_owned(),
+        // Nobody but requests is to ask for the time.
+        "--feature-gates=APIServerIdentity=false".to_owned(),
+        "--max-requests-inflight=1".to_owned(),
+        "--max-mutating-requests-inflight=1".to_owned(),
+        format!("--data-dir={}", data.display()),
+        format!("--kubeconfig-out={}", folder.join("kubeconfig").display()),
+        format!("--token-auth-file={}", tokens.display()),
+    ];
+    let Ok(Command::Serve(config)) = options::parse(flags.into_iter().map(Into::into)) else {
+        unreachable!("these flags serve");
+    };
+    let ready = server::start_with_clock(&config, Shutdown::default(), clock).await.unwrap();
+    let address = ready.url.strip_prefix("https://").unwrap().to_owned();
+    tokio::spawn(ready.run());
+    (address, std::fs::read(data.join("pki/ca.crt")).unwrap())
+}
+
+async fn connect(address: &str, authority: &[u8]) -> SendRequest<Full<Bytes>> {
+    let mut roots = RootCertStore::empty();
+    roots.add(CertificateDer::from_pem_slice(authority).unwrap()).unwrap();
+    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .unwrap()
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    let host = address.rsplit_once(':').unwrap().0.to_owned();
+    let socket = TcpStream::connect(address).await.unwrap();
+    let connector = TlsConnector::from(Arc::new(config));
+    let stream = connector.connect(ServerName::try_from(host).unwrap(), socket).await.unwrap();
+    let (client, connection) = handshake(TokioIo::new(stream)).await.unwrap();
+    tokio::spawn(connection);
+    client
+}
+
+async fn create(client: &mut SendRequest<Full<Bytes>>, name: &str) -> (StatusCode, String) {
+    let body = format!(r#"{{"metadata":{{"name":"{name}"}}}}"#);
+    let request = Request::post("/api/v1/namespaces/default/configmaps")
+        .header("host", "a")
+        .header("authorization", "Bearer alicetoken")
+        .header("content-type", "application/json")
+        .body(Full::from(body))
+        .unwrap();
+    client.ready().await.unwrap();
+    let answer = client.send_request(request).await.unwrap();
+    let (code, body) = (answer.status(), answer.into_body().collect().await.unwrap());
+    (code, String::from_utf8(body.to_bytes().to_vec()).unwrap())
+}
+
+#[tokio::test]
+async fn a_request_that_panics_is_answered_and_gives_its_seats_back() {
+    let (folder, clock) = (tempfile::tempdir().unwrap(), Arc::new(Fragile::default()));
+    let (address, authority) = serve(folder.path(), Arc::clone(&clock)).await;
+    let mut client = connect(&address, &authority).await;
+    for number in 0..PANICS {
+        *clock.asked.lock() = Some(Vec::new());
+        let (code, text) = create(&mut client, &format!("broken-{number}")).await;
+        assert_eq!(code, StatusCode::INTERNAL_SERVER_ERROR, "{text}");
+        assert!(text.starts_with("This request caused apiserver to panic."), "{text}");
+        assert!(clock.asked.lock().is_none(), "nothing has panicked");
+        // On the same connection, with the seats of the one before.
+        let (code, text) = create(&mut client, &format!("whole-{number}")).await;
+        assert_eq!(code, StatusCode::CREATED, "{text}");
+    }
+}

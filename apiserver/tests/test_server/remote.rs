@@ -1,0 +1,149 @@
+//! The commands that reach a cluster through kubectl, behind a gateway with a path and a TLS name. They are
+//! skipped without kubectl.
+
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::{SocketAddr, TcpStream};
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::Duration;
+
+use apf::bootstrap;
+use axum::Router;
+use axum::routing::get;
+use base64::Engine as _;
+use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
+use tempfile::NamedTempFile;
+use tokio::net::TcpListener;
+use tokio::runtime::Runtime;
+use tokio_rustls::TlsAcceptor;
+
+const METRICS: &str = "apiserver_flowcontrol_upper_limit_seats{priority_level=\"exempt\"} 2250\n";
+
+/// The only name in the gateway's certificate.
+const SERVER_NAME: &str = "kube.gateway.test";
+/// A credential plugin that knows only the whole URL of one cluster.
+const PLUGIN: &str = r#"case $KUBERNETES_EXEC_INFO in *'/clusters/prod"'*) ;; *) exit 1 ;; esac
+echo '{"apiVersion":"client.authentication.k8s.io/v1","kind":"ExecCredential","status":{"token":"t"}}'"#;
+
+struct Tls(TcpListener, TlsAcceptor);
+
+impl axum::serve::Listener for Tls {
+    type Io = tokio_rustls::server::TlsStream<tokio::net::TcpStream>;
+    type Addr = SocketAddr;
+
+    async fn accept(&mut self) -> (Self::Io, SocketAddr) {
+        loop {
+            let (stream, peer) = self.0.accept().await.unwrap();
+            if let Ok(stream) = self.1.accept(stream).await {
+                return (stream, peer);
+            }
+        }
+    }
+
+    fn local_addr(&self) -> std::io::Result<SocketAddr> {
+        self.0.local_addr()
+    }
+}
+
+/// The contexts `prod`, `plugin` and `no-metrics` have no `global-default`, and `gone` has no cluster.
+struct Gateway {
+    kubeconfig: NamedTempFile,
+    _runtime: Runtime,
+}
+
+impl Gateway {
+    #[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+    fn start() -> Option<Self> {
+        let path = std::env::var_os("PATH")?;
+        std::env::split_paths(&path).find(|directory| directory.join("kubectl").is_file())?;
+        let mut levels: Vec<_> = bootstrap::priority_levels().map(|it| it.build()).collect();
+        levels.retain(|level| level.metadata.name != "global-default");
+        let schemas: Vec<_> = bootstrap::flow_schemas().map(|it| it.build()).collect();
+        let [schemas, levels] = [json!({"items": schemas}), json!({"items": levels})];
+        let group = "/clusters/{name}/apis/flowcontrol.apiserver.k8s.io/v1";
+        let router = Router::new()
+            .route(&format!("{group}/flowschemas"), get(schemas.to_string()))
+            .route(&format!("{group}/prioritylevelconfigurations"), get(levels.to_string()))
+            .route("/clusters/prod/metrics", get(METRICS));
+        let runtime = Runtime::new().unwrap();
+        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
+        let address = listener.local_addr().unwrap();
+        let pair = rcgen::generate_simple_self_signed([SERVER_NAME.to_owned()]).unwrap();
+        let key = rustls_pki_types::PrivatePkcs8KeyDer::from(pair.signing_key.serialize_der());
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let tls = rustls::ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap()
+            .with_no_client_auth()
+            .with_single_cert(vec![pair.cert.der().clone()], key.into())
+            .unwrap();
+        runtime.spawn(axum::serve(Tls(listener, Arc::new(tls).into()), router).into_future());
+        let authority = base64::engine::general_purpose::STANDARD.encode(pair.cert.pem());
+        let contexts = [
+            ("prod", "clusters/prod", "token"),
+            ("plugin", "clusters/prod", "plugin"),
+            ("no-metrics", "clusters/test/", "token"),
+            ("gone", "", "token"),
+        ];
+        let plugin = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh",
+            "args": ["-c", PLUGIN], "provideClusterInfo": true, "interactiveMode": "Never"});
+        let config = json!({"apiVersion": "v1", "kind": "Config", "current-context": "gone",
+        "users": [{"name": "token", "user": {"token": "t"}}, {"name": "plugin", "user": {"exec": plugin}}],
+        "contexts": contexts.map(|(name, _, user)| {
+            json!({"name": name, "context": {"cluster": name, "user": user}})
+        }),
+        "clusters": contexts.map(|(name, path, _)| {
+            json!({"name": name, "cluster": {"server": format!("https://{address}/{path}"),
+                "tls-server-name": SERVER_NAME, "certificate-authority-data": authority}})
+        })});
+        let kubeconfig = NamedTempFile::new().unwrap();
+        std::fs::write(&kubeconfig, config.to_string()).unwrap();
+        Some(Self { kubeconfig, _runtime: runtime })
+    }
+
+    fn apf(&self, arguments: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_apiserver"));
+        command.env("KUBECONFIG", self.kubeconfig.path()).arg("apf").args(arguments.split(' '));
+        command
+    }
+}
+
+#[test]
+fn a_context_gives_the_objects_and_the_seats() {
+    let Some(gateway) = Gateway::start() else { return };
+    for (flags, code, expected) in [
+        ("prod", 0, "level catch-all (nominal seats: 50)"),
+        ("plugin", 0, "level catch-all (nominal seats: 50)"),
+        ("no-metrics --seats 450", 0, "level catch-all (nominal seats: 10)"),
+        ("no-metrics", 2, "cannot read the seats from /metrics: give --seats"),
+        ("gone", 2, "cannot read /apis/flowcontrol"),
+        ("unknown", 2, "context unknown"),
+        ("prod --base now.yaml", 2, "--base"),
+    ] {
+        let output =
+            gateway.apf(&format!("explain --as a /api --context {flags}")).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(code) && text.contains(expected), "{flags}: {text}");
+    }
+}
+
+#[test]
+fn the_live_page_reads_through_a_path() {
+    let Some(gateway) = Gateway::start() else { return };
+    let mut view = gateway.apf("view --context prod").stdout(Stdio::piped()).spawn().unwrap();
+    let url = BufReader::new(view.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let (address, token) = url.trim_start_matches("http://").split_once("/#token=").unwrap();
+    let explain = |_| {
+        std::thread::sleep(Duration::from_millis(100));
+        let mut stream = TcpStream::connect(address).unwrap();
+        let headers = format!("Host: localhost\r\nAuthorization: Bearer {token}\r\n");
+        write!(stream, "GET /explain?user=a&request=/api HTTP/1.0\r\n{headers}\r\n").unwrap();
+        std::io::read_to_string(stream).unwrap()
+    };
+    let response = (0..600).map(explain).find(|it| !it.contains("have not been read"));
+    // Unlike SIGKILL, this ends the proxy too.
+    kill_process(Pid::from_child(&view), Signal::TERM).unwrap();
+    view.wait().unwrap();
+    assert!(response.unwrap().contains("level catch-all (nominal seats: 50)"));
+}

@@ -1,0 +1,14 @@
+//! The built-in kinds against their type tables and what kube-apiserver answered.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
+mod creates;
+mod field_names;
+mod gated_fields;
+mod pod_security;
+mod recorded;
+mod refusals;
+mod tables;
+mod warnings;
+mod writes;

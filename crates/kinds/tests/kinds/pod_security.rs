@@ -1,0 +1,52 @@
+//! Replays kube-apiserver's PodSecurity results for pods at both levels and every version.
+
+use kinds::admission::pod_security::{Pod, Standard, Version, check, details};
+use openapi::recorded;
+use serde_json::{Value, json};
+
+/// The highest minor version in the recording.
+const LAST_MINOR: u64 = 38;
+
+/// A pod after decoding, defaulting and preparation.
+fn pod(body: &Value) -> Value {
+    let core = recorded::group_versions().iter().find(|recorded| {
+        let known = recorded.group_version();
+        known.group.is_empty() && known.version == "v1"
+    });
+    let pods = core.unwrap().resources().into_iter().find(|resource| resource.kind == "Pod");
+    let type_def = pods.unwrap().type_def;
+    let mut object = api::decode::decode_value(&type_def, body.clone()).unwrap();
+    type_def.apply_defaults(&mut object);
+    kinds::defaults::fill("", "Pod", &mut object);
+    kinds::defaults::prepare_create("", "Pod", &mut object);
+    object
+}
+
+/// The findings at a level, for each version at which they change, in the recording's format.
+fn results(level: &str, pod: &Value) -> Value {
+    let minors = (0..=LAST_MINOR).map(Version::Minor);
+    let mut runs: Vec<(String, Value)> = Vec::new();
+    for version in minors.chain([Version::Latest]) {
+        let standard = Standard { level: level.parse().unwrap(), version };
+        let findings = check(standard, Pod::of("Pod", pod).unwrap());
+        let message = if findings.is_empty() { Value::Null } else { json!(details(&findings)) };
+        if runs.last().is_none_or(|(_, last)| *last != message) {
+            runs.push((version.to_string(), message));
+        }
+    }
+    json!(runs)
+}
+
+#[test]
+fn every_check_of_every_version_matches_kube_apiserver() {
+    let mut count = 0;
+    for line in include_str!("../data/pod-security.jsonl").lines() {
+        let case: Value = serde_json::from_str(line).unwrap();
+        let pod = pod(&case["pod"]);
+        for level in ["baseline", "restricted"] {
+            assert_eq!(results(level, &pod), case[level], "{level}: {}", case["name"]);
+            count += 1;
+        }
+    }
+    assert!(count >= 180, "{count}");
+}

@@ -1,0 +1,113 @@
+//! Reloading of the serving certificate and the client CA while the server runs.
+
+use std::fs;
+use std::io::{BufReader, Write as _};
+use std::path::Path;
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::clock::poll;
+use e2e::http::{Connection, Introduction, Timeouts, read_response};
+use e2e::server::{Backend, Launch, Server};
+use serde_json::Value;
+
+/// Longer than the interval at which the server checks its certificate files.
+const RELOAD_WAIT: Duration = Duration::from_secs(60);
+
+fn launch(folder: &Path) -> Launch {
+    fs::create_dir_all(folder).unwrap();
+    Launch::new(&binary::server().unwrap(), folder, Backend::Memory)
+}
+
+/// The PKI directory that a server generated.
+struct Pki(std::path::PathBuf);
+
+impl Pki {
+    fn generate(folder: &Path) -> Self {
+        let _server = launch(folder).start().unwrap();
+        Self(folder.join("data/pki"))
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.join(name)).unwrap()
+    }
+
+    /// TLS options with the admin client certificate.
+    fn client(&self) -> Introduction {
+        let [certificate, key] =
+            ["client-admin.crt", "client-admin.key"].map(|name| self.read(name));
+        Introduction { protocols: Vec::new(), identity: Some((certificate, key)) }
+    }
+
+    /// Copies each named file to the given path.
+    fn install(&self, names: &[(&str, &Path)]) {
+        for (name, path) in names {
+            fs::write(path, self.read(name)).unwrap();
+        }
+    }
+}
+
+/// Connects, and returns the serving certificate and the user name that the client gets.
+fn connect(server: &Server, client: &Introduction) -> (Vec<u8>, String) {
+    let mut connection: Connection =
+        server.target().address.connect_as(Timeouts::of_seconds(60), client).unwrap();
+    let path = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
+    let head = format!(
+        "POST {path} HTTP/1.1\r\nHost: a\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\
+         \r\n{{}}"
+    );
+    connection.write_all(head.as_bytes()).unwrap();
+    connection.flush().unwrap();
+    let mut connection = BufReader::new(connection);
+    let response = read_response(&mut connection, "POST").unwrap();
+    let body: Value = serde_json::from_slice(&response.body).unwrap();
+    let name = body["status"]["userInfo"]["username"].as_str().unwrap_or("nobody").to_owned();
+    (connection.get_ref().server_certificate().unwrap().to_vec(), name)
+}
+
+#[test]
+fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
+    let folder = tempfile::tempdir().unwrap();
+    let [old, new] = ["old", "new"].map(|name| Pki::generate(&folder.path().join(name)));
+    let [certificate, key, ca] =
+        ["tls.crt", "tls.key", "ca.crt"].map(|name| folder.path().join(name));
+    let pair = [("apiserver.crt", certificate.as_path()), ("apiserver.key", key.as_path())];
+    old.install(&pair);
+    old.install(&[("ca.crt", &ca)]);
+    let flag = |name: &str, path: &Path| format!("--{name}={}", path.display());
+    let server = launch(&folder.path().join("server"))
+        .flag(flag("tls-cert-file", &certificate))
+        .flag(flag("tls-private-key-file", &key))
+        .flag(flag("client-ca-file", &ca))
+        .start()
+        .unwrap();
+    let (old_client, new_client) = (old.client(), new.client());
+    let (served, known) = connect(&server, &old_client);
+    let (_, unknown) = connect(&server, &new_client);
+    assert!(known != "nobody" && unknown == "nobody", "{known} and {unknown}");
+
+    // While the pair is being replaced, the new certificate can appear before its key.
+    new.install(&pair[..1]);
+    let logged = poll(RELOAD_WAIT, Duration::from_millis(200), || {
+        server.log_tail().contains("the certificates are not reloaded").then_some(())
+    });
+    assert!(logged.is_some(), "{}", server.log_tail());
+    assert_eq!(
+        connect(&server, &old_client),
+        (served.clone(), known.clone()),
+        "the old ones serve"
+    );
+
+    new.install(&pair[1..]);
+    new.install(&[("ca.crt", &ca)]);
+    let changed = poll(RELOAD_WAIT, Duration::from_millis(200), || {
+        let (now, name) = connect(&server, &new_client);
+        (now != served && name == known).then_some(())
+    });
+    assert!(changed.is_some(), "{}", server.log_tail());
+    assert_eq!(
+        connect(&server, &old_client).1,
+        "nobody",
+        "the old authority signs nobody any more"
+    );
+}

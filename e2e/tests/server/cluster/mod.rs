@@ -1,0 +1,11 @@
+//! Black-box tests of cluster behaviour: controllers, admission plugins and Service IP allocation.
+
+mod admission;
+mod controllers;
+mod crds;
+mod metrics;
+mod pod_certificates;
+mod selectors;
+mod services;
+mod subresources;
+mod support;

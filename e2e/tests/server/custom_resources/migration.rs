@@ -1,0 +1,134 @@
+//! Custom resources that release 49d33b7 stored, and served although today's rules reject them.
+
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::path::Path;
+
+use e2e::binary;
+use e2e::server::{Backend, Launch};
+use flate2::read::GzDecoder;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::conversion;
+use super::support::{CRDS, Running, version, widget};
+
+const WIDGETS: &str = "/apis/example.com/v1/namespaces/shop/widgets";
+const ONE: &str = "/apis/example.com/v1/namespaces/shop/widgets/one";
+
+fn launch(folder: &Path) -> Launch {
+    Launch::new(&binary::server().unwrap(), folder, Backend::Sled)
+}
+
+fn storage(folder: &Path, arguments: &[&str]) -> String {
+    let ended = launch(folder).run_to_end(&[&["storage"], arguments].concat()).unwrap();
+    assert!(ended.status.success(), "{ended:?}");
+    ended.stdout
+}
+
+/// The release's store, after `change` has seen each stored widget and CRD.
+fn imported(change: impl Fn(&mut Value)) -> TempDir {
+    let mut export = String::new();
+    let released = File::open(binary::home().join("data/release-49d33b7/export.jsonl.gz"));
+    GzDecoder::new(released.unwrap()).read_to_string(&mut export).unwrap();
+    let lines = export.lines().map(|line| {
+        let mut line: Value = serde_json::from_str(line).unwrap();
+        if line["key"].as_str().is_some_and(|key| key.contains("example.com")) {
+            let mut object = serde_json::from_str(line["value"].as_str().unwrap()).unwrap();
+            change(&mut object);
+            line["value"] = object.to_string().into();
+        }
+        line.to_string() + "\n"
+    });
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("export.jsonl"), lines.collect::<String>()).unwrap();
+    storage(folder.path(), &["import", "-f", "export.jsonl"]);
+    folder
+}
+
+/// Makes a widget one that was stored in `v2`, which the CRD does not have.
+fn strand(object: &mut Value, spec: Value) {
+    if object["kind"] == "Widget" {
+        object["apiVersion"] = json!("example.com/v2");
+        object["metadata"]["managedFields"][0]["apiVersion"] = json!("example.com/v2");
+        object["spec"] = spec;
+    }
+}
+
+#[test]
+fn an_object_in_a_removed_version_is_migrated_once() {
+    let folder = imported(|object| strand(object, json!({ "old": true, "size": 3 })));
+    let running = Running::in_folder(folder, Backend::Sled);
+    assert!(running.server.log_tail().contains("migrated objects from a removed version"));
+    let (status, served) = running.get(ONE);
+    assert_eq!((status, &served["spec"]), (200, &json!({ "size": 3 })), "{served}");
+    assert_eq!(served["metadata"]["generation"], 1);
+    assert_eq!(running.get(WIDGETS).1["items"], json!([served]));
+    let running = running.restarted();
+    assert_eq!(running.get(ONE).1, served);
+    assert_eq!(running.apply(WIDGETS, "m&force=true", &widget("one")).0, 200);
+
+    // An object that is stranded now gets kube-apiserver's error.
+    let crd = format!("{CRDS}/widgets.example.com");
+    let [mut old, mut new] = ["v1", "v3"].map(|name| version(name, &json!({})));
+    (old["storage"], new["storage"]) = (json!(false), json!(true));
+    running.merge(&crd, json!({ "spec": { "versions": [old, new] } }));
+    running.merge(&format!("{crd}/status"), json!({ "status": { "storedVersions": ["v3"] } }));
+    assert_eq!(running.merge(&crd, json!({ "spec": { "versions": [new] } })).0, 200);
+    assert_eq!(running.restarted().get(&ONE.replace("v1", "v3")).0, 500);
+}
+
+#[test]
+fn an_object_that_needs_a_webhook_is_named_with_a_remedy_that_works() {
+    const NAMED: &str =
+        "shop/one (example.com/v2). Add the version to the CRD's spec.versions again";
+    let folder = imported(|object| {
+        strand(object, json!({ "words": "size 3" }));
+        if object["kind"] != "Widget" {
+            object["spec"]["conversion"] = json!({ "strategy": "Webhook", "webhook": {
+                "clientConfig": { "service": { "namespace": "shop", "name": "gone", "port": 443 } },
+                "conversionReviewVersions": ["v1"],
+            } });
+        }
+    });
+    assert!(storage(folder.path(), &["check"]).contains(NAMED));
+    let running = Running::in_folder(folder, Backend::Sled).restarted();
+    assert!(running.server.log_tail().contains(NAMED), "{}", running.server.log_tail());
+    assert_eq!(running.get(ONE).0, 500);
+
+    let webhook = conversion::start(&running.folder().join("data/pki"));
+    let crd = format!("{CRDS}/widgets.example.com");
+    let mut definition = running.get(&crd).1;
+    let current = definition["spec"]["versions"][0].take();
+    definition["spec"]["versions"] =
+        json!([current, version("v2", &json!({ "words": { "type": "string" } }))]);
+    definition["spec"]["conversion"] = conversion::conversion(&webhook);
+    running.call_ok("PUT", &crd, definition);
+    running.call_ok("PUT", ONE, running.until(ONE, |status, _| status == 200));
+    assert_eq!(running.merge(&crd, json!({ "spec": { "versions": [current] } })).0, 200);
+    assert_eq!(running.restarted().get(ONE).1["spec"], json!({ "size": 3 }));
+}
+
+#[test]
+fn an_object_with_invalid_metadata_can_lose_its_finalizer() {
+    let folder = imported(|object| {
+        if object["kind"] == "Widget" {
+            let metadata = &mut object["metadata"];
+            metadata["finalizers"] = json!(["example.com/mine"]);
+            (metadata["labels"], metadata["annotations"]) =
+                (json!({ "a": "x y" }), json!({ "a": 1 }));
+        } else if object["kind"] == "CustomResourceDefinition" {
+            let properties =
+                json!({ "size": { "type": "integer" }, "finalizers": { "type": "string" } });
+            object["spec"]["versions"] = json!([version("v1", &properties)]);
+        }
+    });
+    let running = Running::in_folder(folder, Backend::Sled);
+    let (status, marked) = running.call("DELETE", ONE, None);
+    assert_eq!((status, marked["metadata"].get("annotations")), (200, None));
+    assert_eq!(running.merge(ONE, json!({ "spec": { "size": 4 } })).0, 422);
+    let with_more = json!({ "metadata": { "finalizers": null }, "spec": { "finalizers": "a" } });
+    assert_eq!(running.merge(ONE, with_more).0, 422);
+    assert_eq!(running.merge(ONE, json!({ "metadata": { "finalizers": null } })).0, 200);
+    assert_eq!(running.get(ONE).0, 404);
+}

@@ -1,0 +1,249 @@
+//! MutatingAdmissionPolicies and the CEL `authorizer`. The expected responses are those of
+//! kube-apiserver 1.37.2.
+
+use e2e::clock::poll;
+use serde_json::{Value, json};
+
+use super::policies::{GROUP, MAPS, binding, map, policy};
+use super::support::{PAUSE, Running, WAIT};
+
+fn apply(expression: &str) -> Value {
+    json!({ "patchType": "ApplyConfiguration", "applyConfiguration": { "expression": expression } })
+}
+
+fn patch(expression: &str) -> Value {
+    json!({ "patchType": "JSONPatch", "jsonPatch": { "expression": expression } })
+}
+
+/// Creates a policy with these mutations, and its binding. `spec` and `bound` override fields of
+/// their specs.
+fn define(running: &Running, name: &str, mutations: &[Value], spec: &Value, bound: &Value) {
+    let mut policy =
+        policy(name, &json!({ "reinvocationPolicy": "Never", "mutations": mutations }));
+    let mut binding = binding(name, &json!({ "policyName": name }));
+    for (field, value) in spec.as_object().unwrap() {
+        policy["spec"][field] = value.clone();
+    }
+    for (field, value) in bound.as_object().unwrap() {
+        binding["spec"][field] = value.clone();
+    }
+    running.call_ok("POST", &format!("{GROUP}/mutatingadmissionpolicies"), policy);
+    running.call_ok("POST", &format!("{GROUP}/mutatingadmissionpolicybindings"), binding);
+}
+
+fn remove(running: &Running, name: &str) {
+    for plural in ["mutatingadmissionpolicybindings", "mutatingadmissionpolicies"] {
+        assert_eq!(running.call("DELETE", &format!("{GROUP}/{plural}/{name}"), None).0, 200);
+    }
+}
+
+/// Dry-runs the create of a ConfigMap until it is mutated or rejected, and returns that response.
+fn try_create(running: &Running) -> (u16, Value) {
+    let body = map("a", &json!({ "k": "v" }));
+    let path = format!("{MAPS}?dryRun=All");
+    let found = poll(WAIT, PAUSE, || {
+        let (status, value) = running.call("POST", &path, Some(body.clone()));
+        (status != 201 || value["data"] != body["data"]).then_some((status, value))
+    });
+    found.unwrap_or_else(|| panic!("nothing was changed or refused"))
+}
+
+/// Like [`try_create`], under a temporary policy with these mutations.
+fn changed_by(running: &Running, mutations: &[Value], spec: &Value) -> (u16, Value) {
+    define(running, "p", mutations, spec, &json!({}));
+    let response = try_create(running);
+    remove(running, "p");
+    // Wait until the policy is no longer in effect.
+    let body = map("b", &json!({ "k": "v" }));
+    let path = format!("{MAPS}?dryRun=All");
+    let gone = poll(WAIT, PAUSE, || {
+        let (status, value) = running.call("POST", &path, Some(body.clone()));
+        (status == 201 && value["data"] == body["data"]).then_some(())
+    });
+    assert!(gone.is_some());
+    response
+}
+
+#[test]
+fn policies_mutate_with_apply_configurations_and_json_patches() {
+    let running = Running::new();
+    let spec = json!({ "variables": [
+        { "name": "unused", "expression": "object.nothing.at.all" },
+        { "name": "n", "expression": "size(object.data)" }] });
+    let mutations = [
+        apply(
+            "Object{metadata: Object.metadata{labels: {'a': 'b'}}, data: {'n': string(variables.n)}}",
+        ),
+        patch(
+            "[JSONPatch{op: 'add', path: '/data/' + jsonpatch.escapeKey('m'), value: object.data.n}]",
+        ),
+        patch(
+            "[JSONPatch{op: 'test', path: '/data/k', value: 'x'}, JSONPatch{op: 'remove', path: '/data'}]",
+        ),
+    ];
+    let (status, created) = changed_by(&running, &mutations, &spec);
+    assert_eq!(
+        (status, &created["data"]),
+        (201, &json!({ "k": "v", "n": "1", "m": "1" })),
+        "{created}"
+    );
+    assert_eq!(created["metadata"]["labels"], json!({ "a": "b" }));
+    let managed_fields = &created["metadata"]["managedFields"];
+    // Fields that admission adds on create have no manager.
+    assert_eq!(
+        managed_fields[0]["fieldsV1"],
+        json!({ "f:data": { ".": {}, "f:k": {} } }),
+        "{managed_fields}"
+    );
+    assert_eq!(managed_fields[1], Value::Null);
+}
+
+#[test]
+fn failing_mutations_have_kube_apiservers_messages() {
+    let running = Running::new();
+    let failed =
+        |why: &str| (403, "Invalid", format!("policy 'p' with binding 'p' denied request: {why}"));
+    let internal = |why: &str| (500, "InternalError", format!("Internal error occurred: {why}"));
+    for (mutation, (code, reason, message)) in [
+        (
+            apply("Object{spec: Object.spec{a: 1}}"),
+            failed(
+                "error applying patch: failed to convert patch object to typed object: .spec: field \
+                not declared in schema",
+            ),
+        ),
+        (
+            apply("Object{metadata: Object.meta{labels: {'a': 'b'}}}"),
+            failed(
+                "type mismatch: unexpected type name \"Object.meta\", expected \"Object.metadata\", \
+                which matches field name path from root Object type",
+            ),
+        ),
+        (
+            apply("Object{data: {'a': object.foo.bar}}"),
+            failed(
+                "expression 'Object{data: {'a': object.foo.bar}}' resulted in error: no such key: foo",
+            ),
+        ),
+        (
+            patch("[JSONPatch{op: 'remove', path: '/data/zz'}]"),
+            failed(
+                "JSON Patch: error in remove for path: '/data/zz': Unable to remove nonexistent key: \
+                zz: missing value",
+            ),
+        ),
+        (
+            patch("[JSONPatch{op: 'add', path: '/spec', value: {'a': 1}}]"),
+            internal("strict decoding error: unknown field \"spec\""),
+        ),
+    ] {
+        let (status, response) = changed_by(&running, &[mutation], &json!({}));
+        assert_eq!((status, &response["reason"]), (code, &json!(reason)), "{response}");
+        assert_eq!(response["message"], message);
+        let details = &response["details"];
+        let cause = message.strip_prefix("Internal error occurred: ").unwrap_or(&message);
+        assert_eq!(details["causes"], json!([{ "message": cause }]));
+    }
+    // With `failurePolicy: Ignore` a failing mutation is skipped, and the next one still runs.
+    let mutations = [apply("Object{data: {'a': object.foo}}"), apply("Object{data: {'b': 'b'}}")];
+    let (_, created) = changed_by(&running, &mutations, &json!({ "failurePolicy": "Ignore" }));
+    assert_eq!(created["data"], json!({ "k": "v", "b": "b" }));
+    let (_, response) = changed_by(
+        &running,
+        &mutations[..1],
+        &json!({ "paramKind":
+        { "apiVersion": "example.com/v1", "kind": "Bar" } }),
+    );
+    assert_eq!(response["reason"], "Forbidden");
+    assert_eq!(
+        response["message"],
+        "policy \"p\" denied request: failed to configure policy: failed to find resource referenced \
+         by paramKind: 'example.com/v1, Kind=Bar'"
+    );
+}
+
+#[test]
+fn policies_are_reinvoked_only_with_if_needed() {
+    let running = Running::new();
+    let count = [apply("Object{data: {'c': string(int(object.?data.?c.orValue('0')) + 1)}}")];
+    let (_, created) = changed_by(&running, &count, &json!({}));
+    assert_eq!(created["data"]["c"], "1");
+    let (_, created) = changed_by(&running, &count, &json!({ "reinvocationPolicy": "IfNeeded" }));
+    assert_eq!(created["data"]["c"], "2");
+}
+
+#[test]
+fn bindings_provide_params_to_mutations() {
+    let running = Running::new();
+    running.call_ok("POST", MAPS, map("params", &json!({ "x": "from" })));
+    let spec = json!({ "paramKind": { "apiVersion": "v1", "kind": "ConfigMap" },
+        "matchConditions": [{ "name": "other", "expression":
+            "object.metadata.name != 'params' && namespaceObject == null" }] });
+    let reference = json!({ "paramRef": { "name": "params", "parameterNotFoundAction": "Deny" } });
+    let mutation = apply(
+        "Object{data: {'a': string(params.data.x), 'n': namespaceObject.metadata.name, \
+         'kind': string(has(params.kind))}}",
+    );
+    define(&running, "p", &[mutation], &spec, &reference);
+    let (_, created) = try_create(&running);
+    let expected = json!({ "k": "v", "a": "from", "n": "default", "kind": "false" });
+    assert_eq!(created["data"], expected, "{created}");
+    assert_eq!(running.call("DELETE", &format!("{MAPS}/params"), None).0, 200);
+    let (status, response) = try_create(&running);
+    assert_eq!((status, &response["reason"]), (403, &json!("Forbidden")));
+    assert_eq!(
+        response["message"],
+        "policy 'p' with binding 'p' denied request: failed to configure binding: no params found for \
+         policy binding with `Deny` parameterNotFoundAction"
+    );
+}
+
+#[test]
+fn policies_can_use_the_authorizer() {
+    let running = Running::new();
+    let mutation = apply(
+        "Object{data: {\
+         'own': string(authorizer.requestResource.check('create').allowed()), \
+         'account': string(authorizer.serviceAccount('default', 'default').group('').resource('pods')\
+            .namespace('default').check('list').allowed())}}",
+    );
+    let (status, created) = changed_by(&running, &[mutation], &json!({}));
+    let expected = json!({ "k": "v", "own": "true", "account": "false" });
+    assert_eq!((status, &created["data"]), (201, &expected), "{created}");
+    // A third authorizer check exceeds the cost limit.
+    let check = "authorizer.path('/healthz').check('get').allowed()";
+    let mutation = apply(&format!("{check} && {check} && {check} ? Object{{}} : Object{{}}"));
+    let (status, response) = changed_by(&running, &[mutation], &json!({}));
+    assert_eq!(status, 403);
+    let end = "operation cancelled: actual cost limit exceeded";
+    assert!(response["message"].as_str().unwrap().ends_with(end), "{response}");
+}
+
+#[test]
+fn type_checking_warns_of_undefined_fields() {
+    let running = Running::new();
+    let mut policy = policy(
+        "typed",
+        &json!({ "validations": [
+        { "expression": "object.data.size() > object.foo" }, { "expression": "object.metadata.name == 'a'" }] }),
+    );
+    let plural = format!("{GROUP}/validatingadmissionpolicies");
+    let created = running.call_ok("POST", &plural, policy.clone());
+    assert_eq!(created["metadata"]["generation"], 1);
+    let path = format!("{plural}/typed");
+    let seen = |generation: i64| {
+        move |_: u16, policy: &Value| policy["status"]["observedGeneration"] == generation
+    };
+    let checked = running.until(&path, seen(1));
+    assert_eq!(
+        checked["status"]["typeChecking"]["expressionWarnings"],
+        json!([{ "fieldRef": "spec.validations[0].expression", "warning":
+            "/v1, Kind=ConfigMap: ERROR: <input>:1:28: undefined field 'foo'\n | object.data.size() > \
+             object.foo\n | ...........................^\n" }])
+    );
+    policy["spec"]["validations"] = json!([{ "expression": "object.data.size() > 1" }]);
+    policy["metadata"]["resourceVersion"] = checked["metadata"]["resourceVersion"].clone();
+    running.call_ok("PUT", &path, policy);
+    let checked = running.until(&path, seen(2));
+    assert_eq!(checked["status"]["typeChecking"]["expressionWarnings"], Value::Null);
+}

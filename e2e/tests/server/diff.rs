@@ -1,0 +1,82 @@
+//! Tests the differential tester, with a second process of this server in place of kube-apiserver.
+
+use e2e::diff::{self, Class, Plan};
+use e2e::internal::metrics::{self, Observed};
+use e2e::replay::{self, Options};
+use e2e::server::Server;
+use tempfile::TempDir;
+
+fn start(flags: &[&str]) -> (Server, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
+    (flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start().unwrap(), folder)
+}
+
+fn plan(kinds: &[&str], count: Option<usize>) -> Plan {
+    let kinds = kinds.iter().map(|kind| (*kind).to_owned()).collect();
+    Plan { seed: 1, kinds, count, shrink_steps: 60, ..Plan::default() }
+}
+
+#[test]
+fn the_server_does_not_differ_from_itself() {
+    let (one, other) = (start(&[]), start(&[]));
+    let run = |plan| diff::run(one.0.target(), other.0.target(), &plan);
+
+    let report = run(plan(&["Pod", "Service", "Job", "Gadget"], Some(320))).unwrap();
+    assert!(report.is_clean(), "{report}");
+    let total = report.total();
+    assert!(
+        total.sent > 320 && total.rejected > 50 && total.sent - total.rejected > 50,
+        "{report}"
+    );
+
+    let report = run(plan(&["leases"], None)).unwrap();
+    assert!(report.is_clean(), "{report}");
+    assert!(report.total().fields > 50, "{report}");
+    assert_eq!(report.total().reached, report.total().fields);
+
+    let error = run(plan(&["Pood"], None)).err().unwrap();
+    assert_eq!(error.to_string(), "apiserver: no kind, resource or group is named Pood");
+}
+
+#[test]
+fn every_served_kind_has_a_seed_that_is_accepted() {
+    let (one, other) = (start(&[]), start(&[]));
+    let report = diff::run(one.0.target(), other.0.target(), &plan(&[], Some(0))).unwrap();
+    assert!(report.rejected_seeds.is_empty() && report.notes.is_empty(), "{report}");
+    assert!(report.kinds.len() > 70, "{report}");
+}
+
+#[test]
+fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_passes() {
+    let (reference, candidate) = (start(&["--service-node-port-range=30000-30100"]), start(&[]));
+    let (reference, candidate) = (reference.0.target(), candidate.0.target());
+    let report = diff::run(reference, candidate, &plan(&["Service"], Some(64))).unwrap();
+    assert!(report.total().differing.contains_key(&Class::Accepts), "{report}");
+    let text = report.to_string();
+    assert!(text.contains("The range of valid ports is 30000-30100"), "{text}");
+
+    let folder = tempfile::tempdir().unwrap();
+    let cases = report.save(folder.path()).unwrap();
+    let first = std::fs::read_to_string(&cases[0]).unwrap();
+    assert!(first.contains("31000") && !first.contains("selector"), "{first}");
+    let options = Options { only: String::new(), kubectl: None };
+    let passes = |target| {
+        let outcomes = replay::file(target, &cases[0], &options, |_| ()).unwrap();
+        outcomes[0].failures().next().is_none()
+    };
+    assert!(passes(reference) && !passes(candidate), "{first}");
+}
+
+#[test]
+fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
+    for release in ["1.33", "1.34"] {
+        let path = format!("{}/data/diff/metrics/{release}.txt", env!("CARGO_MANIFEST_DIR"));
+        let recorded = Observed::parse(&std::fs::read_to_string(path).unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let launch = metrics::launch(&e2e::binary::server().unwrap(), folder.path());
+        let server = launch.flag(format!("--emulated-version={release}")).start().unwrap();
+        let comparison = recorded.compare(&Observed::of(server.target()).unwrap());
+        assert!(comparison.differences.is_empty(), "{release}: {comparison}");
+    }
+}

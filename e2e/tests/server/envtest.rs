@@ -1,0 +1,321 @@
+//! The server as a replacement for envtest's binaries: starts control planes from an assets folder,
+//! and checks that nothing is left once their parent process dies. `clients/envtest` tests the same
+//! with controller-runtime itself.
+//!
+//! The server is the one that `$APISERVER_BINARY` names, or else it is built. `$E2E_PLANES` sets
+//! the number of concurrent control planes (default [`PLANES`]). Processes are looked up in
+//! `/proc`.
+
+#![cfg(target_os = "linux")]
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::net::TcpListener;
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::http::Address;
+use e2e::os::{self, Signal};
+use e2e::target::{TOKENS, Target};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+/// The default number of concurrent control planes.
+const PLANES: usize = 6;
+/// The startup timeout, sized for a loaded machine.
+const READY_WAIT: Duration = Duration::from_secs(120);
+/// The timeout for processes to exit and ports to be released.
+const END_WAIT: Duration = Duration::from_secs(30);
+const PAUSE: Duration = Duration::from_millis(10);
+
+const NAMESPACES: &str = "/api/v1/namespaces";
+
+/// A script that starts both binaries as envtest does, prints their PIDs, and waits for them. `$0`
+/// is the assets folder, `$1` the working folder and `$2` the token file.
+const PARENT: &str = r#"
+"$0/etcd" --data-dir="$1/etcd" --listen-client-urls=http://127.0.0.1:0 --unsafe-no-fsync=true \
+    >"$1/etcd.out" 2>"$1/etcd.err" &
+echo $!
+"$0/kube-apiserver" --advertise-address=127.0.0.1 --allow-privileged=true \
+    --authorization-mode=RBAC --bind-address=127.0.0.1 --cert-dir="$1/certificates" \
+    --disable-admission-plugins=ServiceAccount --etcd-servers=http://127.0.0.1:1 --secure-port=0 \
+    --service-cluster-ip-range=10.0.0.0/24 --token-auth-file="$2" \
+    >"$1/kube-apiserver.out" 2>"$1/kube-apiserver.err" &
+echo $!
+wait
+"#;
+
+/// The folder for `KUBEBUILDER_ASSETS`.
+fn assets() -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let program = binary::server().unwrap_or_else(|why| panic!("{why}"));
+    let output = Command::new(program).arg("envtest-assets").arg(folder.path()).output().unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    assert!(stdout.contains("export KUBEBUILDER_ASSETS="), "{stdout}");
+    folder
+}
+
+/// A control plane: `etcd`, `kube-apiserver`, and their parent shell.
+struct Plane {
+    parent: Child,
+    pids: Vec<u32>,
+    etcd: Target,
+    server: Target,
+    folder: TempDir,
+}
+
+impl Plane {
+    fn start(assets: &Path) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let tokens = binary::home().join("data/tokens.csv");
+        let mut parent = Command::new("sh")
+            .args(["-c", PARENT])
+            .args([assets, folder.path(), &tokens])
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .spawn()
+            .unwrap();
+        let numbers = BufReader::new(parent.stdout.take().unwrap()).lines().take(2);
+        let pids = numbers.map(|number| number.unwrap().parse().unwrap()).collect();
+        let [etcd, server] = ["etcd", "kube-apiserver"].map(|name| ready(folder.path(), name));
+        Self { parent, pids, etcd, server, folder }
+    }
+
+    fn names(&self) -> Vec<String> {
+        let (status, list) = call(&self.server, &Call::of("GET", NAMESPACES));
+        assert_eq!(status, 200, "{list}");
+        let items = list["items"].as_array().unwrap().iter();
+        items.map(|item| item["metadata"]["name"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn create_namespace(&self, name: &str) {
+        let body = Body::Json(json!({ "metadata": { "name": name } }));
+        let (status, response) = call(&self.server, &Call::of("POST", NAMESPACES).with_body(body));
+        assert_eq!(status, 201, "{response}");
+    }
+
+    /// Kills the parent with SIGKILL, so that it cannot clean up.
+    fn kill_parent(&mut self) {
+        self.parent.kill().unwrap();
+        self.parent.wait().unwrap();
+    }
+
+    /// Stops both processes with SIGTERM, as envtest does.
+    fn terminate(&mut self) {
+        for pid in &self.pids {
+            os::kill(*pid, Signal::TERM).unwrap();
+        }
+        self.parent.wait().unwrap();
+    }
+
+    /// Waits until both processes have exited and released their files and ports.
+    fn assert_gone(&self) {
+        for pid in &self.pids {
+            within(END_WAIT, "the end of a process", || (!os::is_running(*pid)).then_some(()));
+        }
+        let open_files = os::open_files_below(self.folder.path());
+        assert!(open_files.is_empty(), "{open_files:?} are open");
+        for target in [&self.etcd, &self.server] {
+            // Another control plane may briefly take the port.
+            within(END_WAIT, "a free port", || {
+                TcpListener::bind(target.address.authority()).ok().map(drop)
+            });
+        }
+    }
+}
+
+impl Drop for Plane {
+    fn drop(&mut self) {
+        // Errors are ignored: the parent may already have exited.
+        let _killed = self.parent.kill();
+        let _reaped = self.parent.wait();
+    }
+}
+
+/// Waits for the named program's ready line, and returns its address.
+fn ready(folder: &Path, name: &str) -> Target {
+    let stdout = folder.join(format!("{name}.out"));
+    let url = within(READY_WAIT, name, || {
+        let text = fs::read_to_string(&stdout).ok()?;
+        let line = text.split_once('\n')?.0;
+        line.strip_prefix("Ready at ").map(str::to_owned)
+    });
+    Target::new(Address::parse(&url).unwrap(), TOKENS)
+}
+
+fn call(target: &Target, call: &Call) -> (u16, Value) {
+    let response = target.call(call).unwrap();
+    (response.head.status, serde_json::from_slice(&response.body).unwrap_or(Value::Null))
+}
+
+fn within<T>(wait: Duration, what: &str, attempt: impl FnMut() -> Option<T>) -> T {
+    poll(wait, PAUSE, attempt).unwrap_or_else(|| panic!("{what} never came"))
+}
+
+fn planes() -> usize {
+    std::env::var("E2E_PLANES").map_or(PLANES, |number| number.parse().unwrap())
+}
+
+#[test]
+fn both_programs_end_when_their_parent_is_killed() {
+    let assets = assets();
+    let mut plane = Plane::start(assets.path());
+    let (status, health) = call(&plane.etcd, &Call::of("GET", "/health"));
+    assert_eq!((status, &health["health"]), (200, &json!("true")));
+    assert!(plane.names().contains(&"default".to_owned()));
+    assert!(plane.pids.iter().all(|pid| os::is_running(*pid)));
+    assert!(!os::open_files_below(plane.folder.path()).is_empty(), "the logs are open");
+
+    plane.kill_parent();
+    plane.assert_gone();
+}
+
+#[test]
+fn a_control_plane_with_an_open_watch_ends_too() {
+    let assets = assets();
+    let mut plane = Plane::start(assets.path());
+    let watch = Call::of("GET", format!("{NAMESPACES}?watch=true"));
+    let message = plane.server.message(&watch).unwrap();
+    let address = plane.server.address.clone();
+    let mut connection = address.connect(e2e::http::Timeouts::of_seconds(60)).unwrap();
+    std::io::Write::write_all(&mut connection, &message.to_bytes(&address)).unwrap();
+    let head = e2e::http::read_head(&mut BufReader::new(&mut connection)).unwrap();
+    assert_eq!(head.status, 200);
+
+    plane.kill_parent();
+    plane.assert_gone();
+}
+
+#[test]
+fn concurrent_control_planes_are_independent() {
+    let assets = assets();
+    let mut planes: Vec<Plane> = std::thread::scope(|scope| {
+        let start = || Plane::start(assets.path());
+        let starting: Vec<_> = (0..planes()).map(|_| scope.spawn(start)).collect();
+        starting.into_iter().map(|thread| thread.join().unwrap()).collect()
+    });
+    for (number, plane) in planes.iter().enumerate() {
+        plane.create_namespace(&format!("own-{number}"));
+    }
+    for (number, plane) in planes.iter().enumerate() {
+        let own: Vec<_> =
+            plane.names().into_iter().filter(|name| name.starts_with("own-")).collect();
+        assert_eq!(own, [format!("own-{number}")]);
+    }
+    // Stop every second one; the others must be unaffected.
+    for (number, plane) in planes.iter_mut().enumerate() {
+        if number % 2 == 0 {
+            plane.terminate();
+            plane.assert_gone();
+        }
+    }
+    for (number, plane) in planes.iter_mut().enumerate() {
+        if number % 2 == 1 {
+            assert!(plane.names().contains(&format!("own-{number}")));
+            plane.kill_parent();
+            plane.assert_gone();
+        }
+    }
+}
+
+/// Runs a shell command in an assets folder, and returns its standard output and error.
+fn shell(assets: &Path, command: &str) -> String {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", &format!("exec 2>&1; {command}")]).current_dir(assets);
+    shell.env("APISERVER", std::path::absolute(binary::server().unwrap()).unwrap());
+    String::from_utf8(shell.env("HOME", assets).output().unwrap().stdout).unwrap()
+}
+
+#[test]
+fn the_documented_line_switches_a_makefile_with_either_variable_to_the_folders_release() {
+    let page = include_str!("../../../docs/envtest.md");
+    let line = page.lines().find(|line| line.contains("make test ENVTEST=")).unwrap();
+    let home = tempfile::tempdir().unwrap();
+    shell(home.path(), "$APISERVER envtest-assets --emulated-version=1.34 .cache/apiserver-assets");
+    for (variable, selector, release) in [
+        ("ENVTEST", "latest", "1.34"),
+        ("SETUP_ENVTEST", "'<1.37'", "1.34"),
+        ("SETUP_ENVTEST", "1.35", "1.35"),
+    ] {
+        let makefile = format!(
+            "{variable} := bin/setup-envtest\n\
+             test: $({variable})\n\t@$(MAKE) below\n\
+             below: $({variable})\n\t@cat $$($({variable}) use {selector} --bin-dir bin -p path)/emulated-version\n\
+             $({variable}): Makefile\n\t@echo downloading the real one\n"
+        );
+        fs::write(home.path().join("Makefile"), makefile).unwrap();
+        // setup-envtest starts no server, so it ignores the flags.
+        let output = shell(home.path(), &format!("export APISERVER_FLAGS=--bad; {line} -s"));
+        assert_eq!(output.trim_end(), release);
+    }
+}
+
+#[test]
+fn the_cause_of_a_failed_start_reaches_a_parent_that_discards_the_output() {
+    let assets = assets();
+    let start = |variable: &str| {
+        let server = "./kube-apiserver --secure-port=0 --cert-dir=certificates";
+        shell(assets.path(), &format!("({variable} exec {server} >/dev/null 2>&1); echo $?"))
+    };
+    assert_eq!(
+        start("APISERVER_FLAGS=--watch-lags=1s"),
+        "apiserver: Error: APISERVER_FLAGS: unknown flag: --watch-lags\n\
+         apiserver: Did you mean \"--watch-lag\"?\n1\n"
+    );
+    assert_eq!(
+        start("APISERVER_FLAGS=--log-creates=no/folder"),
+        "apiserver: Error: --log-creates no/folder: No such file or directory (os error 2)\n1\n"
+    );
+}
+
+/// Runs a script as a test below shells with these names, the innermost first. Each of them hides
+/// its child's output. Returns that of the outermost.
+fn below_runners(runners: &[&str], test: &str) -> String {
+    let assets = assets();
+    fs::write(assets.path().join("test.sh"), format!("{test}\n:")).unwrap();
+    let mut command = "sh test.sh".to_owned();
+    for runner in runners {
+        let program = assets.path().join(runner);
+        std::os::unix::fs::symlink("/bin/sh", &program).unwrap();
+        fs::write(program.with_extension("sh"), format!("{command} 2>&1 | cat >/dev/null"))
+            .unwrap();
+        command = format!("./{runner} {runner}.sh");
+    }
+    shell(assets.path(), &command)
+}
+
+#[test]
+fn the_cause_of_a_failed_start_passes_the_programs_that_run_tests_and_no_others() {
+    let test = "(APISERVER_FLAGS=--bad exec ./kube-apiserver >/dev/null 2>&1)";
+    for runners in [&["go"][..], &["ginkgo-v2"], &["go", "gotestsum"]] {
+        let output = below_runners(runners, test);
+        let expected = "apiserver: Error: APISERVER_FLAGS: unknown flag: --bad\n";
+        assert!(output.starts_with(expected), "{runners:?}: {output}");
+    }
+    assert_eq!(below_runners(&["other", "go"], test), "");
+}
+
+#[test]
+fn a_misspelt_resource_is_reported_although_the_test_never_stops_its_server() {
+    let test =
+        "./kube-apiserver --secure-port=0 --cert-dir=c --watch-lag=podz=1s >ready 2>/dev/null &
+        while kill -0 $! && [ ! -s ready ]; do sleep 0.1; done";
+    assert_eq!(
+        below_runners(&["go"], test),
+        "apiserver: --watch-lag had no effect on \"podz\": no such resource was ever served\n"
+    );
+}
+
+#[test]
+fn run_reads_the_variable_and_warns_of_a_misspelt_resource_at_its_end() {
+    let command =
+        "APISERVER_FLAGS=--watch-lag=podz=1s $APISERVER run --watch-lag=Pod=2s -- echo ran";
+    let output = shell(assets().path(), command);
+    let [start, "ran", end] = output.lines().collect::<Vec<_>>()[..] else { panic!("{output}") };
+    assert!(start.ends_with("watches lag: --watch-lag=pod=2s,podz=1s"), "{output}");
+    assert!(end.ends_with("on \"podz\": no such resource was ever served"), "{output}");
+}

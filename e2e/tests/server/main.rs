@@ -1,0 +1,23 @@
+//! The server and its commands from outside. Each test starts its own processes.
+//!
+//! The server is the one that `$APISERVER_BINARY` names, or else it is built.
+
+#![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
+
+mod audit;
+mod bench;
+mod certificates;
+mod cluster;
+mod custom_resources;
+mod diff;
+mod envtest;
+mod files;
+mod identity;
+mod life;
+mod paths;
+mod process;
+mod random;
+mod releases;
+mod run;
+mod sequences;
+mod web_sockets;

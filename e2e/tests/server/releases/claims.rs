@@ -1,0 +1,60 @@
+//! Who may write which part of a ResourceClaim's status.
+
+use std::time::Duration;
+
+use e2e::case::{Body, Call, Sender};
+use serde_json::json;
+
+use super::{send, start};
+
+const CLAIMS: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims";
+const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
+
+#[test]
+fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
+    for (release, granted, expected) in [
+        ("1.35", "status", [200, 200]),
+        ("1.36", "status", [422, 422]),
+        ("1.37", "binding", [200, 422]),
+        ("1.37", "driver", [422, 200]),
+    ] {
+        let (server, _folder) = start(release, &[]);
+        let post = |path: &str, mut object: serde_json::Value| {
+            object["metadata"] = json!({"name": "a"});
+            assert_eq!(send(server.target(), "POST", path, &object).0, 201);
+        };
+        let resources = ["status", granted].map(|name| format!("resourceclaims/{name}"));
+        let rule = json!({"apiGroups": ["*"], "resources": resources, "verbs": ["patch", "arbitrary-node:patch"]});
+        post(&format!("{RBAC}/clusterroles"), json!({"rules": [rule]}));
+        let (role, user) =
+            (json!({"kind": "ClusterRole", "name": "a"}), json!({"kind": "User", "name": "alice"}));
+        post(&format!("{RBAC}/clusterrolebindings"), json!({"roleRef": role, "subjects": [user]}));
+        post(
+            CLAIMS,
+            json!({"spec": {"devices": {"requests": [{"name": "r", "exactly": {"deviceClassName": "a"}}]}}}),
+        );
+
+        let device = json!([{"request": "r", "driver": "example.com", "pool": "p", "device": "d"}]);
+        let codes =
+            [json!({"allocation": {"devices": {"results": device}}}), json!({"devices": device})]
+                .map(|status| {
+                    let (path, patch) = (format!("{CLAIMS}/a/status"), json!({"status": status}));
+                    let call = Call::of("PATCH", &path)
+                        .with_header("Content-Type", "application/merge-patch+json")
+                        .with_body(Body::Json(patch.clone()))
+                        .sent_by(Sender::Named("alice".to_owned()));
+                    let authorized = || {
+                        Some(server.target().call(&call).unwrap().head.status)
+                            .filter(|code| *code != 403)
+                    };
+                    let code = e2e::clock::poll(
+                        Duration::from_secs(60),
+                        Duration::from_millis(20),
+                        authorized,
+                    );
+                    assert_eq!(send(server.target(), "PATCH", &path, &patch).0, 200);
+                    code.unwrap()
+                });
+        assert_eq!(codes, expected, "{release} {granted}");
+    }
+}

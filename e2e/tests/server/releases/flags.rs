@@ -1,0 +1,149 @@
+//! `--runtime-config`, the flags that end the start, and the release of envtest's assets.
+
+use std::process::Command;
+
+use e2e::diff;
+use e2e::server::{Backend, Launch};
+use serde_json::json;
+
+use super::{get, send, start};
+
+#[test]
+fn runtime_config_takes_resources_and_warns_of_missing_versions() {
+    let flag = "--runtime-config=batch/v1/cronjobs=false,resource.k8s.io/v1alpha3,apps/v1=false,apps/v1/daemonsets";
+    let (server, _folder) = start("1.34", &[flag, "--feature-gates=CBORServingAndStorage=true"]);
+    let is_served = |path| get(server.target(), &format!("/apis/{path}"))["items"].is_array();
+    let paths = ["batch/v1/cronjobs", "batch/v1/jobs", "apps/v1/deployments", "apps/v1/daemonsets"];
+    assert_eq!(paths.map(is_served), [false, true, false, true]);
+    let log = server.log_tail();
+    assert!(
+        log.contains("resource.k8s.io/v1alpha3=true: not served") && !log.contains("apps/v1"),
+        "{log}"
+    );
+    assert!(log.contains("CBORServingAndStorage is set and has no effect"), "{log}");
+}
+
+#[test]
+fn a_policy_acts_when_only_its_beta_version_is_served() {
+    const BETA: &str = "/apis/admissionregistration.k8s.io/v1beta1";
+    let flags = ["--feature-gates=MutatingAdmissionPolicy=true", "--runtime-config=api/beta=true"];
+    let (server, _folder) = start("1.34", &flags);
+    let post = |path: &str, spec| {
+        send(server.target(), "POST", path, &json!({"metadata": {"name": "a"}, "spec": spec})).1
+    };
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["namespaces"]});
+    let mutation = json!({"patchType": "ApplyConfiguration",
+        "applyConfiguration": {"expression": "Object{metadata: Object.metadata{labels: {'b': 'c'}}}"}});
+    let spec = json!({"matchConstraints": {"resourceRules": [rule]}, "reinvocationPolicy": "Never", "mutations": [mutation]});
+    let policy = post(&format!("{BETA}/mutatingadmissionpolicies"), spec);
+    assert_eq!(policy["apiVersion"], "admissionregistration.k8s.io/v1beta1", "{policy}");
+    post(&format!("{BETA}/mutatingadmissionpolicybindings"), json!({"policyName": "a"}));
+    let label =
+        || post("/api/v1/namespaces?dryRun=All", json!({}))["metadata"]["labels"].get("b").cloned();
+    let [limit, pause] = [60_000, 20].map(std::time::Duration::from_millis);
+    assert_eq!(e2e::clock::poll(limit, pause, label).unwrap(), "c");
+}
+
+#[test]
+fn settings_that_cannot_be_honoured_end_the_start() {
+    for (flags, cause) in [
+        ("--emulated-version=1.32", "emulation version 1.32 is not between [1.33, 1.37.0]"),
+        (
+            "--runtime-config=/v1/podtemplates=false",
+            "api/v1/podtemplates=false: it cannot be disabled",
+        ),
+        ("--runtime-config=example.com/v1", "unknown api groups example.com"),
+        ("--feature-gates=ExcludeAdmissionWebhookVirtualResources=false", "would restrict access"),
+        (
+            "--emulated-version=1.33 --feature-gates=AllBeta=false --authentication-config=a",
+            "StructuredAuthenticationConfiguration",
+        ),
+        (
+            "--feature-gates=RemoteRequestHeaderUID=false --requestheader-client-ca-file=a \
+             --requestheader-uid-headers=X-Remote-Uid",
+            r#"requires the "RemoteRequestHeaderUID" feature"#,
+        ),
+    ] {
+        let folder = tempfile::tempdir().unwrap();
+        let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
+        let error =
+            flags.split(' ').fold(launch, |launch, flag| launch.flag(flag)).start().err().unwrap();
+        assert!(error.to_string().contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
+    let assets = tempfile::tempdir().unwrap();
+    for (of_assets, of_server, minor) in
+        [(Some("v1.34.x"), None, "34"), (Some("1.34.1"), Some("1.35"), "35"), (None, None, "37")]
+    {
+        let flag =
+            |version: Option<&str>| version.map(|version| format!("--emulated-version={version}"));
+        let mut command = Command::new(e2e::binary::server().unwrap());
+        assert!(
+            command
+                .arg("envtest-assets")
+                .args(flag(of_assets))
+                .arg(assets.path())
+                .output()
+                .unwrap()
+                .status
+                .success()
+        );
+        let folder = tempfile::tempdir().unwrap();
+        let launch = diff::launch(&assets.path().join("kube-apiserver"), folder.path());
+        let server = flag(of_server)
+            .into_iter()
+            .fold(launch, |launch, flag| launch.flag(flag))
+            .start()
+            .unwrap();
+        assert_eq!(get(server.target(), "/version")["minor"], minor);
+    }
+}
+
+#[test]
+fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
+    for minor in 33..=37 {
+        for gates in ["", "AllAlpha=true", "AllBeta=false"] {
+            let folder = tempfile::tempdir().unwrap();
+            let launch =
+                Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Memory)
+                    .flag("--controllers=*")
+                    .flag(format!("--emulated-version=1.{minor}"))
+                    .flag(format!("--feature-gates={gates}"));
+            let (server, driver) =
+                (launch.start().unwrap(), json!({"metadata": {"name": "a"}, "spec": {}}));
+            let (code, response) =
+                send(server.target(), "POST", "/apis/storage.k8s.io/v1/csidrivers", &driver);
+            assert_eq!(code, 201, "1.{minor} {gates}: {response}");
+        }
+    }
+}
+
+#[test]
+fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut install = Command::new(e2e::binary::server().unwrap());
+    assert!(install.arg("envtest-assets").arg(folder.path()).output().unwrap().status.success());
+    let setup = |arguments: &str| {
+        let mut command = Command::new(folder.path().join("setup-envtest"));
+        let output = command.current_dir(&folder).args(arguments.split(' ')).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    for (arguments, minor) in [
+        ("use 1.34 --bin-dir bin -p path", "34"),
+        ("--arch=amd64 use -i --bin-dir=bin --print=path ~1.35.1!", "35"),
+        ("use <1.37 --bin-dir bin -p path", "36"),
+        ("use latest --bin-dir bin -p path", "37"),
+    ] {
+        let program = setup(arguments) + "/kube-apiserver";
+        let server = diff::launch(program.as_ref(), folder.path()).start().unwrap();
+        assert_eq!(get(server.target(), "/version")["minor"], minor);
+    }
+    assert!(setup("version").starts_with("setup-envtest version: v"));
+    assert_eq!(
+        setup("use 1.31.0"),
+        "Error: emulation version 1.31.0 is not between [1.33, 1.37.0]\n"
+    );
+}

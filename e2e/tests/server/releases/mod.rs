@@ -1,0 +1,54 @@
+//! Tests `--emulated-version`, `--feature-gates` and `--runtime-config`.
+
+mod claims;
+mod empty_values;
+mod facts;
+mod flags;
+mod stores;
+mod switches;
+
+use e2e::bench::Baseline;
+use e2e::case::{Body, Call};
+use e2e::diff::{self, KubeApiserver};
+use e2e::server::Server;
+use e2e::target::Target;
+use serde_json::Value;
+use tempfile::TempDir;
+
+fn start(release: &str, flags: &[&str]) -> (Server, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = diff::launch(&e2e::binary::server().unwrap(), folder.path());
+    let launch = launch.flag(format!("--emulated-version={release}"));
+    (flags.iter().fold(launch, |launch, flag| launch.flag(*flag)).start().unwrap(), folder)
+}
+
+fn send(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
+    let call = Call::of(method, path);
+    let call = match method {
+        "GET" => call,
+        "PATCH" => call
+            .with_header("Content-Type", "application/merge-patch+json")
+            .with_body(Body::Text(body.to_string())),
+        _ => call.with_body(Body::Json(body.clone())),
+    };
+    let response = target.call(&call).unwrap();
+    (response.head.status, serde_json::from_slice(&response.body).unwrap_or_default())
+}
+
+fn get(target: &Target, path: &str) -> Value {
+    send(target, "GET", path, &Value::Null).1
+}
+
+#[test]
+#[ignore = "needs KUBE_APISERVER and ETCD"]
+fn record_a_kube_apiserver() {
+    let [apiserver, etcd] =
+        ["KUBE_APISERVER", "ETCD"].map(|name| std::env::var_os(name).unwrap().into());
+    let folder = tempfile::tempdir().unwrap();
+    let server =
+        KubeApiserver::start_with_gates(Baseline { apiserver, etcd }, folder.path(), "").unwrap();
+    let release = format!("1.{}", get(server.target(), "/version")["minor"].as_str().unwrap());
+    let lines = facts::of(server.target()).into_iter().map(|line| line + "\n");
+    std::fs::write(facts::file(&release), lines.collect::<String>()).unwrap();
+    switches::check(server.target(), &release);
+}

@@ -1,0 +1,67 @@
+//! Requests whose result depends on a gate or a change, from `data/releases/switches.jsonl`.
+//!
+//! A line has the requests, and for each release the status code of the last, or the value at
+//! `pointer` in its response. `flipped` is the result with the gate of that name set. The values for
+//! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source. `"absent"`
+//! stands for a release without the resource. `apiserver`'s test `gates` wants a line for each acting gate.
+
+use std::time::Duration;
+
+use e2e::clock::poll;
+use e2e::target::Target;
+use serde_json::Value;
+
+use super::{send, start};
+
+const RELEASES: [&str; 5] = ["1.33", "1.34", "1.35", "1.36", "1.37"];
+
+fn cases() -> impl Iterator<Item = Value> {
+    let lines = include_str!("../../../data/releases/switches.jsonl").lines().enumerate();
+    lines.map(|(index, line)| {
+        serde_json::from_str(&line.replace("$name", &format!("case{index}"))).unwrap()
+    })
+}
+
+fn result(target: &Target, case: &Value) -> Value {
+    let (mut code, mut body) = (200, Value::Null);
+    for step in case["steps"].as_array().unwrap() {
+        assert!(code < 300, "{}: {body}", case["name"]);
+        let (method, path) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
+        // A CRD takes a moment to be served.
+        let attempt = || {
+            Some(send(target, method, path, &step[2]))
+                .filter(|(code, _)| (*code, method) != (404, "POST"))
+        };
+        (code, body) = poll(Duration::from_secs(60), Duration::from_millis(20), attempt).unwrap();
+    }
+    let Some(pointer) = case["pointer"].as_str() else { return code.into() };
+    assert_eq!(code >= 300, pointer.starts_with("/details"), "{}: {body}", case["name"]);
+    body.pointer(pointer).cloned().unwrap_or_default()
+}
+
+pub(crate) fn check(target: &Target, release: &str) {
+    let column = RELEASES.iter().position(|each| *each == release).unwrap();
+    let wrong = cases().filter(|case| case["expected"][column] != "absent").filter_map(|case| {
+        let found = result(target, &case);
+        (found != case["expected"][column]).then(|| format!("{}: {found}", case["name"]))
+    });
+    assert_eq!(Vec::from_iter(wrong), [""; 0], "{release}");
+}
+
+#[test]
+fn each_release_gives_its_own_result() {
+    for release in RELEASES {
+        check(start(release, &[]).0.target(), release);
+    }
+}
+
+#[test]
+fn flipping_a_gate_flips_the_result() {
+    for case in cases().filter(|case| case["flipped"].is_object()) {
+        let flipped = &case["flipped"];
+        let flag =
+            format!("--feature-gates={}={}", case["name"].as_str().unwrap(), flipped["value"]);
+        let (server, _folder) = start(flipped["release"].as_str().unwrap(), &[&flag]);
+        assert_eq!(result(server.target(), &case), flipped["expected"], "{flag}");
+    }
+}
