@@ -102,7 +102,7 @@ fn audited(options: &Value) -> bytes::Bytes {
 impl Call<'_> {
     fn warn_of_orphans(&self, options: &DeleteOptions) {
         if options.propagation.is_none()
-            && let Some(warning) = self.resource.strategy.deletion_warning()
+            && let Some(warning) = self.resource.strategy.traits().deletion_warning
         {
             self.request.record.warn(warning.to_owned());
         }

@@ -156,8 +156,8 @@ async fn apply(
         call.create_tracked(&context, object).await
     };
     let create = (call.subresource.is_none()
-        || call.resource.strategy.is_created_by_status_apply())
-    .then_some(create);
+        || call.resource.strategy.traits().is_created_by_status_apply)
+        .then_some(create);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     if code == 201 {
         call.log_create(options);

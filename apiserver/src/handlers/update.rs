@@ -68,7 +68,7 @@ async fn put(
         }
         call.create_tracked(&creating, context.track_fields(None, new)).await
     };
-    let creates = context.resource.strategy.allows_create_on_update();
+    let creates = context.resource.strategy.traits().allows_create_on_update;
     update_or_create(context, propose, creates.then_some(create)).await
 }
 

@@ -10,10 +10,10 @@ use validation::field::ErrorList;
 use crate::BuiltInKind;
 use crate::common::Errors;
 use crate::common::checks::is_same;
-use crate::common::metadata::STATUS_METADATA;
 use crate::common::retired;
 use crate::groups;
 use crate::groups::core::pod;
+use crate::traits::Traits;
 
 impl BuiltInKind {
     /// See [`fill`].
@@ -25,12 +25,13 @@ impl BuiltInKind {
 
     /// Sets the defaults that follow from what admission has added.
     pub fn fill_late(&self, object: &mut Value) {
-        (self.row.late_defaults)(object, &self.features);
+        (self.row.fill_late)(object, &self.features);
     }
 
     /// See [`prepare_create`].
     pub fn prepare_create(&self, object: &mut Value) {
-        if let Some(no_status) = self.row.no_status.filter(|_| !self.main_writes_status()) {
+        if let Some(no_status) = self.row.no_status.filter(|_| !Traits::of(self).main_writes_status)
+        {
             let status = no_status(object);
             object.set("status", status);
         }
@@ -44,7 +45,7 @@ impl BuiltInKind {
 
     /// See [`prepare_update`].
     pub fn prepare_update(&self, object: &mut Value, old: &Value) {
-        if self.row.no_status.is_some() && !self.main_writes_status() {
+        if self.row.no_status.is_some() && !Traits::of(self).main_writes_status {
             match old.member("status") {
                 Value::Null => drop(object.take_member("status")),
                 status => object.set("status", status.clone()),
@@ -87,13 +88,13 @@ impl BuiltInKind {
     /// Whether a write to the main resource also writes the status.
     #[must_use]
     pub fn main_writes_status(&self) -> bool {
-        self.row.status_gate.is_some_and(|gate| !self.features.on(gate))
+        Traits::of(self).main_writes_status
     }
 
     /// Whether the other versions cannot express all of the storage version exactly.
     #[must_use]
     pub fn has_lossy_conversion(&self) -> bool {
-        self.row.lossy_conversion
+        self.row.traits.has_lossy_conversion
     }
 
     /// Drops the empty values from the parts that the type table leaves untyped.
@@ -110,13 +111,13 @@ impl BuiltInKind {
     /// Whether an empty list or map in place of an absent one counts as a change.
     #[must_use]
     pub fn tells_empty_from_absent(&self) -> bool {
-        self.row.tells_empty_from_absent
+        self.row.traits.tells_empty_from_absent
     }
 
     /// Whether an apply to the status creates a missing object.
     #[must_use]
     pub fn is_created_by_status_apply(&self) -> bool {
-        self.row.create_on_update || self.row.created_by_status_apply
+        Traits::of(self).is_created_by_status_apply
     }
 
     /// The further errors of an object that a write to its status creates.
@@ -142,7 +143,7 @@ impl BuiltInKind {
     /// Whether the first delete only sets the deletionTimestamp.
     #[must_use]
     pub fn marks_first(&self) -> bool {
-        self.row.deletion.marks_first
+        self.row.traits.marks_first
     }
 
     fn generation(&self) -> Option<&'static [&'static str]> {
@@ -209,9 +210,9 @@ pub fn resized(sent: &Value, live: &Value) -> Value {
 /// in the oldest API groups, and none in the others.
 #[must_use]
 pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
-    let is_old = matches!(group, "" | "apps" | "autoscaling" | "batch" | "policy");
-    let group_default = if is_old { STATUS_METADATA } else { &[] };
-    groups::find(group, kind).and_then(|kind| kind.status_metadata).unwrap_or(group_default)
+    groups::find(group, kind)
+        .map_or(Traits::PLAIN, |kind| kind.traits)
+        .metadata_with_status_in(group)
 }
 
 /// The fields that a write leaves out of `managedFields`, if they are not those that it resets.
@@ -219,7 +220,7 @@ pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] 
 pub fn unnoted_members(
     (group, kind, subresource): (&str, &str, &str),
 ) -> Option<&'static [&'static str]> {
-    let listed = groups::find(group, kind)?.unmanaged;
+    let listed = groups::find(group, kind)?.reset_fields;
     listed.iter().find(|(name, _)| *name == subresource).map(|(_, fields)| *fields)
 }
 
@@ -232,13 +233,13 @@ pub fn has_generation(group: &str, kind: &str) -> bool {
 /// Whether an update may leave out `metadata.resourceVersion`.
 #[must_use]
 pub fn allows_unconditional_update(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_none_or(|kind| kind.unconditional_update)
+    groups::find(group, kind).is_none_or(|kind| kind.traits.allows_unconditional_update)
 }
 
 /// Whether an update of an object that does not exist creates it.
 #[must_use]
 pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.create_on_update)
+    groups::find(group, kind).is_some_and(|kind| kind.traits.allows_create_on_update)
 }
 
 /// The grace period for deleting an object of a core kind, given the one that the client requested;
@@ -252,19 +253,19 @@ pub fn deletion_grace_seconds(kind: &str, object: &Value, requested: Option<i64>
 /// dependents outlive it.
 #[must_use]
 pub fn orphans_dependents(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.deletion.orphans)
+    groups::find(group, kind).is_some_and(|kind| kind.traits.orphans_by_default)
 }
 
 /// Whether the status that a client sends on create is passed to [`prepare_create`].
 #[must_use]
 pub fn keeps_status_on_create(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.keeps_status_on_create)
+    groups::find(group, kind).is_some_and(|kind| kind.traits.keeps_status_on_create)
 }
 
 /// Whether the server names an object that has neither `name` nor `generateName`.
 #[must_use]
 pub fn generates_name(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.generates_name)
+    groups::find(group, kind).is_some_and(|kind| kind.traits.generates_name)
 }
 
 /// Decodes the parts of an object that its type table leaves untyped.

@@ -14,7 +14,7 @@ pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
 /// The warning for a client that deletes without a propagation policy.
 #[must_use]
 pub fn warning(group: &str, kind: &str) -> Option<&'static str> {
-    groups::find(group, kind)?.deletion.warning
+    groups::find(group, kind)?.traits.deletion_warning
 }
 
 /// Whether something other than `metadata.finalizers` blocks an object's removal, such as a
@@ -28,7 +28,7 @@ pub fn holds(group: &str, kind: &str, object: &Value) -> bool {
 /// custom resources are gone.
 #[must_use]
 pub fn finalizer(group: &str, kind: &str) -> Option<&'static str> {
-    groups::find(group, kind)?.deletion.finalizer
+    groups::find(group, kind)?.traits.finalizer
 }
 
 /// Makes the kind's own changes to an object when its deletion begins.
@@ -41,7 +41,7 @@ pub fn begin(group: &str, kind: &str, object: &mut Value) {
 /// Whether propagation policies have no effect on a kind.
 #[must_use]
 pub fn ignores_propagation(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.deletion.ignores_propagation)
+    groups::find(group, kind).is_some_and(|kind| kind.traits.ignores_propagation)
 }
 
 #[cfg(test)]

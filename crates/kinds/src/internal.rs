@@ -1,3 +1,4 @@
 //! Items for other crates of this workspace. They can change in any release.
 
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
+pub use crate::traits::Traits;

@@ -9,6 +9,7 @@ use validation::format::{Unit, dns_label};
 use validation::object_meta::NameRule;
 
 use crate::common::Errors;
+use crate::traits::Traits;
 
 /// Everything that is specific to one built-in kind.
 pub(crate) struct Kind {
@@ -24,12 +25,13 @@ pub(crate) struct Kind {
     /// Adds the warnings about a valid object; the second argument is the old one.
     pub(crate) warnings: fn(&Value, Option<&Value>, &mut Warnings),
     pub(crate) names: Names,
+    pub(crate) traits: Traits,
     /// Sets defaults.
     pub(crate) fill: fn(&mut Value),
     /// Sets the defaults that depend on the features, after `fill`.
     pub(crate) gated_defaults: fn(&mut Value, &Features),
     /// Sets the defaults that admission has made due. kube-apiserver sets them when it reads the object.
-    pub(crate) late_defaults: fn(&mut Value, &Features),
+    pub(crate) fill_late: fn(&mut Value, &Features),
     /// The part of `prepare_create` and `prepare_update` that depends on the features. It runs first.
     pub(crate) gated_prepare: fn(&mut Value, Option<&Value>, &Features),
     /// Runs before a new object is validated.
@@ -52,12 +54,6 @@ pub(crate) struct Kind {
     pub(crate) tags_since: Option<(Change, &'static str)>,
     /// The gate without which there is no generation.
     pub(crate) generation_gate: Option<Gate>,
-    /// Whether an update may leave out the resource version.
-    pub(crate) unconditional_update: bool,
-    /// Whether an update may create the object.
-    pub(crate) create_on_update: bool,
-    /// Whether an apply to the status creates the object, although an update does not.
-    pub(crate) created_by_status_apply: bool,
     /// The further rules for an object that a write to its status creates.
     pub(crate) validate_create_by_status: fn(&mut Errors, &Value),
     /// Where kube-apiserver keeps the objects in etcd, if not under the plural.
@@ -73,10 +69,8 @@ pub(crate) struct Kind {
     pub(crate) prepare_subresource: fn(&str, &mut Value, &Value, &str) -> bool,
     /// The part of `prepare_subresource` that depends on the features.
     pub(crate) gated_subresource: fn(&str, &mut Value, &Value, &Features),
-    /// The metadata fields that a status write also changes; `None` for the group's default.
-    pub(crate) status_metadata: Option<&'static [&'static str]>,
     /// By subresource, the fields left out of `managedFields`, if not those that the write resets.
-    pub(crate) unmanaged: &'static [(&'static str, &'static [&'static str])],
+    pub(crate) reset_fields: &'static [(&'static str, &'static [&'static str])],
     /// Paths of the fields of removed features, which are dropped.
     pub(crate) retired: &'static [&'static [&'static str]],
     /// Decodes the parts that the type table leaves untyped.
@@ -89,16 +83,12 @@ pub(crate) struct Kind {
     pub(crate) conversion_error: fn(&Value) -> Option<String>,
     /// The conversion of a version that is stored as another.
     pub(crate) conversion: fn(&str) -> Option<Conversion>,
-    /// Whether an object may change on its way through such a version and back.
-    pub(crate) lossy_conversion: bool,
     /// An annotation that mirrors a field of kube-apiserver's internal type.
     pub(crate) derived_annotation: Option<&'static str>,
     /// The release that deprecated `v1` of the kind, and the kind that replaces it.
     pub(crate) deprecated: Option<(&'static str, Option<&'static str>)>,
     /// Adds the warnings about a new object that are sent even if it is invalid.
     pub(crate) early_warnings: fn(&Value, &mut Warnings),
-    /// Whether an empty list or map in place of an absent one counts as a change.
-    pub(crate) tells_empty_from_absent: bool,
     /// Whether `metadata.namespace` is selectable.
     pub(crate) selects_namespace: bool,
     /// The error message for a field that is not selectable.
@@ -107,10 +97,6 @@ pub(crate) struct Kind {
     pub(crate) renamed_fields: &'static [(&'static str, &'static str)],
     /// Whether an update may set `generateName` to any valid path segment.
     pub(crate) lenient_generate_name: bool,
-    /// Whether the server names an object that has neither `name` nor `generateName`.
-    pub(crate) generates_name: bool,
-    /// Whether the status that a client sends on create reaches `prepare_create`.
-    pub(crate) keeps_status_on_create: bool,
     pub(crate) deletion: Deletion,
     /// What a read changes in the stored object.
     pub(crate) on_read: Option<fn(&mut Value)>,
@@ -136,6 +122,7 @@ impl Kind {
             selectable: None,
             warnings: |_, _, _| {},
             names: Names::Subdomain,
+            traits: Traits::PLAIN,
             fill: |_| {},
             prepare_create: |_| {},
             prepare_update: |_, _| {},
@@ -143,20 +130,16 @@ impl Kind {
             validate_create: |_, _| {},
             validate_update: None,
             generation: None,
-            unconditional_update: true,
-            create_on_update: false,
             etcd_folder: None,
-            created_by_status_apply: false,
             validate_create_by_status: |_, _| {},
             raw: &[],
             validate_status: None,
             subresources: &[],
             prepare_subresource: |_, _, _, _| false,
-            status_metadata: None,
-            unmanaged: &[],
+            reset_fields: &[],
             retired: &[],
             gated_defaults: |_, _| {},
-            late_defaults: |_, _| {},
+            fill_late: |_, _| {},
             gated_prepare: |_, _, _| {},
             generation_gate: None,
             generation_counts_dropped: false,
@@ -168,18 +151,14 @@ impl Kind {
             status_gate: None,
             conversion_error: |_| None,
             conversion: |_| None,
-            lossy_conversion: false,
             derived_annotation: None,
             deprecated: None,
             early_warnings: |_, _| {},
             selector_error: unsupported_field,
             selects_namespace: true,
-            tells_empty_from_absent: false,
             gated_subresource: |_, _, _, _| {},
             renamed_fields: &[],
             lenient_generate_name: false,
-            generates_name: false,
-            keeps_status_on_create: false,
             deletion: Deletion::PLAIN,
             on_read: None,
         }
@@ -198,6 +177,7 @@ impl Kind {
         selectable(fields: &'static [&'static str]) => selectable = Some(fields);
         warnings(warnings: fn(&Value, Option<&Value>, &mut Warnings)) => warnings = warnings;
         names(names: Names) => names = names;
+        traits(traits: Traits) => traits = traits;
         fill(fill: fn(&mut Value)) => fill = fill;
         on_create(prepare: fn(&mut Value)) => prepare_create = prepare;
         on_update(prepare: fn(&mut Value, &Value)) => prepare_update = prepare;
@@ -206,19 +186,16 @@ impl Kind {
         rules(rules: fn(&mut Errors, &Value)) => validate_create = rules;
         update_rules(rules: UpdateRules) => validate_update = Some(rules);
         generation(of: &'static [&'static str]) => generation = Some(of);
-        needs_version() => unconditional_update = false;
-        created_by_update() => create_on_update = true;
         raw(fields: &'static [RawMember]) => raw = fields;
         status_rules(rules: UpdateRules) => validate_status = Some(StatusRules::Own(rules));
         status_rules_as_update() => validate_status = Some(StatusRules::AsUpdate);
         subresources(value: &'static [(&'static str, Subresource)]) => subresources = value;
         on_subresource(value: fn(&str, &mut Value, &Value, &str) -> bool)
             => prepare_subresource = value;
-        status_metadata(fields: &'static [&'static str]) => status_metadata = Some(fields);
-        unmanaged(value: &'static [(&'static str, &'static [&'static str])]) => unmanaged = value;
+        reset_fields(value: &'static [(&'static str, &'static [&'static str])]) => reset_fields = value;
         retired(value: &'static [&'static [&'static str]]) => retired = value;
         gated_defaults(value: fn(&mut Value, &Features)) => gated_defaults = value;
-        late_defaults(value: fn(&mut Value, &Features)) => late_defaults = value;
+        fill_late(value: fn(&mut Value, &Features)) => fill_late = value;
         gated_prepare(value: fn(&mut Value, Option<&Value>, &Features)) => gated_prepare = value;
         generation_gate(gate: Gate) => generation_gate = Some(gate);
         generation_counts_dropped() => generation_counts_dropped = true;
@@ -227,22 +204,17 @@ impl Kind {
         on_decode(value: fn(&mut Value) -> Result<(), String>) => finish_decoding = value;
         conversion_error(value: fn(&Value) -> Option<String>) => conversion_error = value;
         conversion(value: fn(&str) -> Option<Conversion>) => conversion = value;
-        lossy_conversion() => lossy_conversion = true;
         derived_annotation(key: &'static str) => derived_annotation = Some(key);
         deprecated(since: &'static str, successor: Option<&'static str>)
             => deprecated = Some((since, successor));
         early_warnings(value: fn(&Value, &mut Warnings)) => early_warnings = value;
         selector_error(value: fn(&str) -> String) => selector_error = value;
         renamed_fields(value: &'static [(&'static str, &'static str)]) => renamed_fields = value;
-        created_by_status_apply() => created_by_status_apply = true;
         create_by_status_rules(rules: fn(&mut Errors, &Value)) => validate_create_by_status = rules;
         etcd_folder(folder: &'static str) => etcd_folder = Some(folder);
         lenient_generate_name() => lenient_generate_name = true;
         no_namespace_selector() => selects_namespace = false;
-        tells_empty_from_absent() => tells_empty_from_absent = true;
         gated_subresource(value: fn(&str, &mut Value, &Value, &Features)) => gated_subresource = value;
-        generates_name() => generates_name = true;
-        keeps_status_on_create() => keeps_status_on_create = true;
         deletion(value: Deletion) => deletion = value;
         on_read(value: fn(&mut Value)) => on_read = Some(value);
     }
@@ -276,33 +248,18 @@ pub(crate) struct Deletion {
     pub(crate) forbidden: fn(&str) -> Option<&'static str>,
     /// The grace period, given the one that the client requested; `None` if there is never one.
     pub(crate) grace_seconds: fn(&Value, Option<i64>) -> Option<i64>,
-    /// Whether dependents are orphaned if the client sets no propagation policy.
-    pub(crate) orphans: bool,
-    /// Whether propagation policies have no effect.
-    pub(crate) ignores_propagation: bool,
-    /// The warning for a client that sets no propagation policy.
-    pub(crate) warning: Option<&'static str>,
-    /// A finalizer that is added when deletion begins.
-    pub(crate) finalizer: Option<&'static str>,
     /// Other changes to the object when deletion begins.
     pub(crate) begin: fn(&mut Value),
     /// Whether something other than `metadata.finalizers` still keeps the object.
     pub(crate) is_blocked: fn(&Value) -> bool,
-    /// Whether the first delete only sets the deletionTimestamp, even if nothing blocks the removal.
-    pub(crate) marks_first: bool,
 }
 
 impl Deletion {
     pub(crate) const PLAIN: Self = Self {
         forbidden: |_| None,
         grace_seconds: |_, _| None,
-        orphans: false,
-        ignores_propagation: false,
-        warning: None,
-        finalizer: None,
         begin: |_| {},
         is_blocked: |_| false,
-        marks_first: false,
     };
 }
 

@@ -30,6 +30,7 @@ pub mod rules;
 mod selectable;
 pub mod services;
 pub mod table;
+mod traits;
 pub mod warnings;
 
 pub use built_in::BuiltInKind;

@@ -8,9 +8,9 @@ use serde_json::Value;
 
 pub use crate::common::cells::{GENERIC, NONE, PLAIN, age_of, cell};
 pub use crate::common::fields::age;
-use crate::groups;
 #[doc(hidden)]
 pub use crate::groups::core::pod::table::row_conditions as pod_row_conditions;
+use crate::groups::{self, core::pod};
 pub use crate::kind::{Cells, Column, Table};
 
 /// The Table of a built-in resource, such as `apps` and `deployments`; [`GENERIC`] if it has none.
@@ -30,5 +30,5 @@ pub fn in_release(group: &str, plural: &str, release: Release) -> &'static Table
 /// The conditions of an object's row; only that of a finished pod has any.
 #[must_use]
 pub fn row_conditions(table: &Table, object: &Value) -> Option<Value> {
-    std::ptr::eq(table, of("", "pods")).then(|| pod_row_conditions(object))?
+    std::ptr::eq(table, &pod::table::POD).then(|| pod::table::row_conditions(object))?
 }

@@ -41,7 +41,8 @@ pub async fn as_served(
         .collect::<Result<Vec<_>, _>>()?;
     match &resource.reviewed {
         Some(reviewed) => {
-            let converted = Box::pin(reviewed.to_served(&*registry.catalog, served)).await;
+            let converted =
+                Box::pin(reviewed.defaulted_to_served(&*registry.catalog, served)).await;
             served = converted.map_err(|error| Status::other(error.to_string()))?;
         }
         None => served

@@ -5,3 +5,6 @@ pub use crate::admission::timing::{Step, Timer};
 pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use custom::internal::{RuleWork, time_rules_with};
+
+/// The maximum number of attempts of an unconditional write that conflicts with others.
+pub const CONFLICT_TRIES: u32 = 100;

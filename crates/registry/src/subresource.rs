@@ -1,6 +1,8 @@
-//! Subresources, and the fields that a write to each one changes.
+//! Subresources. Each is a row that says which fields a write to it takes from the request. A kind's
+//! row adds the metadata that goes with its status, and may replace the reset fields.
 
 use features::{Change, Features};
+use kinds::internal::Traits;
 use patch::fieldset::{FieldSet, Path};
 use serde_json::{Value, json};
 
@@ -8,49 +10,116 @@ use crate::objects::metadata;
 use crate::resources::Resource;
 
 /// The subresource that a request reads or writes.
+// The columns are enums and not functions, because programs use the constants as patterns.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subresource {
     /// Its name; empty for the main resource.
     pub name: &'static str,
-    /// The path of the field that it writes.
-    path: &'static [&'static str],
+    takes: Takes,
+    metadata: Metadata,
+    reset: Reset,
+}
+
+/// What a write takes from the request. The rest comes from the stored object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Takes {
+    Object,
+    /// The field at this path.
+    Field(&'static [&'static str]),
+    /// The resources and resize policies of a pod and its containers.
+    Resources,
+}
+
+/// The metadata that a write takes besides, apart from the uid and managedFields.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Metadata {
+    None,
+    /// [`Traits::metadata_with_status`].
+    OfKind,
+    /// That and `generateName`.
+    OfKindAndPrefix,
+}
+
+/// The fields that managedFields ignore. Upstream: `GetResetFields`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Reset {
+    /// These dotted paths.
+    Fields(&'static [&'static str]),
+    /// The status, if only its subresource writes it.
+    ProtectedStatus,
+    /// The spec, and the metadata that the write does not take.
+    SpecAndOtherMetadata,
 }
 
 impl Subresource {
     /// The main resource.
-    pub const NONE: Self = Self { name: "", path: &[] };
+    pub const NONE: Self = Self { reset: Reset::ProtectedStatus, ..Self::whole_object("") };
     /// `status`
-    pub const STATUS: Self = Self { name: "status", path: &["status"] };
+    pub const STATUS: Self = Self {
+        name: "status",
+        takes: Takes::Field(&["status"]),
+        metadata: Metadata::OfKindAndPrefix,
+        reset: Reset::SpecAndOtherMetadata,
+    };
     /// `finalize`: a Namespace's `spec.finalizers`.
-    pub const FINALIZE: Self = Self { name: "finalize", path: &["spec", "finalizers"] };
+    pub const FINALIZE: Self = Self {
+        name: "finalize",
+        takes: Takes::Field(&["spec", "finalizers"]),
+        metadata: Metadata::OfKind,
+        reset: Reset::Fields(&["status"]),
+    };
     /// `approval`: the conditions of a CertificateSigningRequest.
-    pub const APPROVAL: Self = Self { name: "approval", path: &["status", "conditions"] };
+    pub const APPROVAL: Self = Self {
+        name: "approval",
+        takes: Takes::Field(&["status", "conditions"]),
+        metadata: Metadata::OfKind,
+        reset: Reset::Fields(&["spec", "status.certificate"]),
+    };
     /// `ephemeralcontainers`: the debug containers of a running pod.
-    pub(crate) const EPHEMERAL_CONTAINERS: Self =
-        Self { name: "ephemeralcontainers", path: &["spec", "ephemeralContainers"] };
-
+    const EPHEMERAL_CONTAINERS: Self = Self {
+        name: "ephemeralcontainers",
+        takes: Takes::Field(&["spec", "ephemeralContainers"]),
+        metadata: Metadata::None,
+        reset: Reset::Fields(&[]),
+    };
     /// `resize`: the resources of a pod's containers.
-    pub(crate) const RESIZE: Self = Self { name: "resize", path: &[] };
-
-    /// `scale`: the replica count. Writes the whole object; only managedFields name the
-    /// subresource.
-    pub const SCALE: Self = Self { name: "scale", path: &[] };
+    const RESIZE: Self = Self {
+        name: "resize",
+        takes: Takes::Resources,
+        metadata: Metadata::None,
+        reset: Reset::Fields(&[]),
+    };
+    /// `scale`: the replica count.
+    pub const SCALE: Self = Self::whole_object("scale");
     /// `binding`: a pod's node and its `PodScheduled` condition.
-    pub const BINDING: Self = Self { name: "binding", path: &[] };
+    pub const BINDING: Self = Self::whole_object("binding");
     /// `eviction`: a pod's `DisruptionTarget` condition.
-    pub const EVICTION: Self = Self { name: "eviction", path: &[] };
+    pub const EVICTION: Self = Self::whole_object("eviction");
 
     const ALL: [Self; 5] =
         [Self::STATUS, Self::FINALIZE, Self::APPROVAL, Self::EPHEMERAL_CONTAINERS, Self::RESIZE];
+
+    /// One whose handler proposes the whole new object.
+    const fn whole_object(name: &'static str) -> Self {
+        Self {
+            name,
+            takes: Takes::Object,
+            metadata: Metadata::None,
+            reset: Reset::Fields(&["metadata"]),
+        }
+    }
 
     /// Finds a subresource by name, except `scale`, `binding` and `eviction`.
     pub fn find(subresource: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|known| known.name == subresource)
     }
 
-    /// The path of the field that it writes; empty for the whole object.
-    pub(crate) fn names(self) -> &'static [&'static str] {
-        self.path
+    /// The path of the field that it writes; empty if that is not one field.
+    pub(crate) fn path(self) -> &'static [&'static str] {
+        match self.takes {
+            Takes::Field(path) => path,
+            Takes::Object | Takes::Resources => &[],
+        }
     }
 
     /// Whether this is the main resource.
@@ -62,76 +131,90 @@ impl Subresource {
         self == Self::STATUS
     }
 
-    /// `live` with this subresource's fields, managedFields and the metadata fields `with` taken
-    /// from `from`.
-    pub(crate) fn put(self, from: &mut Value, live: &Value, with: &[&str]) -> Value {
-        if self == Self::RESIZE {
-            return kinds::defaults::resized(from, live);
+    /// Whether a built-in plugin may add to what it takes, as LimitRanger does.
+    pub(crate) fn is_defaulted_by_admission(self) -> bool {
+        self.takes == Takes::Resources
+    }
+
+    /// Replaces a request's object with `live` and the fields that this subresource takes.
+    pub(crate) fn take(self, resource: &Resource, object: &mut Value, live: &Value) {
+        let traits = resource.strategy.traits();
+        if self.takes == Takes::Resources {
+            resource.drop_empty(object);
         }
-        if self.path.is_empty() {
-            return from.take();
+        let checked = self.checked_metadata(&traits, &object["metadata"], live);
+        match self.takes {
+            Takes::Object => {}
+            Takes::Field(path) => *object = put(path, object, live, self.metadata(&traits)),
+            Takes::Resources => *object = kinds::defaults::resized(object, live),
         }
-        let managed_fields = from["metadata"]["managedFields"].take();
-        let also: Vec<Value> = with.iter().map(|name| from["metadata"][name].take()).collect();
-        let taken = self.path.iter().try_fold(from, |value, name| value.get_mut(*name));
-        let taken = taken.map(Value::take);
-        let mut object = patch::managed::copy_without_managed_fields(live);
-        metadata::set(&mut object, "managedFields", managed_fields);
-        for (name, value) in with.iter().zip(also) {
-            metadata::set(&mut object, name, value);
-        }
-        if let Some((last, outer)) = self.path.split_last() {
-            let mut parent = &mut object;
-            for name in outer {
-                parent = &mut as_object(parent)[*name];
-            }
-            match taken {
-                Some(taken) => as_object(parent)[*last] = taken,
-                None => remove(parent, last),
-            }
-        }
-        object
+        checked.into_iter().for_each(|(field, value)| metadata::set(object, field, value));
     }
 
     /// The metadata fields that this subresource also writes.
-    pub(crate) fn metadata(self, resource: &Resource) -> &'static [&'static str] {
-        match self {
-            Self::STATUS | Self::APPROVAL | Self::FINALIZE => {
-                resource.strategy.metadata_with_status()
-            }
-            _ => &[],
-        }
+    fn metadata(self, traits: &Traits) -> &'static [&'static str] {
+        if self.metadata == Metadata::None { &[] } else { traits.metadata_with_status }
+    }
+
+    /// The further metadata of a request that validation sees, so that it can reject a change.
+    fn checked_metadata(
+        self,
+        traits: &Traits,
+        sent: &Value,
+        live: &Value,
+    ) -> Vec<(&'static str, Value)> {
+        const GRACE: &str = "deletionGracePeriodSeconds";
+        let takes = |field| self.metadata(traits).contains(&field);
+        let takes_prefix =
+            traits.subresources_read_metadata && self.metadata == Metadata::OfKindAndPrefix;
+        let fields = [
+            // A kubelet patches with the uid, so that it never writes to a recreated pod.
+            ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),
+            ("generateName", takes_prefix),
+            (GRACE, (takes_prefix || takes("finalizers")) && !sent[GRACE].is_null()),
+            ("deletionTimestamp", takes("ownerReferences") && !metadata::is_being_deleted(live)),
+        ];
+        let taken = fields.into_iter().filter(|(_, is_taken)| *is_taken);
+        taken.map(|(field, _)| (field, sent[field].clone())).collect()
     }
 
     /// The fields that managedFields ignore in a write to this subresource.
     pub(crate) fn reset_fields(self, resource: &Resource, features: &Features) -> FieldSet {
-        if let Some(ignored) = resource.strategy.unnoted_members(self.name) {
-            return ignored
-                .iter()
-                .map(|name| Path::of_fields(&name.split('.').collect::<Vec<_>>()))
-                .collect();
-        }
-        match self {
-            Self::NONE if resource.protects_status() => patch::managed::reset_on_main(),
-            Self::FINALIZE => patch::managed::reset_on_main(),
-            Self::NONE | Self::RESIZE | Self::EPHEMERAL_CONTAINERS => FieldSet::default(),
-            Self::STATUS
+        match resource.strategy.unnoted_members(self.name).map_or(self.reset, Reset::Fields) {
+            Reset::Fields(paths) => field_set(paths),
+            Reset::ProtectedStatus if resource.protects_status() => patch::managed::reset_on_main(),
+            Reset::ProtectedStatus => FieldSet::default(),
+            Reset::SpecAndOtherMetadata
                 if !resource.is_typed() && !features.has(Change::UnownedStatusMetadata) =>
             {
-                [Path::of_fields(&["spec"])].into_iter().collect()
+                field_set(&["spec"])
             }
-            Self::STATUS => match self.metadata(resource) {
+            Reset::SpecAndOtherMetadata => match self.metadata(&resource.strategy.traits()) {
                 [] => patch::managed::reset_on_status(),
                 taken => status_reset_fields(taken),
             },
-            Self::APPROVAL => {
-                let kept =
-                    [Path::of_fields(&["spec"]), Path::of_fields(&["status", "certificate"])];
-                kept.into_iter().collect()
-            }
-            _ => [Path::of_fields(&["metadata"])].into_iter().collect(),
         }
     }
+}
+
+/// `live` with the field at `path`, managedFields and the metadata fields `with` taken from `from`.
+fn put(path: &[&str], from: &mut Value, live: &Value, with: &[&str]) -> Value {
+    let mut object = patch::managed::copy_without_managed_fields(live);
+    for name in ["managedFields"].iter().chain(with) {
+        metadata::set(&mut object, name, from["metadata"][name].take());
+    }
+    if let Some((last, outer)) = path.split_last() {
+        let parent = outer.iter().fold(&mut object, |parent, name| &mut as_object(parent)[*name]);
+        match path.iter().try_fold(from, |value, name| value.get_mut(*name)) {
+            Some(taken) => as_object(parent)[*last] = taken.take(),
+            None => remove(parent, last),
+        }
+    }
+    object
+}
+
+fn field_set(dotted_paths: &[&str]) -> FieldSet {
+    dotted_paths.iter().map(|path| Path::of_fields(&path.split('.').collect::<Vec<_>>())).collect()
 }
 
 /// The metadata fields that clients control.
@@ -166,7 +249,7 @@ mod tests {
     fn only_the_subresource_fields_are_written() {
         let live = json!({ "metadata": { "name": "a" }, "spec": { "x": 1, "finalizers": ["k"] } });
         let mut sent = json!({ "metadata": { "name": "b" }, "spec": { "x": 2 } });
-        let object = Subresource::FINALIZE.put(&mut sent, &live, &[]);
+        let object = put(Subresource::FINALIZE.path(), &mut sent, &live, &[]);
         assert_eq!(object["metadata"]["name"], "a");
         assert_eq!(object["spec"], json!({ "x": 1 }));
     }
@@ -175,10 +258,10 @@ mod tests {
     fn a_status_update_writes_only_the_allowed_metadata() {
         let live = json!({ "metadata": { "labels": { "a": "1" }, "annotations": { "b": "1" } } });
         let sent = json!({ "metadata": { "labels": { "a": "2" } }, "status": { "x": 1 } });
-        let object = Subresource::STATUS.put(&mut sent.clone(), &live, &["annotations"]);
+        let object = put(Subresource::STATUS.path(), &mut sent.clone(), &live, &["annotations"]);
         assert_eq!(object["metadata"], json!({ "labels": { "a": "1" } }));
         assert_eq!(object["status"], sent["status"]);
-        let object = Subresource::STATUS.put(&mut sent.clone(), &live, &[]);
+        let object = put(Subresource::STATUS.path(), &mut sent.clone(), &live, &[]);
         assert_eq!(object["metadata"], live["metadata"]);
     }
 
@@ -195,5 +278,7 @@ mod tests {
         assert_eq!(Subresource::find("status"), Some(Subresource::STATUS));
         assert_eq!(Subresource::find("approval"), Some(Subresource::APPROVAL));
         assert_eq!(Subresource::find("exec"), None);
+        // Released programs use the constants as patterns.
+        assert!(matches!(Subresource::find("finalize"), Some(Subresource::FINALIZE)));
     }
 }

@@ -63,7 +63,7 @@ fn prepare(resource: &Resource, object: &mut Value) {
         metadata::set(object, "name", json!(name));
     }
     if resource.has_status
-        && !resource.strategy.keeps_status_on_create()
+        && !resource.strategy.traits().keeps_status_on_create
         && let Value::Object(fields) = object
     {
         fields.shift_remove("status");

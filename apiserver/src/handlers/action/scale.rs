@@ -28,12 +28,10 @@ use crate::response::Reply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
 use registry::errors;
+use registry::internal::CONFLICT_TRIES;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
-
-/// The maximum number of attempts while other clients keep changing the parent.
-const CONFLICT_TRIES: u32 = 100;
 
 fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
@@ -133,7 +131,7 @@ async fn write(
         let mut scale = propose(&convert::before_write(&call.resource, &live))?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;
-        Box::pin(admit(call, &context, &mut scale, &live)).await?;
+        let parent = Box::pin(admit(call, &context, &mut scale, &live)).await?;
         // Admission holds only for the parent that it has seen.
         let is_outdated = AtomicBool::new(false);
         let update = |now: &Value| {
@@ -141,11 +139,7 @@ async fn write(
                 is_outdated.store(true, Ordering::Relaxed);
                 return Err(conflict(call));
             }
-            Ok(UpdatedObject {
-                object: convert::after_write(&call.resource, now, &scale)?,
-                applied: true,
-                uid: None,
-            })
+            Ok(UpdatedObject { object: parent.clone(), applied: true, uid: None })
         };
         let written = context.update(update).await;
         if !is_outdated.into_inner() {
@@ -187,13 +181,13 @@ fn validate(call: &Call<'_>, scale: &Value, live: &Value) -> Result<(), Status> 
     errors::invalid_as(kind, &call.name, &found)
 }
 
-/// Mutates and validates the Scale. Admission never sees its parent, `live`.
+/// Mutates and validates the Scale, and returns its new parent. Admission never sees a parent.
 async fn admit(
     call: &Call<'_>,
     context: &WriteContext<'_>,
     scale: &mut Value,
     live: &Value,
-) -> Result<(), Status> {
+) -> Result<Value, Status> {
     let (old, mut sent) = (scale_of(&call.resource, live), scale.clone());
     metadata::set(&mut sent, "managedFields", Value::Null);
     metadata::set(&mut sent, "namespace", live["metadata"]["namespace"].clone());
@@ -215,13 +209,15 @@ async fn admit(
         scale["spec"] = spec(replicas(&mutated));
     }
     validate(call, scale, live)?;
+    let parent = convert::after_write(&call.resource, live, scale)?;
     // Made from the parent, so that a client cannot invent the status.
-    let result = scale_of(&call.resource, &convert::after_write(&call.resource, live, scale)?);
+    let result = scale_of(&call.resource, &parent);
     let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);
     if ![0, version(&old)].contains(&version(&result)) {
         return Err(conflict(call));
     }
-    admission.validate(&request, &result).await
+    admission.validate(&request, &result).await?;
+    Ok(parent)
 }
 
 /// Decodes a patched Scale, and also returns its strict decoding errors.

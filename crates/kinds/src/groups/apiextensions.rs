@@ -11,6 +11,7 @@ use crate::common::fields::{holds, list, name, string, strings, text};
 use crate::common::metadata::STATUS_METADATA;
 use crate::definition::ca_bundle;
 use crate::kind::{Column, Deletion, Kind, Names, SPEC, Table, Warnings};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiextensions.k8s.io", "CustomResourceDefinition", "customresourcedefinitions")
@@ -28,18 +29,18 @@ pub(super) const KINDS: &[Kind] =
         .on_create(prepare_create)
         .on_update(prepare_update)
         .generation(SPEC)
-        // A status update stores its metadata, but gets no ownership of it.
-        .status_metadata(STATUS_METADATA)
-        .unmanaged(&[("status", &["metadata", "spec"])])
-        .needs_version()
+        .traits(Traits {
+            // A status update stores its metadata, but gets no ownership of it.
+            metadata_with_status: STATUS_METADATA,
+            allows_unconditional_update: false,
+            finalizer: Some(CLEANUP),
+            marks_first: true,
+            ..Traits::PLAIN
+        })
+        .reset_fields(&[("status", &["metadata", "spec"])])
         .on_decode(decode_schemas)
         .prune(schemas_need_pruning, prune_schemas)
-        .deletion(Deletion {
-            finalizer: Some(CLEANUP),
-            begin: crate::definition::begin_deletion,
-            marks_first: true,
-            ..Deletion::PLAIN
-        })
+        .deletion(Deletion { begin: crate::definition::begin_deletion, ..Deletion::PLAIN })
         .lenient_generate_name()
         .status_rules(|errors, new, _| custom::validate_status_update(new, errors))];
 

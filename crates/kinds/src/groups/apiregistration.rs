@@ -13,6 +13,7 @@ use crate::common::checks;
 use crate::common::fields::{condition, name, present, string};
 use crate::common::objects::keep_status;
 use crate::kind::{Column, Kind, Names, Table};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("apiregistration.k8s.io", "APIService", "apiservices")
@@ -23,7 +24,7 @@ pub(super) const KINDS: &[Kind] =
         .fill(default_api_service)
         .on_create(prepare_create_api_service)
         .on_update(keep_status)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         // Only the validation tags apply.
         .status_rules(|_, _, _| {})];
 

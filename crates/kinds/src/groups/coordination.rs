@@ -8,12 +8,16 @@ use crate::common::cells::age_of;
 use crate::common::fields::{name, text};
 use crate::common::{Errors, checks};
 use crate::kind::{Column, Kind, Table};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[Kind::new("coordination.k8s.io", "Lease", "leases")
     .table(&LEASE)
     .rules(validate_strategy)
-    .needs_version()
-    .created_by_update()
+    .traits(Traits {
+        allows_unconditional_update: false,
+        allows_create_on_update: true,
+        ..Traits::PLAIN
+    })
     .lenient_generate_name()];
 
 static LEASE: Table = Table::new(

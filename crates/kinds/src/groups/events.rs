@@ -4,7 +4,8 @@ use serde_json::Value;
 
 use super::core::event;
 use crate::common::objects::rename;
-use crate::kind::{Conversion, Deletion, Kind};
+use crate::kind::{Conversion, Kind};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[Kind::new("events.k8s.io", "Event", "events")
     .table(&event::EVENTS)
@@ -13,8 +14,7 @@ pub(super) const KINDS: &[Kind] = &[Kind::new("events.k8s.io", "Event", "events"
     .conversion(|version| (version == "v1").then_some(CONVERSION))
     .rules(event::validate_event)
     .update_rules(event::validate_event_update)
-    .created_by_update()
-    .deletion(Deletion { ignores_propagation: true, ..Deletion::PLAIN })
+    .traits(Traits { allows_create_on_update: true, ignores_propagation: true, ..Traits::PLAIN })
     .lenient_generate_name()];
 
 const EVENT_FIELDS: &[&str] = &[

@@ -15,14 +15,18 @@ use crate::common::cells::age_of;
 use crate::common::fields::{name, text};
 use crate::common::{checks, node_label};
 use crate::kind::{Column, Kind, Table, Warnings};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[Kind::new("node.k8s.io", "RuntimeClass", "runtimeclasses")
     .table(&RUNTIME_CLASS)
     .warnings(runtime_class)
     .rules(validate_runtime_class)
     .update_rules(validate_runtime_class_update)
-    .needs_version()
-    .created_by_update()];
+    .traits(Traits {
+        allows_unconditional_update: false,
+        allows_create_on_update: true,
+        ..Traits::PLAIN
+    })];
 
 /// Upstream: `ValidateRuntimeClass`.
 fn validate_runtime_class(errors: &mut Errors, class: &Value) {

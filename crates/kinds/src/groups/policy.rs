@@ -9,6 +9,7 @@ use crate::common::cells::age_of;
 use crate::common::fields::{name, number, present, scalar};
 use crate::common::{checks, conditions, selector};
 use crate::kind::{Column, Kind, Names, SPEC, Table};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("policy", "PodDisruptionBudget", "poddisruptionbudgets")
@@ -20,7 +21,7 @@ pub(super) const KINDS: &[Kind] =
                 "expectedPods": 0})
         })
         .generation(SPEC)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .lenient_generate_name()
         .status_rules(conditions::validate_status)];
 

@@ -13,17 +13,18 @@ use crate::common::cells::age_of;
 use crate::common::fields::{list, name, string};
 use crate::common::{checks, selector};
 use crate::kind::{Column, Kind, Names, Table};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("rbac.authorization.k8s.io", "Role", "roles")
         .rules(validate_role)
         .names(Names::PathSegment)
-        .created_by_update()
+        .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "ClusterRole", "clusterroles")
         .rules(validate_cluster_role)
         .names(Names::PathSegment)
-        .created_by_update()
+        .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "RoleBinding", "rolebindings")
         .table(&ROLE_BINDING)
@@ -31,7 +32,7 @@ pub(super) const KINDS: &[Kind] = &[
         .update_rules(validate_role_binding_update)
         .names(Names::PathSegment)
         .fill(default_binding)
-        .created_by_update()
+        .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
         .lenient_generate_name(),
     Kind::new("rbac.authorization.k8s.io", "ClusterRoleBinding", "clusterrolebindings")
         .table(&CLUSTER_ROLE_BINDING)
@@ -39,7 +40,7 @@ pub(super) const KINDS: &[Kind] = &[
         .update_rules(validate_cluster_role_binding_update)
         .names(Names::PathSegment)
         .fill(default_binding)
-        .created_by_update()
+        .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
         .lenient_generate_name(),
 ];
 

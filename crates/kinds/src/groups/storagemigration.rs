@@ -10,12 +10,13 @@ use super::admissionregistration::validation::dns_1035_label;
 use crate::common::Errors;
 use crate::common::fields::{holds, name, string};
 use crate::kind::{Column, Kind, Table};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("storagemigration.k8s.io", "StorageVersionMigration", "storageversionmigrations")
         .table(&STORAGE_VERSION_MIGRATION)
         .rules(validate_migration)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules_as_update()];
 
 /// Upstream: `ValidateStorageVersionMigration`.

@@ -82,7 +82,7 @@ impl Decoder for ObjectDecoder {
     fn decode(&self, stored: &KeyValue) -> Object {
         let resource = &*self.resource;
         let raw = RawTexts::of_json(resource.raw, &stored.value);
-        let may_change = !resource.is_typed() || resource.strategy.changes_on_read();
+        let may_change = !resource.is_typed() || resource.strategy.traits().changes_on_read;
         if !may_change
             && raw.is_empty()
             && let Some(object) = Object::sharing(&stored.value, stored.modified.0, resource)

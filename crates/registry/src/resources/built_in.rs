@@ -6,6 +6,7 @@ use std::sync::Arc;
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use features::{Features, Gate, ResourceHistory};
+use kinds::internal::Traits;
 use kinds::{BuiltInKind, convert, defaults, deletion, deprecation, table};
 use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
@@ -27,11 +28,13 @@ pub(super) fn resource(
         &described.plural,
         features.release(),
     );
+    let rules = BuiltInKind::new(group, Arc::clone(&described.type_def), features);
     let strategy = BuiltIn {
         group: group.to_owned(),
         kind: described.kind.clone(),
         type_def: Arc::clone(&described.type_def),
-        rules: BuiltInKind::new(group, Arc::clone(&described.type_def), features),
+        traits: Traits::of(&rules),
+        rules,
     };
     let alias = ResourceHistory::of(group, &group_version.version, &described.plural);
     let deprecated =
@@ -46,6 +49,7 @@ struct BuiltIn {
     group: String,
     kind: String,
     type_def: Arc<TypeDef>,
+    traits: Traits,
     rules: BuiltInKind,
 }
 
@@ -66,16 +70,44 @@ impl BuiltIn {
     }
 }
 
+/// Implements the released methods that each return one field of [`Traits`].
+macro_rules! from_traits {
+    ($($method:ident => $field:ident: $type:ty;)*) => {$(
+        fn $method(&self) -> $type {
+            self.traits.$field
+        }
+    )*};
+}
+
 impl Strategy for BuiltIn {
+    fn traits(&self) -> Traits {
+        self.traits
+    }
+
+    from_traits! {
+        allows_unconditional_update => allows_unconditional_update: bool;
+        allows_create_on_update => allows_create_on_update: bool;
+        is_created_by_status_apply => is_created_by_status_apply: bool;
+        keeps_status_on_create => keeps_status_on_create: bool;
+        main_writes_status => main_writes_status: bool;
+        tells_empty_from_absent => tells_empty_from_absent: bool;
+        has_lossy_conversion => has_lossy_conversion: bool;
+        changes_on_read => changes_on_read: bool;
+        metadata_with_status => metadata_with_status: &'static [&'static str];
+        subresources_read_metadata => subresources_read_metadata: bool;
+        marks_first => marks_first: bool;
+        finalizer => finalizer: Option<&'static str>;
+        ignores_propagation => ignores_propagation: bool;
+        orphans_by_default => orphans_by_default: bool;
+        deletion_warning => deletion_warning: Option<&'static str>;
+        names_the_nameless => generates_name: bool;
+        has_generation => counts_every_change: bool;
+    }
+
     fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
         let mut decoded = decode(type_def, tree).map_err(|mismatch| mismatch.to_string())?;
         defaults::finish_decoding(&self.group, &self.kind, &mut decoded.value)?;
         Ok(decoded)
-    }
-
-    fn has_generation(&self) -> bool {
-        // `prepare_create` and `prepare_update` set it: kinds differ in which changes count.
-        false
     }
 
     fn has_empty(&self, type_def: &TypeDef, object: &Value) -> bool {
@@ -87,48 +119,12 @@ impl Strategy for BuiltIn {
         self.rules.prune_untyped(object);
     }
 
-    fn has_lossy_conversion(&self) -> bool {
-        self.rules.has_lossy_conversion()
-    }
-
     fn normalize(&self, object: &mut Value) {
         self.rules.fill_late(object);
     }
 
-    fn main_writes_status(&self) -> bool {
-        self.rules.main_writes_status()
-    }
-
-    fn allows_unconditional_update(&self) -> bool {
-        defaults::allows_unconditional_update(&self.group, &self.kind)
-    }
-
-    fn finalizer(&self) -> Option<&'static str> {
-        deletion::finalizer(&self.group, &self.kind)
-    }
-
-    fn keeps_status_on_create(&self) -> bool {
-        defaults::keeps_status_on_create(&self.group, &self.kind)
-    }
-
-    fn names_the_nameless(&self) -> bool {
-        defaults::generates_name(&self.group, &self.kind)
-    }
-
-    fn metadata_with_status(&self) -> &'static [&'static str] {
-        defaults::metadata_with_status(&self.group, &self.kind)
-    }
-
     fn unnoted_members(&self, subresource: &str) -> Option<&'static [&'static str]> {
         defaults::unnoted_members((&self.group, &self.kind, subresource))
-    }
-
-    fn allows_create_on_update(&self) -> bool {
-        defaults::allows_create_on_update(&self.group, &self.kind)
-    }
-
-    fn is_created_by_status_apply(&self) -> bool {
-        self.rules.is_created_by_status_apply()
     }
 
     fn validate_create_by_status(&self, object: &Value) -> ErrorList {
@@ -172,40 +168,12 @@ impl Strategy for BuiltIn {
         deletion::refusal(&self.group, &self.kind, name)
     }
 
-    fn tells_empty_from_absent(&self) -> bool {
-        self.rules.tells_empty_from_absent()
-    }
-
-    fn changes_on_read(&self) -> bool {
-        self.rules.on_read().is_some()
-    }
-
     fn read_stored(&self, mut object: Value) -> Value {
         if let Some(on_read) = self.rules.on_read() {
             on_read(&mut object);
             self.put_in_order(&mut object);
         }
         object
-    }
-
-    fn subresources_read_metadata(&self) -> bool {
-        true
-    }
-
-    fn marks_first(&self) -> bool {
-        self.rules.marks_first()
-    }
-
-    fn ignores_propagation(&self) -> bool {
-        deletion::ignores_propagation(&self.group, &self.kind)
-    }
-
-    fn orphans_by_default(&self) -> bool {
-        defaults::orphans_dependents(&self.group, &self.kind)
-    }
-
-    fn deletion_warning(&self) -> Option<&'static str> {
-        deletion::warning(&self.group, &self.kind)
     }
 
     fn holds(&self, object: &Value) -> bool {

@@ -234,12 +234,12 @@ impl Resource {
 
     /// Whether only the status subresource writes the status.
     pub(crate) fn protects_status(&self) -> bool {
-        self.has_status && !self.strategy.main_writes_status()
+        self.has_status && !self.strategy.traits().main_writes_status
     }
 
     /// Whether an object may change on its way through this version and back.
     pub(crate) fn is_lossy(&self) -> bool {
-        self.conversion.is_some() && self.strategy.has_lossy_conversion()
+        self.conversion.is_some() && self.strategy.traits().has_lossy_conversion
     }
 
     /// Converts from the storage version to this one.

@@ -4,12 +4,40 @@ use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use custom::definition::Scale;
 use features::Gate;
+use kinds::internal::Traits;
 use serde_json::Value;
 use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
 /// The behavior of a kind. Objects are in canonical form with defaults filled in.
 pub trait Strategy: Send + Sync {
+    /// The kind's constant facts, which the server reads only from here. Implementations outside
+    /// this workspace override the methods that this default calls.
+    #[doc(hidden)]
+    #[allow(clippy::needless_update, reason = "a later fact gets no method")]
+    fn traits(&self) -> Traits {
+        Traits {
+            allows_unconditional_update: self.allows_unconditional_update(),
+            allows_create_on_update: self.allows_create_on_update(),
+            is_created_by_status_apply: self.is_created_by_status_apply(),
+            keeps_status_on_create: self.keeps_status_on_create(),
+            main_writes_status: self.main_writes_status(),
+            tells_empty_from_absent: self.tells_empty_from_absent(),
+            has_lossy_conversion: self.has_lossy_conversion(),
+            changes_on_read: self.changes_on_read(),
+            metadata_with_status: self.metadata_with_status(),
+            subresources_read_metadata: self.subresources_read_metadata(),
+            marks_first: self.marks_first(),
+            finalizer: self.finalizer(),
+            ignores_propagation: self.ignores_propagation(),
+            orphans_by_default: self.orphans_by_default(),
+            deletion_warning: self.deletion_warning(),
+            generates_name: self.names_the_nameless(),
+            counts_every_change: self.has_generation(),
+            ..Traits::PLAIN
+        }
+    }
+
     /// Decodes an object of this kind, without defaulting.
     ///
     /// # Errors

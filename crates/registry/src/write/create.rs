@@ -62,7 +62,7 @@ impl WriteContext<'_> {
             if !metadata::text(&object, "generateName").is_empty() {
                 return self.create_with_generated_name(object, raw, fields).await;
             }
-            if self.resource.strategy.names_the_nameless() {
+            if self.resource.strategy.traits().generates_name {
                 metadata::set(&mut object, "name", json!(uuid::Uuid::new_v4().to_string()));
             }
         }
@@ -243,7 +243,7 @@ impl WriteContext<'_> {
         metadata::set(object, "uid", json!(uuid::Uuid::new_v4().to_string()));
         let now = self.registry.clock.timestamp().to_string();
         metadata::set(object, "creationTimestamp", json!(now));
-        if self.resource.strategy.has_generation() {
+        if self.resource.strategy.traits().counts_every_change {
             metadata::set(object, "generation", json!(1));
         }
         Ok(raw)

@@ -14,6 +14,7 @@ use storage::Error;
 use super::lossy;
 use super::preconditions::{precondition_failure, storage_conflict};
 use crate::admission::{Attributes, Operation, Recorder};
+use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::options::{DeleteOptions, Propagation};
 use crate::resources::Resource;
@@ -21,9 +22,6 @@ use crate::{Registry, conversion, errors};
 
 const ORPHAN: &str = "orphan";
 const FOREGROUND: &str = "foregroundDeletion";
-
-/// The maximum number of attempts when a deletion conflicts with other writes.
-const CONFLICT_TRIES: u32 = 100;
 
 /// The result of a deletion.
 pub enum Deleted {
@@ -169,7 +167,7 @@ impl Deletion<'_> {
 
     /// A `deletecollection` bypasses the kind's own first step, so it leaves a CRD's objects stored.
     fn marks_first(&self, deleter: Option<Deleter<'_>>) -> bool {
-        self.resource.strategy.marks_first() && deleter.is_none_or(|by| !by.of_collection)
+        self.resource.strategy.traits().marks_first && deleter.is_none_or(|by| !by.of_collection)
     }
 
     /// Whether the propagation policy alone lets the object go at once.
@@ -185,7 +183,7 @@ impl Deletion<'_> {
             return !strategy.holds(&object)
                 && object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0) == 0;
         }
-        !strategy.marks_first() && strategy.deletion_grace_seconds(&object, None).is_none()
+        !strategy.traits().marks_first && strategy.deletion_grace_seconds(&object, None).is_none()
     }
 
     /// Runs admission on the stored object, which may call a conversion webhook.
@@ -217,7 +215,8 @@ impl Deletion<'_> {
         let before = metadata::finalizers(&object);
         let marks_first = self.marks_first(deleter);
         let only_marks = marks_first && !metadata::is_being_deleted(&object);
-        let finalizers = match strategy.finalizer().filter(|_| only_marks).map(str::to_owned) {
+        let finalizers = match strategy.traits().finalizer.filter(|_| only_marks).map(str::to_owned)
+        {
             Some(own) if before.contains(&own) => before.clone(),
             Some(own) => before.iter().cloned().chain([own]).collect(),
             None if only_marks && options.orphans_asked == Some(false) => {
@@ -319,12 +318,12 @@ impl Deletion<'_> {
 
     /// The finalizers under the requested propagation policy, or else the kind's default.
     fn finalizers_after(&self, before: Vec<String>, requested: Option<Propagation>) -> Vec<String> {
-        if self.resource.strategy.ignores_propagation() {
+        if self.resource.strategy.traits().ignores_propagation {
             return finalizers_after(before, Some(Propagation::Background));
         }
         let has_policy =
             before.iter().any(|finalizer| finalizer == ORPHAN || finalizer == FOREGROUND);
-        let orphans = self.resource.strategy.orphans_by_default() && !has_policy;
+        let orphans = self.resource.strategy.traits().orphans_by_default && !has_policy;
         finalizers_after(before, requested.or(orphans.then_some(Propagation::Orphan)))
     }
 
@@ -338,7 +337,7 @@ impl Deletion<'_> {
     ) -> Result<(), Status> {
         let kind = self.store.resource.group_kind();
         let (uid, version) = (&entry.object.metadata.uid, entry.modified.to_string());
-        if self.resource.strategy.marks_first() {
+        if self.resource.strategy.traits().marks_first {
             let failure = precondition_failure("UID", options.uid.as_deref(), uid).or_else(|| {
                 precondition_failure(
                     "ResourceVersion",

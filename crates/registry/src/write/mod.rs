@@ -8,6 +8,7 @@ mod apply;
 mod conversions;
 mod create;
 mod delete;
+mod empty;
 mod lossy;
 mod managed_fields;
 mod names;
@@ -108,7 +109,7 @@ pub struct WriteContext<'a> {
 pub struct UpdatedObject {
     /// The object, decoded and with defaults.
     pub object: Value,
-    /// Whether an apply has already updated managedFields.
+    /// Whether its managedFields are final, as after an apply or a write to `scale`.
     pub applied: bool,
     /// The request's uid precondition.
     pub uid: Option<String>,
@@ -211,7 +212,7 @@ impl<'c> WriteContext<'c> {
 
     /// Resets the status if only the status subresource may write it.
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
-        let kept = old.is_none() && self.resource.strategy.keeps_status_on_create();
+        let kept = old.is_none() && self.resource.strategy.traits().keeps_status_on_create;
         if !self.resource.protects_status() || kept {
             return;
         }
@@ -278,7 +279,7 @@ impl<'c> WriteContext<'c> {
             let strategy = &self.resource.strategy;
             if self.subresource.is_none() {
                 object = strategy.read_stored(object);
-            } else if strategy.changes_on_read() {
+            } else if strategy.traits().changes_on_read {
                 strategy.fill_defaults(&mut object);
             }
             return Ok(self.unstored(object, raw));

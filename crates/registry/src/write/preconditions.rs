@@ -78,7 +78,7 @@ impl WriteContext<'_> {
         let text = metadata::text(object, "resourceVersion");
         let version = if text.is_empty() { 0 } else { parse_uint(text).map_err(Status::other)? };
         match version {
-            0 if self.resource.strategy.allows_unconditional_update() => Ok(()),
+            0 if self.resource.strategy.traits().allows_unconditional_update => Ok(()),
             0 => Err(self.version_missing().into()),
             version if version == stored.0 => Ok(()),
             _ => {

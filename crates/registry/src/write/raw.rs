@@ -60,9 +60,9 @@ impl WriteContext<'_> {
             RawJson::Maps => RawTexts::canonical(fields, object),
         };
         if self.subresource.is_none() && self.resource.has_status {
-            return stored.below(Subresource::STATUS.names(), &texts);
+            return stored.below(Subresource::STATUS.path(), &texts);
         }
-        texts.below(self.subresource.names(), &stored)
+        texts.below(self.subresource.path(), &stored)
     }
 
     /// Whether an apply changed nothing, and so leaves raw JSON as it is stored.

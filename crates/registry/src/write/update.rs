@@ -1,24 +1,32 @@
 //! Update.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api::status::Status;
+use codec::raw::RawTexts;
 use futures_util::future::BoxFuture;
+use kinds::raw::RawMember;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Value, json};
 use storage::Revision;
 use validation::field::ErrorList;
-use validation::flowcontrol::Context;
-use validation::lifecycle::Silent;
 
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
-use crate::admission::{Attributes, Mutated, Phase};
+use crate::admission::{Mutated, Phase};
+use crate::errors;
+use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
-use crate::{Registry, Subresource, errors};
 
-/// The maximum number of attempts when an unconditional update conflicts with other writes.
-const CONFLICT_TRIES: u32 = 100;
+/// The new object on its way through the steps of an update.
+struct Draft {
+    object: Value,
+    raw: RawTexts,
+    /// The raw JSON fields that differ from the stored ones; known once the object is prepared.
+    changed_raw: Vec<&'static RawMember>,
+    /// The object before its empty lists and maps were dropped, if those need validation.
+    with_empty: Option<Value>,
+}
 
 impl WriteContext<'_> {
     /// Replaces the stored object with the result of `propose`, and retries after a concurrent
@@ -68,93 +76,150 @@ impl WriteContext<'_> {
         Box::pin(self.store_changed(key, existing, old, updated))
     }
 
+    /// One attempt. The order of the calls in these steps shows in responses.
     async fn store_changed(
         &self,
         key: &str,
         existing: &ObjectEntry,
-        old: Value,
+        live: Value,
         updated: UpdatedObject,
     ) -> Result<Written, StoreError> {
-        let live = &old;
-        let UpdatedObject { mut object, applied, uid } = updated;
+        let mut draft = self.track(updated, existing, &live).await?;
+        self.mutate(&mut draft, existing, &live).await?;
+        self.prepare(&mut draft, existing, &live).await?;
+        self.validate(&mut draft, existing, &live).await?;
+        self.commit(draft, key, existing, live).await
+    }
+
+    /// Checks the preconditions, and updates managedFields before any of the request is reset.
+    async fn track(
+        &self,
+        updated: UpdatedObject,
+        existing: &ObjectEntry,
+        live: &Value,
+    ) -> Result<Draft, StoreError> {
+        let UpdatedObject { mut object, applied: is_tracked, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
         self.check_version(&object, existing.modified)?;
-        let mut raw = if applied && self.keeps_raw_texts(&object, live) {
+        let raw = if is_tracked && self.keeps_raw_texts(&object, live) {
             existing.object.raw()
         } else {
             self.raw_texts(&mut object, Some(&existing.object))
         };
         self.ensure_namespace(&mut object)?;
-        // managedFields and NodeRestriction see the request before any of it is reset.
-        if !applied {
+        if !is_tracked {
             let mut changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
             changed.retain(|_| self.subresource.is_none());
             self.update_managed_fields(&mut object, &raw::without(live, &changed)).await;
         }
-        let Registry { admission, hooks, .. } = self.registry;
-        let request = self.attributes(self.name, Some(live));
+        Ok(Draft { object, raw, changed_raw: Vec::new(), with_empty: None })
+    }
+
+    /// Runs mutating admission, and leaves only the changes that this request may make.
+    async fn mutate(
+        &self,
+        draft: &mut Draft,
+        existing: &ObjectEntry,
+        live: &Value,
+    ) -> Result<(), StoreError> {
+        let Draft { object, raw, with_empty, .. } = draft;
+        let (admission, request) =
+            (&self.registry.admission, self.attributes(self.name, Some(live)));
+        // NodeRestriction, webhooks and policies also see the fields that the write will reset.
         if !self.subresource.is_none() {
-            self.restrict(&request, &object).await?;
+            self.restrict(object, live).await?;
         }
         let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
-        self.prepare_update(&mut object, live)?;
-        let of_empty = self.drop_empty(&mut object, live);
+        self.reset_unwritable(object, live)?;
+        *with_empty = self.drop_empty(object);
         let is_as_sent = sent.is_some();
-        if let Some(mut sent) = sent {
-            // Webhooks and policies also see the fields that the write will reset.
-            self.resource.drop_empty(&mut sent);
-            object = sent;
+        if let Some(sent) = sent {
+            *object = sent;
+            self.resource.drop_empty(object);
         }
-        let is_mutated = admission.mutate(&request, &mut object).await? == Mutated::Changed;
+        let is_mutated = admission.mutate(&request, object).await? == Mutated::Changed;
         if is_mutated {
-            raw = raw.compacted();
-            self.check_version(&object, existing.modified)?;
-            self.drop_repeated_owners(&mut object);
+            (*raw, *with_empty) = (raw.compacted(), None);
+            self.check_version(object, existing.modified)?;
+            self.drop_repeated_owners(object);
         }
-        // LimitRanger may have added to a resize.
-        if is_mutated || is_as_sent || self.subresource == Subresource::RESIZE {
-            self.prepare_update(&mut object, live)?;
+        if is_mutated || is_as_sent || self.subresource.is_defaulted_by_admission() {
+            self.reset_unwritable(object, live)?;
         }
+        Ok(())
+    }
+
+    /// Lets the strategy and the hook set their fields, runs the restricting plugins, and counts
+    /// the generation.
+    async fn prepare(
+        &self,
+        draft: &mut Draft,
+        existing: &ObjectEntry,
+        live: &Value,
+    ) -> Result<(), Status> {
+        let Draft { object, raw, changed_raw, .. } = draft;
         if self.subresource.is_none() {
-            self.resource.strategy.prepare_update(&mut object, live);
+            self.resource.strategy.prepare_update(object, live);
         } else {
-            self.resource.strategy.drop_disabled(&mut object, live);
+            self.resource.strategy.drop_disabled(object, live);
         }
-        hooks.prepare(self, &mut object, Some(live)).await?;
-        self.restrict(&request, &object).await?;
-        self.count_generation(&mut object, live);
-        let strategy = &self.resource.strategy;
-        let context = self.registry.validation();
-        raw.keep_to(&object);
-        let changed_raw = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
-        self.count_raw_change(&changed_raw, &mut object, live);
-        let before = raw::without(live, &changed_raw);
+        self.registry.hooks.prepare(self, object, Some(live)).await?;
+        self.restrict(object, live).await?;
+        self.count_generation(object, live);
+        raw.keep_to(object);
+        *changed_raw = self.changed_raw((object, raw), (live, &existing.object.raw()));
+        self.count_raw_change(changed_raw, object, live);
+        Ok(())
+    }
+
+    /// Runs validation, then validating admission.
+    async fn validate(
+        &self,
+        draft: &mut Draft,
+        existing: &ObjectEntry,
+        live: &Value,
+    ) -> Result<(), Status> {
+        let Draft { object, raw, changed_raw, with_empty } = draft;
+        let (strategy, context) = (&self.resource.strategy, self.registry.validation());
+        let before = raw::without(live, changed_raw);
         let mut errors = match self.subresource.name {
-            "" => strategy.validate_update(&object, &before, context),
-            "status" => strategy.validate_status_update(&object, &before, context),
-            subresource => strategy.validate_part_update(subresource, &object, live, context),
+            "" => strategy.validate_update(object, &before, context),
+            "status" => strategy.validate_status_update(object, &before, context),
+            subresource => strategy.validate_part_update(subresource, object, live, context),
         };
-        if errors.is_empty() && !is_mutated {
-            errors = of_empty;
+        if let Some(with_empty) = with_empty.take().filter(|_| errors.is_empty()) {
+            errors = self.errors_of_empty(with_empty, live);
         }
-        if !errors.is_empty() && self.only_releases(&object, live, &errors) {
+        if !errors.is_empty() && self.only_releases(object, live, &errors) {
             errors = ErrorList::default();
         }
-        raw::check(&changed_raw, (&object, &raw), live, &mut errors);
+        raw::check(changed_raw, (object, raw), live, &mut errors);
         if let Some(recorder) = self.options.recorder.as_ref().filter(|_| !errors.is_empty()) {
-            let warnings = strategy.rejection_warnings(&object, live, &errors);
+            let warnings = strategy.rejection_warnings(object, live, &errors);
             warnings.into_iter().for_each(|warning| recorder.warn(warning));
         }
-        errors::invalid_object(self.resource, &object, self.name, &errors)?;
-        hooks.validate(self, &object, Some(live)).await?;
-        self.warn(&object, Some(live));
-        metadata::set_resource_version(&mut object, existing.modified.0);
-        admission.validate(&request, &self.round_tripped(&object)).await?;
+        errors::invalid_object(self.resource, object, self.name, &errors)?;
+        self.registry.hooks.validate(self, object, Some(live)).await?;
+        self.warn(object, Some(live));
+        metadata::set_resource_version(object, existing.modified.0);
+        let request = self.attributes(self.name, Some(live));
+        self.registry.admission.validate(&request, &self.round_tripped(object)).await
+    }
+
+    /// Reserves and stores, unless the update deletes the object, changes nothing or is a dry run.
+    async fn commit(
+        &self,
+        draft: Draft,
+        key: &str,
+        existing: &ObjectEntry,
+        old: Value,
+    ) -> Result<Written, StoreError> {
+        let Draft { mut object, raw, changed_raw, .. } = draft;
+        let live = &old;
         self.resource.drop_empty(&mut object);
-        strategy.normalize(&mut object);
+        self.resource.strategy.normalize(&mut object);
         // `selfLink` is never stored.
         metadata::set(&mut object, "selfLink", Value::Null);
-
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
             self.preview_allocation(&mut object, Some(live)).await?;
@@ -173,6 +238,7 @@ impl WriteContext<'_> {
         if is_unchanged && !self.store.is_stale(key).await {
             return Ok(Written::Stored(Arc::clone(existing)));
         }
+        let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
             self.reserve(&request, &mut object).await?.cancel().await;
             return Ok(self.dry_run_result(object, raw).await?);
@@ -192,41 +258,13 @@ impl WriteContext<'_> {
         Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
     }
 
-    async fn restrict(&self, request: &Attributes<'_>, object: &Value) -> Result<(), Status> {
-        let admission = &self.registry.admission;
-        if !admission.restricts(request) {
+    async fn restrict(&self, object: &Value, live: &Value) -> Result<(), Status> {
+        let (admission, request) =
+            (&self.registry.admission, self.attributes(self.name, Some(live)));
+        if !admission.restricts(&request) {
             return Ok(());
         }
-        admission.restrict_async(request, &self.resource.without_empty(object)).await
-    }
-
-    /// Drops empty lists and maps, so that they count as no change. Returns the errors that only they cause.
-    fn drop_empty(&self, object: &mut Value, live: &Value) -> ErrorList {
-        let strategy = &self.resource.strategy;
-        if !self.subresource.is_none()
-            || strategy.tells_empty_from_absent()
-            || !strategy.has_empty(self.resource.type_def(), object)
-        {
-            return ErrorList::default();
-        }
-        let context = Context { observer: &Silent, ..self.registry.validation() };
-        let with = if self.resource.is_typed() {
-            let mut enabled = object.clone();
-            strategy.drop_disabled(&mut enabled, live);
-            strategy.validate_create(&enabled, context)
-        } else {
-            ErrorList::default()
-        };
-        self.resource.drop_empty(object);
-        if with.is_empty() {
-            return with;
-        }
-        let without: BTreeSet<_> = strategy
-            .validate_create(object, context)
-            .into_iter()
-            .map(|error| error.field)
-            .collect();
-        with.into_iter().filter(|error| !without.contains(&error.field)).collect()
+        admission.restrict_async(&request, &self.resource.without_empty(object)).await
     }
 
     async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
@@ -260,33 +298,11 @@ impl WriteContext<'_> {
         Ok(())
     }
 
-    pub(super) fn prepare_update(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
+    /// Restores from `live` what this request may not write.
+    fn reset_unwritable(&self, object: &mut Value, live: &Value) -> Result<(), Status> {
         self.ensure_namespace(object)?;
         if !self.subresource.is_none() {
-            if self.subresource == Subresource::RESIZE {
-                self.resource.drop_empty(object);
-            }
-            let also = self.subresource.metadata(self.resource);
-            let [uid, prefix, grace, deleted] =
-                ["uid", "generateName", "deletionGracePeriodSeconds", "deletionTimestamp"]
-                    .map(|field| object["metadata"][field].clone());
-            *object = self.subresource.put(object, live, also);
-            let reads_metadata = self.resource.strategy.subresources_read_metadata();
-            // A kubelet patches with the uid, so that it never writes to a recreated pod.
-            if reads_metadata && !uid.is_null() {
-                metadata::set(object, "uid", uid);
-            }
-            let keeps_prefix = reads_metadata && self.subresource.is_status();
-            if keeps_prefix {
-                metadata::set(object, "generateName", prefix);
-            }
-            // These two are kept for validation to reject a change.
-            if (keeps_prefix || also.contains(&"finalizers")) && !grace.is_null() {
-                metadata::set(object, "deletionGracePeriodSeconds", grace);
-            }
-            if also.contains(&"ownerReferences") && !metadata::is_being_deleted(live) {
-                metadata::set(object, "deletionTimestamp", deleted);
-            }
+            self.subresource.take(self.resource, object, live);
             let now = self.registry.clock.timestamp().to_string();
             self.resource.strategy.prepare_part_update(self.subresource.name, object, live, &now);
             return Ok(());
@@ -309,7 +325,7 @@ impl WriteContext<'_> {
 
     /// The generation counts changes of everything but metadata and status.
     pub(super) fn count_generation(&self, object: &mut Value, live: &Value) {
-        if self.subresource.is_status() || !self.resource.strategy.has_generation() {
+        if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
             return;
         }
         let desired = self.resource.without_empty(object);

@@ -9,6 +9,7 @@ pub(super) mod validation;
 use crate::common::conditions;
 use crate::common::objects::empty;
 use crate::kind::{Kind, SPEC};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new(
@@ -20,8 +21,11 @@ pub(super) const KINDS: &[Kind] = &[
     .rules(validation::validate_webhooks)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
-    .tells_empty_from_absent()
-    .needs_version(),
+    .traits(Traits {
+        tells_empty_from_absent: true,
+        allows_unconditional_update: false,
+        ..Traits::PLAIN
+    }),
     Kind::new(
         "admissionregistration.k8s.io",
         "MutatingWebhookConfiguration",
@@ -31,8 +35,11 @@ pub(super) const KINDS: &[Kind] = &[
     .rules(validation::validate_webhooks)
     .fill(defaults::default_webhooks)
     .generation(&["/webhooks"])
-    .tells_empty_from_absent()
-    .needs_version(),
+    .traits(Traits {
+        tells_empty_from_absent: true,
+        allows_unconditional_update: false,
+        ..Traits::PLAIN
+    }),
     Kind::new(
         "admissionregistration.k8s.io",
         "ValidatingAdmissionPolicy",
@@ -43,8 +50,11 @@ pub(super) const KINDS: &[Kind] = &[
     .fill(defaults::default_admission_policy)
     .status(empty)
     .generation(SPEC)
-    .needs_version()
-    .created_by_status_apply()
+    .traits(Traits {
+        allows_unconditional_update: false,
+        is_created_by_status_apply: true,
+        ..Traits::PLAIN
+    })
     .status_rules(conditions::validate_status),
     Kind::new(
         "admissionregistration.k8s.io",
@@ -55,7 +65,7 @@ pub(super) const KINDS: &[Kind] = &[
     .rules(policies::validate_policy_binding)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
-    .needs_version(),
+    .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
     Kind::new(
         "admissionregistration.k8s.io",
         "MutatingAdmissionPolicy",
@@ -65,7 +75,7 @@ pub(super) const KINDS: &[Kind] = &[
     .rules(policies::validate_mutating_policy)
     .fill(defaults::default_admission_policy)
     .generation(SPEC)
-    .needs_version(),
+    .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
     Kind::new(
         "admissionregistration.k8s.io",
         "MutatingAdmissionPolicyBinding",
@@ -75,5 +85,5 @@ pub(super) const KINDS: &[Kind] = &[
     .rules(policies::validate_mutating_binding)
     .fill(defaults::default_admission_binding)
     .generation(SPEC)
-    .needs_version(),
+    .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
 ];

@@ -12,6 +12,7 @@ use serde_json::json;
 use super::core::pod::workload;
 use crate::common::objects::empty;
 use crate::kind::{Kind, Names, RawMember, SPEC};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("apps", "Deployment", "deployments")
@@ -22,8 +23,11 @@ pub(super) const KINDS: &[Kind] = &[
         .fill(defaults::default_deployment)
         .status(empty)
         .generation(SPEC_AND_ANNOTATIONS)
-        // A status write must not change the labels.
-        .status_metadata(&["annotations", "finalizers", "ownerReferences"])
+        .traits(Traits {
+            // A status write must not change the labels.
+            metadata_with_status: &["annotations", "finalizers", "ownerReferences"],
+            ..Traits::PLAIN
+        })
         .lenient_generate_name()
         .status_rules(status::deployment),
     Kind::new("apps", "ReplicaSet", "replicasets")

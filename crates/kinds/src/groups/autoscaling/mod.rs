@@ -10,6 +10,7 @@ use features::Gate;
 use serde_json::Value;
 
 use crate::kind::{Kind, SPEC};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] =
     &[Kind::new("autoscaling", "HorizontalPodAutoscaler", "horizontalpodautoscalers")
@@ -22,7 +23,7 @@ pub(super) const KINDS: &[Kind] =
         .generation(SPEC)
         .generation_gate(Gate::HPAGeneration)
         .conversion(|version| (version == "v1").then_some(convert::CONVERSION))
-        .lossy_conversion()
+        .traits(Traits { has_lossy_conversion: true, ..Traits::PLAIN })
         .lenient_generate_name()
         // Only the validation tags apply.
         .status_rules(|_, _, _| {})];

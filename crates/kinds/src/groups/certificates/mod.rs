@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::common::metadata;
 use crate::common::objects::empty;
 use crate::kind::{Kind, Names, Subresource};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("certificates.k8s.io", "CertificateSigningRequest", "certificatesigningrequests")
@@ -25,8 +26,8 @@ pub(super) const KINDS: &[Kind] = &[
         .status(empty)
         .on_subresource(defaults::prepare_subresource)
         // An update cannot change the spec.
-        .unmanaged(&[("", &["spec", "status"]), ("status", &["spec", "status.conditions"])])
-        .status_metadata(metadata::STATUS_METADATA)
+        .reset_fields(&[("", &["spec", "status"]), ("status", &["spec", "status.conditions"])])
+        .traits(Traits { metadata_with_status: metadata::STATUS_METADATA, ..Traits::PLAIN })
         .subresources(&[("approval", Subresource::Rules(signing::decisions))])
         .lenient_generate_name()
         .status_rules(signing::validate_status_update),
@@ -37,13 +38,13 @@ pub(super) const KINDS: &[Kind] = &[
         .names(Names::PathSegment)
         .rules(trust_bundle::validate_trust_bundle)
         .update_rules(trust_bundle::validate_trust_bundle_update)
-        .needs_version(),
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
     Kind::new("certificates.k8s.io", "PodCertificateRequest", "podcertificaterequests")
         .table(&table::POD_CERTIFICATE_REQUEST)
         .selectable(&["spec.nodeName", "spec.podName", "spec.signerName"])
         .rules(pod_request::validate_pod_request)
         .update_rules(pod_request::validate_pod_request_update)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules(pod_request_status::validate_pod_request_status_update),
 ];
 

@@ -9,10 +9,11 @@ use crate::common::cells::age_of;
 use crate::common::checks;
 use crate::common::fields::{count, name};
 use crate::kind::{Column, Kind, Table};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "ConfigMap", "configmaps")
     .table(&CONFIG_MAP)
-    .tells_empty_from_absent()
+    .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
     .rules(validate_config_map)
     .update_rules(validate_config_map_update)];
 

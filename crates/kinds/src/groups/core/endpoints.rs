@@ -9,13 +9,14 @@ use crate::common::cells::{NONE, SHOWN, age_of, with_more};
 use crate::common::fields::{count, integer, list, name, string};
 use crate::common::{checks, cidr};
 use crate::kind::{Column, Kind, Table};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Endpoints", "endpoints")
     .etcd_folder("services/endpoints")
     .table(&ENDPOINTS)
     .rules(validate_endpoints)
     .fill(fill_endpoints)
-    .created_by_update()
+    .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
     .deprecated("v1.33+", Some("discovery.k8s.io/v1 EndpointSlice"))];
 
 /// Upstream: `SetDefaults_Endpoints`.

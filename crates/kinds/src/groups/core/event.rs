@@ -9,15 +9,15 @@ use crate::common::Errors;
 use crate::common::checks;
 use crate::common::fields::{elapsed, integer, name, present, string, string_or, text, time};
 use crate::groups::events;
-use crate::kind::{Column, Deletion, Kind, Names, Table};
+use crate::kind::{Column, Kind, Names, Table};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Event", "events")
     .table(&CORE)
     .selectable(CORE_EVENT_FIELDS)
     .rules(validate_core_event)
     .names(Names::Anything)
-    .created_by_update()
-    .deletion(Deletion { ignores_propagation: true, ..Deletion::PLAIN })
+    .traits(Traits { allows_create_on_update: true, ignores_propagation: true, ..Traits::PLAIN })
     .lenient_generate_name()];
 
 const CORE_EVENT_FIELDS: &[&str] = &[

@@ -12,12 +12,12 @@ use super::pod::validation::resources;
 use crate::common::Errors;
 use crate::common::{amounts, checks};
 use crate::kind::Kind;
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "LimitRange", "limitranges")
     .rules(validate_limit_range)
     .fill(fill_limit_range)
-    .created_by_update()
-    .generates_name()];
+    .traits(Traits { allows_create_on_update: true, generates_name: true, ..Traits::PLAIN })];
 
 /// Upstream: `SetDefaults_LimitRangeItem`.
 fn fill_limit_range(range: &mut Value) {

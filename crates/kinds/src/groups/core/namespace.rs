@@ -9,6 +9,7 @@ use crate::common::cells::age_of;
 use crate::common::checks;
 use crate::common::fields::{name, text};
 use crate::kind::{Column, Deletion, Kind, Names, Subresource, Table};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Namespace", "namespaces")
     .table(&NAMESPACE)
@@ -19,6 +20,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Namespace", "namespaces")
     .fill(fill_namespace)
     .on_create(prepare_create_namespace)
     .on_update(prepare_update_namespace)
+    .traits(Traits { marks_first: true, ..Traits::PLAIN })
     .deletion(NAMESPACE_DELETION)
     .subresources(&[(
         "finalize",
@@ -37,7 +39,6 @@ const NAMESPACE_DELETION: Deletion = Deletion {
     },
     begin: |namespace| namespace["status"]["phase"] = json!("Terminating"),
     is_blocked: |namespace| !namespace.member("spec").items("finalizers").is_empty(),
-    marks_first: true,
     ..Deletion::PLAIN
 };
 

@@ -14,6 +14,7 @@ use crate::common::cells::{NONE, age_of};
 use crate::common::fields::{boolean, list, map, name, string, text, text_or};
 use crate::common::{amounts, checks, cidr};
 use crate::kind::{Column, Kind, Table, Warnings};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
     .etcd_folder("minions")
@@ -25,8 +26,11 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
     .update_rules(validate_node_update)
     .fill(fill_node)
     .retired(&[&["spec", "configSource"], &["status", "config"]])
-    // A kubelet registers its Node with a status.
-    .keeps_status_on_create()
+    .traits(Traits {
+        // A kubelet registers its Node with a status.
+        keeps_status_on_create: true,
+        ..Traits::PLAIN
+    })
     .status_rules_as_update()];
 
 /// `allocatable` defaults to `capacity`. Upstream: `SetDefaults_NodeStatus`.

@@ -13,7 +13,8 @@ use crate::common::cells::{CONTAINERS, IMAGES, SELECTOR, age_of, containers, lab
 use crate::common::checks;
 use crate::common::fields::{map, name, number};
 use crate::groups::core::pod::workload::inherit_template_labels;
-use crate::kind::{Column, Deletion, Kind, SPEC, Table};
+use crate::kind::{Column, Kind, SPEC, Table};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] =
     &[Kind::new("", "ReplicationController", "replicationcontrollers")
@@ -26,7 +27,7 @@ pub(crate) const KINDS: &[Kind] =
         .on_read(inherit_template_labels)
         .status(|_| json!({"replicas": 0}))
         .generation(SPEC)
-        .deletion(Deletion { orphans: true, ..Deletion::PLAIN })
+        .traits(Traits { orphans_by_default: true, ..Traits::PLAIN })
         .status_rules(workload::replicas)];
 
 /// Labels and selector default to the pod labels. Upstream: `SetDefaults_ReplicationController`.

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use crate::common::metadata;
 use crate::common::objects::empty;
 use crate::kind::{Kind, Names, SPEC};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("networking.k8s.io", "Ingress", "ingresses")
@@ -22,7 +23,7 @@ pub(super) const KINDS: &[Kind] = &[
         .update_rules(|errors, new, _| validation::validate_ingress(errors, new))
         .status(no_balancer)
         .generation(SPEC)
-        .status_metadata(metadata::STATUS_METADATA)
+        .traits(Traits { metadata_with_status: metadata::STATUS_METADATA, ..Traits::PLAIN })
         .status_rules(status::of_ingress),
     Kind::new("networking.k8s.io", "IngressClass", "ingressclasses")
         .table(&table::INGRESS_CLASS)
@@ -35,7 +36,7 @@ pub(super) const KINDS: &[Kind] = &[
         .warnings(|new, _, warnings| warnings::of_policy(new, warnings))
         .rules(validation::validate_network_policy)
         .fill(defaults::default_network_policy)
-        .tells_empty_from_absent()
+        .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
         .generation(SPEC),
     Kind::new("networking.k8s.io", "IPAddress", "ipaddresses")
         .table(&table::IP_ADDRESS)
@@ -46,11 +47,11 @@ pub(super) const KINDS: &[Kind] = &[
         .table(&table::SERVICE_CIDR)
         .rules(validation::validate_service_cidr)
         .update_rules(validation::validate_service_cidr_update)
-        .tells_empty_from_absent()
+        .traits(Traits { tells_empty_from_absent: true, ..Traits::PLAIN })
         .status(empty)
         .status_gate(Gate::ServiceCIDRStatusFieldWiping)
         // A status update is recorded in `managedFields` whole, although only its status is stored.
-        .unmanaged(&[("status", &[])])
+        .reset_fields(&[("status", &[])])
         .lenient_generate_name()
         .status_rules_as_update(),
 ];

@@ -13,6 +13,7 @@ mod validation;
 use crate::common::objects::empty;
 use crate::common::{cells, conditions};
 use crate::kind::{EACH, Kind, Names, RawMember, SPEC};
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("resource.k8s.io", "ResourceClaim", "resourceclaims")
@@ -24,7 +25,7 @@ pub(super) const KINDS: &[Kind] = &[
         .raw(CLAIM_RAW)
         .on_subresource(|_, claim, old, _| status::drop_deallocated(claim, old))
         // Labels in a status update are recorded in `managedFields`, although they are not stored.
-        .unmanaged(&[("status", &["spec"])])
+        .reset_fields(&[("status", &["spec"])])
         .status_rules(status::validate_claim_status_update),
     Kind::new("resource.k8s.io", "ResourceClaimTemplate", "resourceclaimtemplates")
         .table(&cells::PLAIN)
@@ -43,7 +44,7 @@ pub(super) const KINDS: &[Kind] = &[
         .rules(validation::validate_taint_rule)
         .on_create(defaults::stamp_taints)
         .generation(SPEC)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules(conditions::validate_status),
     Kind::new("resource.k8s.io", "ResourceSlice", "resourceslices")
         .table(&table::RESOURCE_SLICE)

@@ -8,6 +8,7 @@ mod warnings;
 use serde_json::json;
 
 use crate::kind::Kind;
+use crate::traits::Traits;
 
 pub(super) const KINDS: &[Kind] = &[
     Kind::new("storage.k8s.io", "StorageClass", "storageclasses")
@@ -27,25 +28,25 @@ pub(super) const KINDS: &[Kind] = &[
         .update_rules(validation::validate_driver_update)
         .gated_defaults(defaults::default_driver)
         .on_update(defaults::prepare_update_driver)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .lenient_generate_name(),
     Kind::new("storage.k8s.io", "CSINode", "csinodes")
         .table(&table::CSI_NODE)
         .rules(validation::validate_node)
         .update_rules(validation::validate_node_update)
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules_as_update(),
     Kind::new("storage.k8s.io", "CSIStorageCapacity", "csistoragecapacities")
         .warnings(warnings::storage_capacity)
         .rules(validation::validate_capacity)
         .update_rules(validation::validate_capacity_update)
-        .needs_version(),
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN }),
     Kind::new("storage.k8s.io", "VolumeAttachment", "volumeattachments")
         .table(&table::VOLUME_ATTACHMENT)
         .rules(validation::validate_attachment_create)
         .update_rules(validation::validate_attachment_update)
         .fill(defaults::default_attachment)
         .status(|_| json!({"attached": false}))
-        .needs_version()
+        .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
         .status_rules(validation::attachment_status),
 ];

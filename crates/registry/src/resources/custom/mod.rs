@@ -183,10 +183,13 @@ impl ResourceBuilder<'_> {
         };
         let mut resource =
             Resource::new(&GroupVersion::new(group, &version.name), self.described(version), parts);
-        resource.crd_versions =
-            CrdVersions(self.crd.versions.iter().map(|each| self.version_schema(each)).collect());
+        resource.crd_versions = self.versions();
         resource.awaits_ca_bundle = self.awaits_ca_bundle;
         resource
+    }
+
+    fn versions(&self) -> CrdVersions {
+        CrdVersions(self.crd.versions.iter().map(|each| self.version_schema(each)).collect())
     }
 
     fn version_schema(&self, version: &Version) -> VersionSchema {
@@ -209,8 +212,7 @@ impl ResourceBuilder<'_> {
     fn reviewed(&self, version: &Version) -> Option<Arc<Reviewed>> {
         let Conversion::Webhook(config) = &self.crd.conversion else { return None };
         let (served, stored) = (self.version_schema(version), self.version_schema(self.storage));
-        let all = self.crd.versions.iter().map(|version| self.version_schema(version)).collect();
-        Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored, all)))
+        Some(Arc::new(Reviewed::new(self.webhook?, config, served, stored, self.versions())))
     }
 
     fn described(&self, version: &Version) -> Described {

@@ -13,7 +13,7 @@ use patch::go_text;
 use serde_json::{Value, json};
 use validation::object_meta::{self, Metadata, NameRule};
 
-use super::decode;
+use super::{CrdVersions, decode};
 use crate::resources::GroupVersionKind;
 use codec::json as text;
 use https::webhook::{ConfigError, Services, Webhook};
@@ -56,7 +56,7 @@ pub struct Reviewed {
     pub(super) served: VersionSchema,
     pub(super) stored: VersionSchema,
     /// All versions of the CRD: objects may be stored in any.
-    all: Vec<VersionSchema>,
+    all: CrdVersions,
 }
 
 const V1: &str = "apiextensions.k8s.io/v1";
@@ -93,7 +93,7 @@ impl Reviewed {
         config: &definition::Webhook,
         served: VersionSchema,
         stored: VersionSchema,
-        all: Vec<VersionSchema>,
+        all: CrdVersions,
     ) -> Self {
         // ConversionReview has the same fields in both versions.
         let known = ["v1", "v1beta1"];
@@ -121,12 +121,19 @@ impl Reviewed {
     ) -> Result<Vec<Value>, ReviewError> {
         // Apply the defaults of the version that an object is stored in, not the served one.
         for object in &mut objects {
-            let mut versions = self.all.iter();
-            if let Some(own) = versions.find(|version| object["apiVersion"] == *version.api_version)
-            {
+            if let Some(own) = self.all.find(object.text("apiVersion")) {
                 own.schema.apply_defaults(object);
             }
         }
+        self.defaulted_to_served(services, objects).await
+    }
+
+    /// Like [`Self::to_served`], for objects that have their defaults.
+    pub(crate) async fn defaulted_to_served(
+        &self,
+        services: &dyn Services,
+        objects: Vec<Value>,
+    ) -> Result<Vec<Value>, ReviewError> {
         self.convert(services, objects, &self.served).await
     }
 

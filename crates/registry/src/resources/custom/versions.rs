@@ -31,7 +31,7 @@ impl CrdVersions {
         self.0.len() > 1
     }
 
-    fn find(&self, api_version: &str) -> Option<&VersionSchema> {
+    pub(super) fn find(&self, api_version: &str) -> Option<&VersionSchema> {
         self.0.iter().find(|version| version.api_version == api_version)
     }
 

@@ -12,7 +12,8 @@ use ::validation::text::go_quote;
 
 use crate::common::objects::empty;
 use crate::groups::core::pod::workload::inherit_template_labels;
-use crate::kind::{Deletion, Kind, SPEC};
+use crate::kind::{Kind, SPEC};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .table(&table::JOB)
@@ -25,7 +26,11 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("batch", "Job", "jobs")
     .on_create(defaults::prepare_create_job)
     .status(empty)
     .generation(SPEC)
-    .deletion(Deletion { orphans: true, warning: Some(ORPHAN_WARNING), ..Deletion::PLAIN })
+    .traits(Traits {
+        orphans_by_default: true,
+        deletion_warning: Some(ORPHAN_WARNING),
+        ..Traits::PLAIN
+    })
     .selector_error(|field| format!("field label {} not supported for Job", go_quote(field)))
     .status_rules(status::validate_job_status_update)];
 

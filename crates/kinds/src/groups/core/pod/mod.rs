@@ -9,6 +9,7 @@ pub(crate) mod warnings;
 pub(crate) mod workload;
 
 use crate::kind::{Deletion, Kind, SPEC, Subresource};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     .table(&table::POD)
@@ -19,7 +20,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
     .update_rules(validation::validate_pod_update)
     .fill(defaults::fill)
     .gated_defaults(defaults::pod_resources::fill)
-    .late_defaults(defaults::pod_resources::fill)
+    .fill_late(defaults::pod_resources::fill)
     .gated_prepare(defaults::prepare_gated)
     .gated_subresource(defaults::keep_pod_level_resources)
     .on_create(defaults::prepare_create)
@@ -31,16 +32,22 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Pod", "pods")
         }
         _ => defaults::bump_generation_for_ephemeral_containers(new, old),
     })
-    // A kubelet must not change the pod's owners.
-    .status_metadata(&["annotations", "finalizers", "generateName", "labels"])
-    .unmanaged(&[("status", &["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"])])
+    .traits(Traits {
+        // A kubelet must not change the pod's owners.
+        metadata_with_status: &["annotations", "finalizers", "generateName", "labels"],
+        // Only `qosClass` survives `on_create`.
+        keeps_status_on_create: true,
+        ..Traits::PLAIN
+    })
+    .reset_fields(&[(
+        "status",
+        &["spec", "metadata.deletionTimestamp", "metadata.ownerReferences"],
+    )])
     .deletion(Deletion {
         grace_seconds: |pod, requested| Some(defaults::deletion_grace_seconds(pod, requested)),
         ..Deletion::PLAIN
     })
     .early_warnings(warnings::of_old_app_armor)
-    // Only `qosClass` survives `on_create`.
-    .keeps_status_on_create()
     .subresources(&[
         // kube-apiserver stores the node's name without validating the pod.
         ("binding", Subresource::Unvalidated),

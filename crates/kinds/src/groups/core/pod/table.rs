@@ -12,7 +12,7 @@ use crate::common::fields::{list, name, string, text_or};
 use crate::kind::{Column, Table};
 use summary::Summary;
 
-pub(super) static POD: Table = Table::new(
+pub(crate) static POD: Table = Table::new(
     &[
         Column::NAME,
         Column::text("Ready", "How many of the pod's containers are ready, out of all."),

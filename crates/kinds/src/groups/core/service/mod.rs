@@ -7,6 +7,7 @@ pub(crate) mod validation;
 mod warnings;
 
 use crate::kind::{Kind, Names};
+use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Service", "services")
     .etcd_folder("services/specs")
@@ -20,7 +21,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Service", "services")
     .on_read(defaults::on_read)
     .on_create(defaults::prepare_create)
     .on_update(defaults::prepare_update)
-    .created_by_update()
+    .traits(Traits { allows_create_on_update: true, ..Traits::PLAIN })
     .create_by_status_rules(validation::unallocated)
     .lenient_generate_name()
     .status_rules(status::of_service)];

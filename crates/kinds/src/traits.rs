@@ -1,0 +1,90 @@
+//! [`Traits`]: the constant facts about a kind on which reads and writes depend.
+
+use crate::BuiltInKind;
+use crate::common::metadata::STATUS_METADATA;
+use crate::kind::Kind;
+
+/// How a kind differs from the usual one. A new fact is a field, with its default in [`Self::PLAIN`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Traits {
+    /// An update may omit the resourceVersion.
+    pub allows_unconditional_update: bool,
+    /// An update of a missing object creates it.
+    pub allows_create_on_update: bool,
+    /// An apply to the status creates a missing object.
+    pub is_created_by_status_apply: bool,
+    /// An object with neither `name` nor `generateName` gets a UUID as its name.
+    pub generates_name: bool,
+    /// The status that a client sends on create reaches `prepare_create`.
+    pub keeps_status_on_create: bool,
+    /// A write to the main resource also writes the status, although that is a subresource.
+    pub main_writes_status: bool,
+    /// Every change outside metadata and status increments `metadata.generation`. Rows name the
+    /// fields that count instead.
+    pub counts_every_change: bool,
+    /// An empty list or map in place of an absent one counts as a change.
+    pub tells_empty_from_absent: bool,
+    /// An object may change on its way through another version and back.
+    pub has_lossy_conversion: bool,
+    /// A read may change the stored object.
+    pub changes_on_read: bool,
+    /// The metadata fields that a status update also writes.
+    pub metadata_with_status: &'static [&'static str],
+    /// A subresource write must have the object's uid or none, and a status update writes `generateName`.
+    pub subresources_read_metadata: bool,
+    /// The first delete only sets the deletionTimestamp, even if nothing blocks the removal.
+    pub marks_first: bool,
+    /// The finalizer that is added when deletion begins.
+    pub finalizer: Option<&'static str>,
+    /// Propagation policies have no effect.
+    pub ignores_propagation: bool,
+    /// The default propagation policy is `Orphan`.
+    pub orphans_by_default: bool,
+    /// The warning for a deletion without a propagation policy.
+    pub deletion_warning: Option<&'static str>,
+}
+
+impl Traits {
+    /// Those of the usual built-in kind.
+    pub const PLAIN: Self = Self {
+        allows_unconditional_update: true,
+        allows_create_on_update: false,
+        is_created_by_status_apply: false,
+        generates_name: false,
+        keeps_status_on_create: false,
+        main_writes_status: false,
+        counts_every_change: false,
+        tells_empty_from_absent: false,
+        has_lossy_conversion: false,
+        changes_on_read: false,
+        metadata_with_status: &[],
+        subresources_read_metadata: true,
+        marks_first: false,
+        finalizer: None,
+        ignores_propagation: false,
+        orphans_by_default: false,
+        deletion_warning: None,
+    };
+
+    /// Those of a kind's row, with what follows from its other columns and from feature gates.
+    #[must_use]
+    pub fn of(kind: &BuiltInKind) -> Self {
+        let Kind { traits, status_gate, on_read, group, .. } = *kind.row;
+        Self {
+            is_created_by_status_apply: traits.is_created_by_status_apply
+                || traits.allows_create_on_update,
+            main_writes_status: status_gate.is_some_and(|gate| !kind.features.on(gate)),
+            changes_on_read: on_read.is_some(),
+            metadata_with_status: traits.metadata_with_status_in(group),
+            ..traits
+        }
+    }
+
+    /// Where a row of the oldest API groups names no fields, it means all that clients set.
+    pub(crate) fn metadata_with_status_in(&self, group: &str) -> &'static [&'static str] {
+        match (self.metadata_with_status, group) {
+            ([], "" | "apps" | "autoscaling" | "batch" | "policy") => STATUS_METADATA,
+            (named, _) => named,
+        }
+    }
+}
