@@ -64,11 +64,11 @@ pub(crate) fn strict_transport_security(
 }
 
 /// Validates `--service-account-jwks-uri`.
-pub(crate) fn jwks_uri(settings: &Settings) -> Result<Option<&str>, String> {
+pub(crate) fn check_jwks_uri(settings: &Settings) -> Result<(), String> {
     match settings.jwks_uri.as_deref() {
         Some(uri) if !uri.parse().is_ok_and(|uri: Uri| uri.scheme_str() == Some("https")) => {
             Err(format!("service-account-jwks-uri requires https scheme, parsed as: {uri}"))
         }
-        uri => Ok(uri),
+        _ => Ok(()),
     }
 }

@@ -22,7 +22,7 @@ use crate::config::{Config, Settings};
 use crate::controller_manager::ControllerManager;
 use crate::create_log::CreateLog;
 use crate::draining::Draining;
-use crate::encryption::Encryption;
+use crate::encryption::{Encryption, Unreadable};
 use crate::filters::Service;
 use crate::flow_control::FlowControl;
 use crate::health::Health;
@@ -139,8 +139,8 @@ pub(crate) async fn start_with(
     https::crypto::install_default();
     checked_settings::check_without_effect(settings)?;
     checked_settings::check_gates(config)?;
-    checked_settings::strict_transport_security(settings)?;
-    checked_settings::jwks_uri(settings)?;
+    let strict_transport_security = checked_settings::strict_transport_security(settings)?;
+    checked_settings::check_jwks_uri(settings)?;
     let (admission, restrictions, credentials) = admission_config::complete(settings)?;
     let plan = Arc::new(Plan::read(&config.load)?);
     let encryption = Encryption::configured(settings.encryption.as_ref())?;
@@ -162,7 +162,7 @@ pub(crate) async fn start_with(
     let offers_keys = stored_keys.is_none() && config.etcd.is_some();
     let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
     let (mut pki, unsaved) = prepare_pki(config, now, stored_keys.or(offered_keys.clone())).await?;
-    TokenKeys::new(config, &pki)?;
+    let mut keys = TokenKeys::new(config, &pki)?;
     let listener = secure_serving::listen(settings, &pki)?;
     let address = listener.local_address().map_err(|error| error.to_string())?;
     unsaved.check()?;
@@ -171,8 +171,6 @@ pub(crate) async fn start_with(
     }
     let resources = resources.await?;
     config.runtime_config.warnings(&resources).iter().for_each(|text| tracing::warn!("{text}"));
-    let counting = Counting::of(features.release());
-    let audit_metrics = counting.audit();
     let parts = Parts {
         resources,
         access,
@@ -181,9 +179,10 @@ pub(crate) async fn start_with(
         restrictions,
         credentials,
         aggregator,
-        counting,
+        counting: Counting::of(features.release()),
         clock: Arc::clone(&clock),
         address,
+        strict_transport_security,
         runtimes: workers.handles().cloned().collect(),
         shutdown: shutdown.clone(),
     };
@@ -196,18 +195,10 @@ pub(crate) async fn start_with(
 
     // The writes begin with the audit log's file, which is created after its policy is read.
     let webhook = settings.audit_webhook.as_ref();
-    let audit = Audit::open_with(&config.audit, webhook, audit_metrics, clock)?;
+    let audit = Audit::open_with(&config.audit, webhook, parts.counting.audit(), clock)?;
     let create_log =
         create_log.map(CreateLog::open).transpose().map_err(|error| error.to_string())?;
-    let raw = store.open().await?;
-    // Another server may have created the store since it was looked for.
-    let unreadable = match unreadable {
-        Some(unreadable) => unreadable,
-        None => encryption.check(&*raw).await?,
-    };
-    unreadable.set_aside(&*raw).await?;
-    // Before the manifests, which may bring their CRD back.
-    encryption.restore_leftovers(&*raw).await;
+    let raw = open_store(&mut store, &encryption, unreadable).await?;
     unsaved.save()?;
     let backend = encryption.wrap(&raw);
     if let Some(offered) = offered_keys {
@@ -215,10 +206,11 @@ pub(crate) async fn start_with(
         if stored != offered {
             (pki, _) = prepare_pki(config, now, Some(stored)).await?;
             secure_serving::replace(&listener, settings, &pki)?;
+            keys = TokenKeys::new(config, &pki)?;
         }
     }
     let server =
-        Box::pin(build(settings, parts, &pki, backend, Logs { audit, create_log })).await?;
+        Box::pin(build(settings, parts, keys, backend, Logs { audit, create_log })).await?;
     // The controllers of a start that fails must not go on writing.
     let stopping = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
@@ -233,15 +225,45 @@ pub(crate) async fn start_with(
 
     // Last, because it stops the replicas that lack the key.
     encryption.rewrite_unserved(&*raw).await;
+    let ready = Ready { server, listener, workers, shutdown, url: url(address), kubeconfig };
+    follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
+    Ok(ready)
+}
+
+/// Opens or creates the store, and sets aside what no key decrypts.
+async fn open_store(
+    store: &mut Store,
+    encryption: &Encryption,
+    unreadable: Option<Unreadable>,
+) -> Result<Arc<dyn Backend>, StartError> {
+    let raw = store.open().await?;
+    // Another server may have created the store since it was looked for.
+    let unreadable = match unreadable {
+        Some(unreadable) => unreadable,
+        None => encryption.check(&*raw).await?,
+    };
+    unreadable.set_aside(&*raw).await?;
+    // Before the manifests, which may bring their CRD back.
+    encryption.restore_leftovers(&*raw).await;
+    Ok(raw)
+}
+
+/// Starts the tasks that follow the store, and reload encryption keys and certificates.
+fn follow_changes(
+    Ready { server, listener, shutdown, .. }: &Ready,
+    raw: &Arc<dyn Backend>,
+    encryption: Arc<Encryption>,
+    pki: Pki,
+    cas: watch::Sender<TrustedCas>,
+) {
     let followed = server.served().stores.find("", "namespaces").map(Arc::downgrade);
     let followed = followed.unwrap_or_default();
-    server.health.following.observe(&raw, &server.backend, followed.clone());
-    let reloading = encryption.keep_reloading(Arc::downgrade(&raw), followed);
+    server.health.following.observe(raw, &server.backend, followed.clone());
+    let reloading = encryption.keep_reloading(Arc::downgrade(raw), followed);
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
     let reloading =
-        secure_serving::keep_reloading(settings.clone(), pki, listener.reloader(), reloaded_cas);
+        secure_serving::keep_reloading(server.settings.clone(), pki, listener.reloader(), cas);
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
-    Ok(Ready { server, listener, workers, shutdown, url: url(address), kubeconfig })
 }
 
 async fn prepare_pki(
@@ -273,6 +295,7 @@ struct Parts {
     counting: Counting,
     clock: Arc<dyn Clock>,
     address: SocketAddr,
+    strict_transport_security: Option<http::HeaderValue>,
     /// Those besides the present one.
     runtimes: Vec<Handle>,
     shutdown: Shutdown,
@@ -289,7 +312,7 @@ struct Logs {
 async fn build(
     settings: &Settings,
     parts: Parts,
-    pki: &Pki,
+    keys: TokenKeys,
     backend: Arc<dyn Backend>,
     Logs { audit, create_log }: Logs,
 ) -> Result<Arc<Server>, StartError> {
@@ -297,10 +320,8 @@ async fn build(
         parts;
     let (config, features) = (&settings.config, settings.config.features());
     let now = clock.timestamp().unix_seconds();
-    let strict_transport_security = checked_settings::strict_transport_security(settings)?;
-    let keys = TokenKeys::new(config, pki)?;
     let about_server = AboutServer::new(&keys, &url(address), pki::reachable(address))
-        .with_keys_at(checked_settings::jwks_uri(settings)?);
+        .with_keys_at(settings.jwks_uri.as_deref());
     let is_new = store::note_installation(&*backend, now, features.release()).await?;
     let has_other_releases = store::note_release(&*backend, features.release()).await;
     let simulates = config.controllers.simulates();
@@ -367,9 +388,8 @@ async fn build(
         rehearsal,
         aggregator: Arc::new(parts.aggregator),
         backend,
-        strict_transport_security,
-        extends_tokens: settings.extends_tokens,
-        write_response_pause: settings.write_response_pause,
+        strict_transport_security: parts.strict_transport_security,
+        settings: settings.clone(),
     }))
 }
 

@@ -11,6 +11,7 @@ use validation::flowcontrol::{Context, Gates};
 
 use crate::access::{Access, TokenKeys};
 use crate::audit::Audit;
+use crate::config::Settings;
 use crate::create_log::CreateLog;
 use crate::draining::Draining;
 use crate::flow_control::FlowControl;
@@ -78,10 +79,8 @@ pub struct Server {
     pub(crate) backend: Arc<dyn Backend>,
     /// The value of that header in all responses.
     pub(crate) strict_transport_security: Option<http::HeaderValue>,
-    /// Whether the tokens that kubelets mount into pods last a year.
-    pub(crate) extends_tokens: bool,
-    /// `--write-response-pause`
-    pub(crate) write_response_pause: Duration,
+    /// What the server was started with.
+    pub(crate) settings: Settings,
     /// `--watch-lag`
     pub(crate) watch_lag: Option<Arc<WatchLag>>,
     /// `--log-creates`

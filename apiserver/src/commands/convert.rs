@@ -5,6 +5,7 @@ use std::io::Read;
 use api::decode::{Decoded, decode};
 use api::text::printable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use features::Features;
 use serde_json::{Value, json};
 use validation::text::go_quote;
 
@@ -38,7 +39,7 @@ enum Form {
 pub(super) fn parser() -> Command {
     let option = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
     Command::new(NAME)
-        .about("Write objects in another version of their kind, without a server")
+        .about("Write objects in another version of their kind")
         .long_about(
             "Read manifests and write the same objects in another version of their kind, with its \
              defaults, without a server. Objects of other API groups are written unchanged. Exits \
@@ -73,7 +74,7 @@ impl Arguments {
 pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Findings, Exit> {
     let every = RuntimeConfig::parse(["api/all=true"]).unwrap_or_default();
     let mut conversion = Conversion {
-        resources: Resources::built_in(&every),
+        resources: Resources::for_features(Features::default(), &every),
         version: &arguments.version,
         errors: Vec::new(),
         of_other_groups: Vec::new(),

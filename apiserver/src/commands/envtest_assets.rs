@@ -27,10 +27,17 @@ pub struct Arguments {
 }
 
 pub(super) fn parser() -> Command {
+    let release = Arg::new("emulated-version").long("emulated-version").value_name("VERSION");
     Command::new(NAME)
-        .about("Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server")
+        .about("Create a directory for envtest's KUBEBUILDER_ASSETS")
+        .long_about(
+            "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
+        )
         .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
-        .arg(Arg::new("emulated-version").long("emulated-version").value_name("VERSION").value_parser(Release::containing).help("The Kubernetes release to serve, such as 1.34 or v1.34.x; the latest by default")).arg(
+        .arg(release.value_parser(Release::containing).help(
+            "The Kubernetes release to serve, such as 1.34 or v1.34.x; the latest by default",
+        ))
+        .arg(
             Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(
                 "Copy the program instead of linking to it, for a directory that will be moved",
             ),

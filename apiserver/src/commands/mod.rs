@@ -24,6 +24,8 @@ use validation::text::go_quote;
 
 use crate::exit::Exit;
 
+const ABOUT_HELP: &str = "Print this and exit";
+
 /// A parsed subcommand.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subcommand {
@@ -67,11 +69,23 @@ fn known_resources(features: Features, config: &RuntimeConfig) -> Resources {
 
 /// The `-h` flag, with a description in the style of the other flags.
 pub(crate) fn help() -> Arg {
-    Arg::new("help").short('h').long("help").action(ArgAction::Help).help("Print this and exit")
+    Arg::new("help").short('h').long("help").action(ArgAction::Help).help(ABOUT_HELP)
 }
 
 pub(crate) fn with_help(parser: Command) -> Command {
-    parser.disable_help_flag(true).arg(help())
+    let help = match parser.get_arguments().any(Arg::is_hide_short_help_set) {
+        true => help().help("Print this; --help lists all flags").long_help(ABOUT_HELP),
+        false => help(),
+    };
+    parser.disable_help_flag(true).arg(help)
+}
+
+/// Leaves all flags but the `common` ones to `--help`, so that `-h` fits a screen.
+fn with_common_flags(parser: Command, common: &[&str]) -> Command {
+    parser.mut_args(|arg| {
+        let is_rare = arg.get_long().is_some_and(|name| !common.contains(&name));
+        arg.hide_short_help(is_rare)
+    })
 }
 
 /// Returns the format of the last `-o`, or the first of `forms` by default.

@@ -19,7 +19,7 @@ pub(crate) fn is_name(program: &OsStr) -> bool {
     Path::new(program).file_name().is_some_and(|name| name == NAME)
 }
 
-fn parser() -> Command {
+pub(crate) fn parser() -> Command {
     let option = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Set);
     let switch = |name| {
         option(name)
@@ -38,7 +38,7 @@ fn parser() -> Command {
     super::with_help(Command::new(NAME))
         .about("Print where envtest finds this server. Nothing is downloaded, so the flags about downloads are ignored")
         .args_override_self(true)
-        .arg(Arg::new("command").value_parser(["use", "list", "version"]).default_value("use"))
+        .arg(Arg::new("command").value_parser(["use", "list", "version"]).default_value("use").help("What to do"))
         .arg(Arg::new("version").default_value("latest").help("A release, such as 1.34, 1.34.x! or <1.36"))
         .arg(option("print").short('p').value_parser(["overview", "path", "env"]).help("What to print"))
         .arg(option("bin-dir").value_parser(value_parser!(PathBuf)).help("Where to put the assets [~/.cache]"))

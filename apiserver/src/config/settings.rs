@@ -6,9 +6,12 @@ use std::time::Duration;
 use super::{AuditWebhookFlags, Config, Lags};
 
 /// The released [`Config`], which can gain no field, and every setting added since.
+/// The defaults are in the flag tables of `options`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) config: Config,
+    /// The flags that set the fields below, and so are lost if only `config` is kept.
+    pub(crate) beyond_config: Vec<&'static str>,
     /// Whether privileged containers and Windows host processes are allowed.
     pub(crate) allows_privileged: bool,
     pub(crate) audit_webhook: Option<AuditWebhookFlags>,
@@ -42,32 +45,4 @@ pub(crate) struct EncryptionFlags {
     pub(crate) file: PathBuf,
     /// Whether the file is reloaded when it changes.
     pub(crate) reloads: bool,
-}
-
-impl Settings {
-    /// The default of `--event-ttl`.
-    pub(crate) const EVENT_TTL: Duration = Duration::from_secs(3600);
-}
-
-impl From<Config> for Settings {
-    /// Uses the defaults for all settings that `Config` lacks.
-    fn from(config: Config) -> Self {
-        Self {
-            config,
-            allows_privileged: true,
-            audit_webhook: None,
-            encryption: None,
-            keeps_endpoints: true,
-            event_ttl: Self::EVENT_TTL,
-            pod_deletion_pause: Duration::ZERO,
-            write_response_pause: Duration::ZERO,
-            watch_lag: Lags::default(),
-            create_log: None,
-            strict_transport_security: Vec::new(),
-            serves_http2: true,
-            jwks_uri: None,
-            extends_tokens: true,
-            egress_selectors: None,
-        }
-    }
 }

@@ -478,8 +478,8 @@ async fn serve_objects(
     let reply = if is_long { blocking::drive(serving).await } else { serving.await }?;
     // Operators' tests expect their informers to have a write by the time that the next request is
     // served, as they usually do with the slower kube-apiserver.
-    if is_write && !server.write_response_pause.is_zero() {
-        tokio::time::sleep(server.write_response_pause).await;
+    if is_write && !server.settings.write_response_pause.is_zero() {
+        tokio::time::sleep(server.settings.write_response_pause).await;
     }
     Ok(reply)
 }

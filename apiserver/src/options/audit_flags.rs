@@ -125,7 +125,8 @@ pub(super) static AUDIT_FLAGS: &[Flag] = &[
         Kind::Text,
         "",
         "The kubeconfig of a webhook that is sent the audit events",
-    ),
+    )
+    .restricting(),
     flag(AUDIT, "audit-webhook-version", Kind::Text, VERSION, "The API version of sent events"),
     flag(AUDIT, "audit-webhook-mode", Kind::Text, "batch", "As --audit-log-mode"),
     flag(

@@ -1,5 +1,7 @@
 //! A row of the flag tables, the sections of `--help`, and the flags without effect.
 
+use crate::envtest::Persona;
+
 /// How a flag's value is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -57,6 +59,26 @@ pub(super) struct Flag {
     pub(super) kind: Kind,
     pub(super) default: &'static str,
     pub(super) help: &'static str,
+    pub(super) summary: Option<&'static str>,
+    pub(super) restricts: bool,
+}
+
+impl Flag {
+    /// Lists the flag in `-h`, with a text that fits its line.
+    pub(super) const fn common(self, summary: &'static str) -> Self {
+        Self { summary: Some(summary), ..self }
+    }
+
+    /// Marks a flag that `Config` cannot hold, and that restricts or records. A server that is
+    /// started from a `Config` then fails instead of ignoring it.
+    pub(super) const fn restricting(self) -> Self {
+        Self { restricts: true, ..self }
+    }
+
+    /// What replaces the row's default under envtest. Where the row has none, its help explains.
+    pub(super) fn envtest_default(&self) -> Option<&'static str> {
+        Persona::KubeApiserver.default(self.name).filter(|_| !self.default.is_empty())
+    }
 }
 
 pub(super) const fn flag(
@@ -66,7 +88,7 @@ pub(super) const fn flag(
     default: &'static str,
     help: &'static str,
 ) -> Flag {
-    Flag { section, name, kind, default, help }
+    Flag { section, name, kind, default, help, summary: None, restricts: false }
 }
 
 pub(super) const GENERIC: &str = "Generic";

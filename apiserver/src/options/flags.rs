@@ -11,7 +11,6 @@ use super::flag::{
 };
 use super::identity_flags::IDENTITY_FLAGS;
 use super::serving_flags::SERVING_FLAGS;
-use super::settings::SETTINGS_FLAGS;
 use super::shutdown_flags::SHUTDOWN_FLAGS;
 
 /// An empty default is derived from other flags, or means that the feature is off.
@@ -22,14 +21,14 @@ static FLAGS: &[Flag] = &[
         Kind::Text,
         "data",
         "The directory for objects, certificates and keys",
-    ),
+    ).common("Where objects and keys are kept"),
     flag(
         STORAGE,
         "storage-backend",
         Kind::Text,
         "sled",
         "Where objects are stored: sled (on disk), memory (lost at exit) or etcd; etcd3 means sled",
-    ),
+    ).common("sled (on disk), memory or etcd"),
     flag(
         STORAGE,
         "etcd-compaction-interval",
@@ -50,6 +49,48 @@ static FLAGS: &[Flag] = &[
         Kind::Array,
         "",
         "A manifest file or directory to apply before the server is ready; - is standard input",
+    ).common("Manifests to apply at the start"),
+    flag(
+        STORAGE,
+        "event-ttl",
+        Kind::Duration,
+        "1h0m0s",
+        "How long an Event is kept after its last write; for ever if 0",
+    ).restricting(),
+    flag(
+        STORAGE,
+        "encryption-provider-config",
+        Kind::Text,
+        "",
+        "A file with an EncryptionConfiguration: which resources are stored encrypted, and with which keys",
+    ).restricting(),
+    flag(
+        STORAGE,
+        "encryption-provider-config-automatic-reload",
+        Kind::Bool,
+        "false",
+        "Reload --encryption-provider-config when it changes",
+    ),
+    flag(
+        STORAGE,
+        "pod-deletion-pause",
+        Kind::Duration,
+        "0s",
+        "How long a pod that is deleted with no grace period stays after getting its deletionTimestamp",
+    ),
+    flag(
+        STORAGE,
+        "write-response-pause",
+        Kind::Duration,
+        "0s",
+        "How long the response to a write waits, so that informers get its event first",
+    ),
+    flag(
+        STORAGE,
+        "watch-lag",
+        Kind::List,
+        "",
+        "How long after its commit a change reaches watches, to find bugs from stale caches: 300ms, builtin=300ms or pods=1s,widgets.example.com=0; at most 10s",
     ),
     flag(SERVING, "bind-address", Kind::Address, "127.0.0.1", "The address to listen on"),
     flag(
@@ -58,7 +99,7 @@ static FLAGS: &[Flag] = &[
         Kind::Integer,
         "6443",
         "The port to listen on; 0 takes any free one",
-    ),
+    ).common("The port; 0 takes any free one"),
     flag(
         SERVING,
         "cert-dir",
@@ -80,6 +121,13 @@ static FLAGS: &[Flag] = &[
         Kind::Address,
         "",
         "The address that discovery gives to clients",
+    ),
+    flag(
+        GENERIC,
+        "endpoint-reconciler-type",
+        Kind::Text,
+        "lease",
+        "With none, the server leaves the endpoints of the Service kubernetes alone",
     ),
     flag(
         GENERIC,
@@ -137,7 +185,7 @@ static FLAGS: &[Flag] = &[
         Kind::List,
         "",
         "The Kubernetes release to serve, such as 1.34; the latest by default",
-    ),
+    ).common("The Kubernetes release, such as 1.34"),
     flag(GENERIC, "feature-gates", Kind::List, "", "Feature gates to set, as name=true|false"),
     flag(
         GENERIC,
@@ -212,6 +260,20 @@ static FLAGS: &[Flag] = &[
     ),
     flag(
         AUTHENTICATION,
+        "service-account-extend-token-expiration",
+        Kind::Bool,
+        "true",
+        "Let the tokens that kubelets mount into pods last a year, for programs that never reload them",
+    ).restricting(),
+    flag(
+        AUTHENTICATION,
+        "service-account-jwks-uri",
+        Kind::Text,
+        "",
+        "The jwks_uri of the OpenID configuration; a path on this server by default",
+    ),
+    flag(
+        AUTHENTICATION,
         "api-audiences",
         Kind::List,
         "",
@@ -252,6 +314,7 @@ static FLAGS: &[Flag] = &[
         "",
         "A file with an AdmissionConfiguration",
     ),
+    flag(ADMISSION, "allow-privileged", Kind::Bool, "true", "Accept privileged containers").restricting(),
     flag(
         ADMISSION,
         "default-not-ready-toleration-seconds",
@@ -271,7 +334,7 @@ static FLAGS: &[Flag] = &[
         "controllers",
         Kind::List,
         "",
-        "Controllers to run: * for all, name for one, -name to exclude one. The names are namespace, serviceaccount, root-ca-certificate-publisher, clusterrole-aggregation, resourcequota, pvc-protection, pv-protection, vac-protection, validatingadmissionpolicy-status and garbage-collector. By default all but garbage-collector run; with the admission plugin ServiceAccount disabled, only namespace",
+        "Controllers to run: * for all, name for one, -name to exclude one. The names are namespace, serviceaccount, root-ca-certificate-publisher, clusterrole-aggregation, resourcequota, pvc-protection, pv-protection, vac-protection, validatingadmissionpolicy-status and garbage-collector. By default all but garbage-collector run; with the admission plugin ServiceAccount disabled, only namespace; under envtest, none",
     ),
     flag(
         CONTROLLERS,
@@ -279,7 +342,7 @@ static FLAGS: &[Flag] = &[
         Kind::Integer,
         "0",
         "Start with so many simulated nodes, on which workloads roll out without containers. Admission webhooks behind simulated pods allow every request",
-    ),
+    ).common("Simulated nodes for workloads"),
     flag(
         OUTPUT,
         "kubeconfig-out",
@@ -287,11 +350,18 @@ static FLAGS: &[Flag] = &[
         "",
         "Where to write the kubeconfig; <data-dir>/kubeconfig by default",
     ),
+    flag(
+        OUTPUT,
+        "log-creates",
+        Kind::Text,
+        "",
+        "A file to which the resource of each object that a client creates is appended, one a line",
+    ),
     flag(OUTPUT, "v", Kind::Integer, "0", "The log verbosity, from 0 to 10"),
 ];
 
 /// The flags that have an effect.
-fn ours() -> impl Iterator<Item = &'static Flag> {
+pub(super) fn ours() -> impl Iterator<Item = &'static Flag> {
     let groups = [
         FLAGS,
         SHUTDOWN_FLAGS,
@@ -300,7 +370,6 @@ fn ours() -> impl Iterator<Item = &'static Flag> {
         ETCD_FLAGS,
         DELEGATION_FLAGS,
         AUDIT_FLAGS,
-        SETTINGS_FLAGS,
     ];
     groups.into_iter().flatten()
 }
@@ -310,18 +379,34 @@ pub(super) fn arguments(
     other_default: fn(&str) -> Option<&'static str>,
 ) -> impl Iterator<Item = Arg> {
     let ours = ours().map(move |flag| {
-        let help = match other_default(flag.name).unwrap_or(flag.default) {
-            "" => flag.help.to_owned(),
-            default => format!("{} [{default}]", flag.help),
+        let help = match (other_default(flag.name), flag.envtest_default()) {
+            (None, Some(other)) => {
+                format!("{} [{}; {other} under envtest]", flag.help, flag.default)
+            }
+            (other, _) => with_default(flag.help, other.unwrap_or(flag.default)),
         };
         argument(flag.name, flag.kind).help_heading(flag.section).help(help)
     });
     ours.chain(accepted().map(|(name, kind)| argument(name, kind).help_heading(ACCEPTED)))
 }
 
+/// The common flags for `-h`. clap would give each of them the heading of its topic.
+pub(super) fn summary(other_default: fn(&str) -> Option<&'static str>) -> String {
+    let lines = ours().filter_map(|flag| {
+        let text = with_default(flag.summary?, other_default(flag.name).unwrap_or(flag.default));
+        let usage = format!("--{} <{}>", flag.name, flag.kind.value_name());
+        Some(format!("  {usage:28}  {text}\n"))
+    });
+    format!("Common flags (--help lists all flags):\n{}", lines.collect::<String>())
+}
+
+fn with_default(text: &str, default: &str) -> String {
+    if default.is_empty() { text.to_owned() } else { format!("{text} [{default}]") }
+}
+
 fn argument(name: &'static str, kind: Kind) -> Arg {
     let arg = Arg::new(name).long(name).value_name(kind.value_name()).action(ArgAction::Append);
-    let arg = if name == "v" { arg.short('v') } else { arg };
+    let arg = arg.short((name == "v").then_some('v')).hide_short_help(true);
     match kind {
         Kind::Bool => arg.num_args(0..=1).require_equals(true).default_missing_value("true"),
         Kind::Text | Kind::Array => arg.allow_hyphen_values(true).value_hint(ValueHint::AnyPath),

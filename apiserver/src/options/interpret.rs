@@ -15,7 +15,7 @@ use validation::text::go_quote;
 use super::reader::{Mode, Reader};
 use super::{
     AdmissionPlugins, Config, Controllers, FeatureGates, RuntimeConfig, audit_flags,
-    delegation_flags, etcd_flags, flags, identity_flags, serving_flags, settings, shutdown_flags,
+    delegation_flags, etcd_flags, identity_flags, serving_flags, settings, shutdown_flags,
 };
 use crate::config::{ManifestSource, Settings};
 use crate::envtest::Persona;
@@ -32,7 +32,7 @@ const GOAWAY_CHANCE_MAX: f64 = 0.02;
 ///
 /// Everything that is wrong, a line each.
 pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings, Vec<String>> {
-    let mut reader = Reader::new(sources, mode, flags::default);
+    let mut reader = Reader::new(sources, mode);
     let config = config(&mut reader);
     if config.storage_backend != BackendKind::Memory && !reader.writes_to("data-dir") {
         reader.refuse("a temporary server needs --data-dir to store objects on disk");

@@ -178,4 +178,6 @@ pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<Stri
 }
 
 #[cfg(test)]
+mod reference;
+#[cfg(test)]
 mod tests;

@@ -27,7 +27,9 @@ pub(super) fn program() -> Command {
         .subcommand(completions())
         .subcommand(with_help(Command::new(VERSION).about("Print the version")))
         .arg(help())
-        .arg(version.help("Print the version and exit"))
+        .arg(version.help("Print the version and exit").hide_short_help(true))
+        .after_help(flags::summary(|_| None))
+        .after_long_help("")
 }
 
 /// The parser of the server's flags alone.
@@ -39,7 +41,7 @@ pub(super) fn server_flags() -> Command {
 }
 
 fn help() -> Arg {
-    commands::help().help_heading(OUTPUT)
+    commands::help().help_heading(OUTPUT).hide_short_help(true)
 }
 
 fn run() -> Command {
@@ -59,13 +61,21 @@ fn run() -> Command {
                 .num_args(1..)
                 .last(true)
                 .help("The command and its arguments");
-            let context = Arg::new("context").long("context").value_name("NAME").help("The current context of the kubeconfig, and so the user that COMMAND is [default: admin]");
-run.arg(context).args(flags::arguments(flag::temporary_default)).arg(help()).arg(command)
+            let context = Arg::new("context").long("context").value_name("NAME").help(
+                "The current context of the kubeconfig, and so the user that COMMAND is [admin]",
+            );
+            run.arg(context)
+                .args(flags::arguments(flag::temporary_default))
+                .arg(help())
+                .arg(command)
+                .after_help(flags::summary(flag::temporary_default))
+                .after_long_help("")
         })
 }
 
 fn completions() -> Command {
-    let shell = Arg::new("shell").value_name("SHELL").value_parser(value_parser!(Shell));
+    let shell =
+        Arg::new("shell").value_name("SHELL").value_parser(value_parser!(Shell)).help("The shell");
     with_help(Command::new(COMPLETIONS).about("Print a completion script for a shell").arg(shell))
 }
 

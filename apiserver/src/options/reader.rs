@@ -8,7 +8,7 @@ use clap::ArgMatches;
 use validation::text::go_quote;
 
 use super::flag::{self, Kind};
-use super::{duration, values};
+use super::{duration, flags, values};
 use crate::envtest::Persona;
 
 /// How a server was started, which decides the defaults of some flags.
@@ -25,18 +25,33 @@ pub(super) enum Mode {
 pub(super) struct Reader<'a> {
     /// The command line, and what applies after it.
     sources: &'a [&'a ArgMatches],
-    defaults: fn(&str) -> &'static str,
+    /// If set, every other flag reads as the default in its row.
+    only: Option<&'static str>,
     pub(super) mode: Mode,
     pub(super) errors: Vec<String>,
 }
 
 impl<'a> Reader<'a> {
-    pub(super) fn new(
-        sources: &'a [&'a ArgMatches],
-        mode: Mode,
-        defaults: fn(&str) -> &'static str,
-    ) -> Self {
-        Self { sources, defaults, mode, errors: Vec::new() }
+    pub(super) fn new(sources: &'a [&'a ArgMatches], mode: Mode) -> Self {
+        Self { sources, only: None, mode, errors: Vec::new() }
+    }
+
+    pub(super) fn without_flags() -> Self {
+        Self::new(&[], Mode::Program(Persona::Own))
+    }
+
+    /// A reader that sees this flag alone, and keeps its errors to itself.
+    pub(super) fn only(&self, name: &'static str) -> Self {
+        Self { only: Some(name), ..Self::new(self.sources, self.mode) }
+    }
+
+    fn sees(&self, name: &str) -> bool {
+        self.only.is_none_or(|only| only == name)
+    }
+
+    /// Whether a flag was given, or has another default in this mode.
+    pub(super) fn is_set(&self, name: &str) -> bool {
+        !self.given(name).is_empty() || self.default_of_mode(name).is_some()
     }
 
     /// The values as they were given, without the default.
@@ -50,18 +65,23 @@ impl<'a> Reader<'a> {
     }
 
     fn by_source(&self, name: &str) -> impl Iterator<Item = Vec<&'a str>> {
-        let given = self.sources.iter().filter_map(move |source| source.get_many::<String>(name));
+        let sources = if self.sees(name) { self.sources } else { &[] };
+        let given = sources.iter().filter_map(move |source| source.get_many::<String>(name));
         given.map(|values| values.map(String::as_str).collect())
     }
 
     fn default(&self, name: &str) -> &'static str {
-        let other = match self.mode {
+        self.default_of_mode(name).unwrap_or_else(|| flags::default(name))
+    }
+
+    fn default_of_mode(&self, name: &str) -> Option<&'static str> {
+        match self.mode {
+            _ if !self.sees(name) => None,
             Mode::Program(persona) => persona.default(name),
             // Whoever names a data directory expects the objects there.
             Mode::Temporary if name == "storage-backend" && self.path("data-dir").is_some() => None,
             Mode::Temporary => flag::temporary_default(name),
-        };
-        other.unwrap_or_else(|| (self.defaults)(name))
+        }
     }
 
     /// The last value, or the default.

@@ -41,6 +41,14 @@ pub(super) static SERVING_FLAGS: &[Flag] = &[
         "",
         "The cipher suites of TLS 1.2, by their IANA names; insecure ones are never used",
     ),
+    flag(
+        SERVING,
+        "strict-transport-security-directives",
+        Kind::List,
+        "",
+        "The header Strict-Transport-Security of all responses: max-age=SECONDS, includeSubDomains, preload",
+    ),
+    flag(SERVING, "disable-http2-serving", Kind::Bool, "false", "Serve HTTP/1.1 only"),
 ];
 
 pub(super) fn bounds(reader: &mut Reader<'_>) -> Bounds {

@@ -8,7 +8,7 @@ use super::flag::Kind;
 use super::flags;
 
 /// Deprecated names, and the flags that they set.
-const FORMER_NAMES: [(&str, &str); 1] =
+pub(super) const FORMER_NAMES: [(&str, &str); 1] =
     [("audit-webhook-batch-initial-backoff", "audit-webhook-initial-backoff")];
 
 /// Rewrites the flags before `--`, but no argument that is a flag's value.

@@ -124,7 +124,7 @@ fn kube_apiservers_flags_are_taken_even_without_effect() {
 
 /// The flags that kube-apiserver 1.33 and 1.34 log at `-v=1`, which includes the hidden ones: name,
 /// type and default.
-const UPSTREAM_FLAGS: &str = include_str!("upstream-flags.txt");
+pub(super) const UPSTREAM_FLAGS: &str = include_str!("upstream-flags.txt");
 
 #[test]
 fn every_flag_of_kube_apiserver_is_taken_in_each_of_its_forms() {
@@ -230,6 +230,39 @@ fn a_config_loses_no_setting_in_silence() {
     }
     let config = read(&["--disable-http2-serving", "--tls-sni-cert-key=a,b"]).unwrap();
     assert_eq!(config.without_effect, ["tls-sni-cert-key", "disable-http2-serving"]);
+}
+
+#[test]
+fn a_config_warns_of_the_lost_settings_that_restrict_nothing() {
+    for flag in [
+        "--endpoint-reconciler-type=none",
+        "--strict-transport-security-directives=preload",
+        "--disable-http2-serving=true",
+        "--service-account-jwks-uri=https://a",
+        "--pod-deletion-pause=1s",
+        "--write-response-pause=1s",
+        "--watch-lag=0",
+        "--log-creates=a",
+    ] {
+        let settings = Settings::from(read(&[flag]).unwrap());
+        let name = flag[2..].split_once('=').unwrap().0;
+        assert_eq!(settings.config.without_effect, [name]);
+        assert_eq!(unsupported::cause(name, &settings), None);
+    }
+    let Ok(Command::Serve(config)) = parse(["kube-apiserver".into()]) else { panic!() };
+    assert_eq!(config.without_effect, ["pod-deletion-pause", "write-response-pause"]);
+}
+
+#[test]
+fn a_config_loses_nothing_by_a_default_in_another_spelling() {
+    let flags = [
+        "--event-ttl=60m",
+        "--allow-privileged=false",
+        "--allow-privileged=1",
+        "--endpoint-reconciler-type=master-count",
+        "--encryption-provider-config=",
+    ];
+    assert_eq!(read(&flags).unwrap(), read(&[]).unwrap());
 }
 
 #[test]
@@ -414,7 +447,7 @@ fn seats_must_add_up_to_something_unless_there_is_no_priority_and_fairness() {
 
 #[test]
 fn help_and_version_are_no_failures() {
-    for flag in ["--help", "-h"] {
+    for flag in ["--help", "help"] {
         let Err(Exit::Success(text)) = read(&[flag]) else { panic!("{flag}") };
         let mut at = 0;
         for section in [
@@ -437,6 +470,35 @@ fn help_and_version_are_no_failures() {
     }
     let Err(Exit::Success(text)) = read(&["--version"]) else { panic!() };
     assert_eq!(text, format!("apiserver {VERSION} (Kubernetes v1.37.2)\n"));
+}
+
+#[test]
+fn the_short_help_fits_a_screen_and_the_long_one_has_every_flag() {
+    let mut program = parser::program();
+    program.build();
+    let commands = reference::commands_below(&program).into_iter();
+    for (name, command) in commands.map(|it| (reference::name(it), it)).chain([("", &program)]) {
+        let [short, long] = ["-h", "--help"].map(|flag| {
+            let line = ["apiserver"].into_iter().chain(name.split_whitespace()).chain([flag]);
+            let help = parser::program().term_width(80).try_get_matches_from(line).unwrap_err();
+            let Exit::Success(text) = Exit::from_parser(&help) else { panic!("{help}") };
+            text
+        });
+        assert!(short.lines().count() <= 25, "{short}");
+        assert!(short.lines().all(|line| line.chars().count() <= 80), "{short}");
+        let flags =
+            command.get_arguments().filter_map(|arg| Some(format!("--{}", arg.get_long()?)));
+        for flag in flags {
+            let is_in = |text: &str| text.split([' ', '\n', '[']).any(|word| word == flag);
+            assert!(is_in(&long), "{flag} in\n{long}");
+            assert!(
+                is_in(&short) || short.contains("--help lists all flags"),
+                "{flag} in\n{short}"
+            );
+        }
+        assert!(command.get_subcommands().all(|it| short.contains(it.get_name())), "{short}");
+    }
+    assert!(success(&["-h"]).contains("[6443]") && success(&["run", "-h"]).contains("[memory]"));
 }
 
 #[test]

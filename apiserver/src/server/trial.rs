@@ -15,6 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::{Logs, Parts, StartError, build, populate};
+use crate::access::TokenKeys;
 use crate::config::{Config, Settings};
 use crate::controller_manager::ControllerManager;
 use crate::load::Plan;
@@ -65,6 +66,7 @@ pub(super) async fn run(
         counting: Counting::new(),
         clock: Arc::clone(&real.clock),
         address: real.address,
+        strict_transport_security: None,
         runtimes: Vec::new(),
         shutdown: Shutdown::default(),
     };
@@ -97,7 +99,8 @@ async fn start(
     plan: &Plan,
 ) -> Result<(), StartError> {
     let port = parts.address.port();
-    let server = Box::pin(build(settings, parts, pki, Arc::new(copy), Logs::default())).await?;
+    let keys = TokenKeys::new(&settings.config, pki)?;
+    let server = Box::pin(build(settings, parts, keys, Arc::new(copy), Logs::default())).await?;
     let controllers = ControllerManager::new(&server, &settings.config, pki, port, true);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await

@@ -20,7 +20,7 @@ use clap::{ArgMatches, Command, FromArgMatches as _, Subcommand as _};
 use serde::Serialize;
 
 use self::error::Error;
-use super::{Findings, with_help};
+use super::{Findings, with_common_flags, with_help};
 use crate::exit::Exit;
 
 pub(crate) const NAME: &str = "apf";
@@ -59,12 +59,29 @@ enum Output {
 
 pub(crate) fn parser() -> Command {
     let parser = Apf::augment_subcommands(Command::new(NAME))
-        .about("Explain, lint, simulate and view any cluster's API Priority and Fairness")
+        .about("Examine any cluster's API Priority and Fairness")
+        .long_about("Explain, lint, simulate and view any cluster's API Priority and Fairness")
         .after_help(
             "Exits with 1 for findings or unmet expectations, and with 2 for unreadable input.",
         )
-        .mut_subcommands(|command| with_help(command).args_override_self(true));
+        .mut_subcommands(|command| {
+            let common = common_flags(command.get_name());
+            with_help(with_common_flags(command, common)).args_override_self(true)
+        });
     with_help(parser)
+}
+
+/// The flags that a command's `-h` lists.
+fn common_flags(command: &str) -> &'static [&'static str] {
+    match command {
+        "explain" => &["as", "filename", "context", "audit", "output"],
+        "lint" => &["filename", "context", "recursive", "allow", "deny", "output"],
+        "simulate" => &["filename", "context", "audit", "workload", "expect", "output"],
+        "top" => &["audit", "by", "sort-by", "context", "output"],
+        "suggest" => &["jail", "protect", "context", "audit", "output"],
+        "view" => &["kubeconfig", "context", "port", "demo"],
+        _ => &[],
+    }
 }
 
 impl Apf {

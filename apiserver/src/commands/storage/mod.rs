@@ -83,7 +83,8 @@ impl Task {
 
 pub(super) fn parser() -> Command {
     Command::new(NAME)
-        .about("Check, export, import or compact the objects on disk, while no server runs")
+        .about("Check, export, import or compact a store")
+        .long_about("Check, export, import or compact the objects on disk, while no server runs")
         .subcommands(Task::ALL.map(Task::parser))
         .disable_help_subcommand(true)
 }

@@ -64,7 +64,7 @@ const OUTPUTS: [(&str, Output); 4] = [
 
 pub(super) fn parser() -> Command {
     let option = |name: &'static str| Arg::new(name).long(name).action(ArgAction::Append);
-    Command::new(NAME)
+    let parser = Command::new(NAME)
         .about("Validate manifests as the server would, without a server")
         .long_about(
             "Report the errors that the server would return if these objects were created, without \
@@ -92,7 +92,7 @@ pub(super) fn parser() -> Command {
         .arg(option("output").short('o').value_name("text|json|junit|github").help("The format [text]"))
         .arg(option("emulated-version").value_name("RELEASES").help(format!(
             "Check these releases, such as 1.34, 1.34,1.36 or 1.34..1.37; a dropped field is then an error [{}]",
-            Release::LATEST
+            Release::default()
         )))
         .arg(option("allow-dropped-fields").action(ArgAction::SetTrue).help(
             "Only warn of fields that a release drops because their feature gate is off",
@@ -102,7 +102,9 @@ pub(super) fn parser() -> Command {
         ))
         .arg(option("runtime-config").value_name("mapStringString").value_delimiter(',').help(
             "The cluster's enabled API versions, as group/version=true|false",
-        ))
+        ));
+    let common = ["recursive", "crds", "ignore-missing-schemas", "output", "emulated-version"];
+    super::with_common_flags(parser, &common)
 }
 
 impl Arguments {
@@ -122,7 +124,7 @@ impl Arguments {
                 }
             })
         };
-        let releases = if named.is_empty() { &[Release::LATEST] } else { &named[..] };
+        let releases = if named.is_empty() { &[Release::default()] } else { &named[..] };
         Ok(Self {
             crds: Inputs { paths: inputs::paths(matches, "crds"), recursive: inputs.recursive },
             inputs,

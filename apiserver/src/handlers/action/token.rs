@@ -159,7 +159,7 @@ fn shortened(call: &Call<'_>, asked: i64) -> i64 {
 /// the short lifetime, so that kubelets still renew it.
 fn extend_if_mounted(call: &Call<'_>, token: &mut TokenSpec) {
     let own = &call.server.access.authenticator.api_audiences;
-    if call.server.extends_tokens
+    if call.server.settings.extends_tokens
         && token.lifetime_seconds == SECONDS_OF_MOUNTED
         && matches!(token.bound, Some(BoundObject::Pod { .. }))
         && token.audiences.iter().all(|audience| own.contains(audience))
