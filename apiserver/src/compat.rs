@@ -1,4 +1,10 @@
-//! Module paths of release 0.1.0 whose contents have moved. Code in this crate does not use them.
+//! Module paths of release 0.1.0 whose contents have moved, and released functions that
+//! `clippy.toml` bans. Code in this crate does not use them.
+
+use features::{Features, Release};
+
+use crate::config::FeatureGates;
+use crate::metrics::Counting;
 
 pub use admission::dynamic;
 pub use codec;
@@ -20,4 +26,25 @@ pub mod reply {
 /// Now [`crate::filters`].
 pub mod serve {
     pub use crate::filters::Service;
+}
+
+impl FeatureGates {
+    /// Reads the flag's values for the default release, each a comma-separated list of `name=bool`.
+    ///
+    /// # Errors
+    ///
+    /// kube-apiserver's error message.
+    pub fn parse<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
+        let features = Features::from_flag(Release::default(), values);
+        features.map(|features| Self { features }).map_err(|error| error.to_string())
+    }
+}
+
+impl Counting {
+    /// Creates empty storage for the metrics of the default release.
+    #[must_use]
+    #[expect(clippy::new_without_default, reason = "it is made once, on purpose")]
+    pub fn new() -> Self {
+        Self::of(Release::default())
+    }
 }

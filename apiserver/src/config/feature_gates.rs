@@ -1,6 +1,6 @@
 //! `--feature-gates`, with the release of `--emulated-version`.
 
-use features::{Features, Release};
+use features::Features;
 
 /// Which release is served, and which of its gates are on.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -9,16 +9,6 @@ pub struct FeatureGates {
 }
 
 impl FeatureGates {
-    /// Reads the flag's values for the latest release, each a comma-separated list of `name=bool`.
-    ///
-    /// # Errors
-    ///
-    /// kube-apiserver's error message.
-    pub fn parse<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
-        let features = Features::from_flag(Release::LATEST, values);
-        features.map(|features| Self { features }).map_err(|error| error.to_string())
-    }
-
     /// Every gate as reported in metrics: name, stage (empty for GA) and whether it is enabled.
     pub fn iter(&self) -> impl Iterator<Item = (&'static str, &'static str, bool)> + '_ {
         self.features.gates()
@@ -32,6 +22,7 @@ impl FeatureGates {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
 

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use registry::RuntimeConfig;

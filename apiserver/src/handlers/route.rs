@@ -220,6 +220,7 @@ fn within(resource: &Resource, subresource: &str) -> Option<Kind> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
     use registry::RuntimeConfig;

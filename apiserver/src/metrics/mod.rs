@@ -87,13 +87,6 @@ pub struct Counting {
 }
 
 impl Counting {
-    /// Creates empty storage.
-    #[must_use]
-    #[expect(clippy::new_without_default, reason = "it is made once, on purpose")]
-    pub fn new() -> Self {
-        Self::of(Release::LATEST)
-    }
-
     /// Creates empty storage for the metrics of a release.
     pub(crate) fn of(release: Release) -> Self {
         Self { families: Arc::new(Families::of(release)), flows: Arc::default() }

@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 use std::time::Duration;
 
 use apf::moment::Moment;

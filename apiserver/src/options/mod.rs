@@ -145,7 +145,10 @@ pub(crate) fn invocation(
 const RUN_USAGE: &str = "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
 
 fn version() -> Exit {
-    Exit::Success(format!("apiserver {VERSION} (Kubernetes {})\n", Release::LATEST.git_version()))
+    Exit::Success(format!(
+        "apiserver {VERSION} (Kubernetes {})\n",
+        Release::default().git_version()
+    ))
 }
 
 fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {

@@ -63,7 +63,7 @@ pub(super) async fn run(
         restrictions: real.restrictions.clone(),
         credentials: Default::default(),
         aggregator: Aggregator::new(None, true),
-        counting: Counting::new(),
+        counting: Counting::of(real.resources.features().release()),
         clock: Arc::clone(&real.clock),
         address: real.address,
         strict_transport_security: None,

@@ -33,6 +33,7 @@ pub(super) fn is_name_of(name: &str, resource: &Resource) -> bool {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use registry::RuntimeConfig;
 

@@ -17,10 +17,13 @@ use crate::BuiltInKind;
 use crate::admission::pod_security::{
     Finding, Place, Pod, PodSecurity, Standard, Verdict, check_in,
 };
+use crate::groups;
+use crate::table::{self, Table};
+use crate::traits::Traits;
 
 impl BuiltInKind {
     /// A kind with the default features, in the object's version or else the preferred one.
-    pub(crate) fn latest(group: &str, kind: &str, object: &Value) -> &'static Self {
+    fn by_name(group: &str, kind: &str, object: &Value) -> &'static Self {
         type Versions = Vec<(&'static str, &'static str, BuiltInKind)>;
         static KINDS: LazyLock<BTreeMap<String, Versions>> = LazyLock::new(|| {
             let mut kinds = BTreeMap::<_, Versions>::new();
@@ -39,6 +42,42 @@ impl BuiltInKind {
         let mut versions = KINDS.get(kind).into_iter().flatten().filter(|(own, ..)| *own == group);
         let own = versions.clone().find(|(_, version, _)| Some(*version) == wanted);
         own.or_else(|| versions.next()).map_or(&UNKNOWN, |(.., kind)| kind)
+    }
+
+    fn apply_on_read(&self, object: &mut Value) {
+        if let Some(on_read) = self.on_read() {
+            on_read(object);
+        }
+    }
+
+    /// Whether a write to the main resource also writes the status.
+    #[must_use]
+    pub fn main_writes_status(&self) -> bool {
+        Traits::of(self).main_writes_status
+    }
+
+    /// Whether the other versions cannot express all of the storage version exactly.
+    #[must_use]
+    pub fn has_lossy_conversion(&self) -> bool {
+        self.row.traits.has_lossy_conversion
+    }
+
+    /// Whether an empty list or map in place of an absent one counts as a change.
+    #[must_use]
+    pub fn tells_empty_from_absent(&self) -> bool {
+        self.row.traits.tells_empty_from_absent
+    }
+
+    /// Whether an apply to the status creates a missing object.
+    #[must_use]
+    pub fn is_created_by_status_apply(&self) -> bool {
+        Traits::of(self).is_created_by_status_apply
+    }
+
+    /// Whether the first delete only sets the deletionTimestamp.
+    #[must_use]
+    pub fn marks_first(&self) -> bool {
+        self.row.traits.marks_first
     }
 }
 
@@ -61,7 +100,7 @@ pub struct Write<'a> {
 #[must_use]
 pub fn validate(write: Write<'_>, context: Context<'_>) -> ErrorList {
     let Write { group, kind, subresource, object, old } = write;
-    BuiltInKind::latest(group, kind, object).validate(subresource, object, old, context)
+    BuiltInKind::by_name(group, kind, object).validate(subresource, object, old, context)
 }
 
 fn with_default_gates(write: Write<'_>) -> ErrorList {
@@ -99,13 +138,13 @@ pub fn validate_part_update(
 /// [`BuiltInKind::warnings`] for the default release.
 #[must_use]
 pub fn warnings_of(group: &str, kind: &str, object: &Value, old: Option<&Value>) -> Vec<String> {
-    BuiltInKind::latest(group, kind, object).warnings(object, old)
+    BuiltInKind::by_name(group, kind, object).warnings(object, old)
 }
 
 /// [`BuiltInKind::early_warnings`] for the default release.
 #[must_use]
 pub fn before_creation(group: &str, kind: &str, object: &Value) -> Vec<String> {
-    BuiltInKind::latest(group, kind, object).early_warnings(object)
+    BuiltInKind::by_name(group, kind, object).early_warnings(object)
 }
 
 /// All of a pod's violations of a standard in the default release.
@@ -138,4 +177,84 @@ impl PodSecurity {
     ) -> Vec<String> {
         self.existing_in(Release::default(), namespace, standard, pods, is_late)
     }
+}
+
+/// [`BuiltInKind::fill`] for the default release.
+pub fn fill(group: &str, kind: &str, object: &mut Value) {
+    BuiltInKind::by_name(group, kind, object).fill(object);
+}
+
+/// [`BuiltInKind::prepare_create`] for the default release.
+pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
+    let kind = BuiltInKind::by_name(group, kind, object);
+    kind.prepare_create(object);
+    kind.apply_on_read(object);
+}
+
+/// [`BuiltInKind::prepare_update`] for the default release.
+pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
+    let kind = BuiltInKind::by_name(group, kind, object);
+    kind.prepare_update(object, old);
+    kind.apply_on_read(object);
+}
+
+/// Prepares a subresource update for validation, and returns whether it may have changed the
+/// object. `now` is an RFC 3339 timestamp.
+pub fn prepare_part_update(
+    (group, kind, subresource): (&str, &str, &str),
+    object: &mut Value,
+    old: &Value,
+    now: &str,
+) -> bool {
+    let kind = BuiltInKind::by_name(group, kind, object);
+    let has_changed =
+        kind.drop_disabled(object, old) | kind.prepare_subresource(subresource, object, old, now);
+    kind.apply_on_read(object);
+    has_changed || kind.on_read().is_some()
+}
+
+/// The metadata fields that a status update also changes. By default, that is all client-set fields
+/// in the oldest API groups, and none in the others.
+#[must_use]
+pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
+    groups::find(group, kind)
+        .map_or(Traits::PLAIN, |kind| kind.traits)
+        .metadata_with_status_in(group)
+}
+
+/// Whether an update may leave out `metadata.resourceVersion`.
+#[must_use]
+pub fn allows_unconditional_update(group: &str, kind: &str) -> bool {
+    groups::find(group, kind).is_none_or(|kind| kind.traits.allows_unconditional_update)
+}
+
+/// Whether an update of an object that does not exist creates it.
+#[must_use]
+pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
+    groups::find(group, kind).is_some_and(|kind| kind.traits.allows_create_on_update)
+}
+
+/// Whether deleting without a propagation policy adds the `orphan` finalizer, so that the object's
+/// dependents outlive it.
+#[must_use]
+pub fn orphans_dependents(group: &str, kind: &str) -> bool {
+    groups::find(group, kind).is_some_and(|kind| kind.traits.orphans_by_default)
+}
+
+/// Whether the status that a client sends on create is passed to [`prepare_create`].
+#[must_use]
+pub fn keeps_status_on_create(group: &str, kind: &str) -> bool {
+    groups::find(group, kind).is_some_and(|kind| kind.traits.keeps_status_on_create)
+}
+
+/// Whether the server names an object that has neither `name` nor `generateName`.
+#[must_use]
+pub fn generates_name(group: &str, kind: &str) -> bool {
+    groups::find(group, kind).is_some_and(|kind| kind.traits.generates_name)
+}
+
+/// [`table::in_release`] for the default release.
+#[must_use]
+pub fn table_of(group: &str, plural: &str) -> &'static Table {
+    table::in_release(group, plural, Release::default())
 }

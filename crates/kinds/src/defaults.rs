@@ -11,12 +11,18 @@ use crate::BuiltInKind;
 use crate::common::Errors;
 use crate::common::checks::is_same;
 use crate::common::retired;
+pub use crate::compat::{
+    allows_create_on_update, allows_unconditional_update, fill, generates_name,
+    keeps_status_on_create, metadata_with_status, orphans_dependents, prepare_create,
+    prepare_part_update, prepare_update,
+};
 use crate::groups;
 use crate::groups::core::pod;
 use crate::traits::Traits;
 
 impl BuiltInKind {
-    /// See [`fill`].
+    /// Sets a kind's defaults, other than those in its type table, which must already be applied. It is
+    /// idempotent. A HorizontalPodAutoscaler must have its `apiVersion`.
     pub fn fill(&self, object: &mut Value) {
         (self.row.fill)(object);
         (self.row.gated_defaults)(object, &self.features);
@@ -28,7 +34,11 @@ impl BuiltInKind {
         (self.row.fill_late)(object, &self.features);
     }
 
-    /// See [`prepare_create`].
+    /// Prepares a new object for validation, which includes its initial status and generation.
+    /// Upstream: the strategy's `PrepareForCreate`.
+    ///
+    /// `metadata` must have its final name, UID and creation time. The caller allocates cluster IPs and
+    /// node ports.
     pub fn prepare_create(&self, object: &mut Value) {
         if let Some(no_status) = self.row.no_status.filter(|_| !Traits::of(self).main_writes_status)
         {
@@ -43,7 +53,8 @@ impl BuiltInKind {
         }
     }
 
-    /// See [`prepare_update`].
+    /// Prepares an update for validation: restores the old status, and increments the generation if a
+    /// field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
     pub fn prepare_update(&self, object: &mut Value, old: &Value) {
         if self.row.no_status.is_some() && !Traits::of(self).main_writes_status {
             match old.member("status") {
@@ -85,18 +96,6 @@ impl BuiltInKind {
         retired::remove_new(object, old, self.row.retired) | self.gated().drop_new(object, old)
     }
 
-    /// Whether a write to the main resource also writes the status.
-    #[must_use]
-    pub fn main_writes_status(&self) -> bool {
-        Traits::of(self).main_writes_status
-    }
-
-    /// Whether the other versions cannot express all of the storage version exactly.
-    #[must_use]
-    pub fn has_lossy_conversion(&self) -> bool {
-        self.row.traits.has_lossy_conversion
-    }
-
     /// Drops the empty values from the parts that the type table leaves untyped.
     pub fn prune_untyped(&self, object: &mut Value) {
         (self.row.prune)(object);
@@ -106,18 +105,6 @@ impl BuiltInKind {
     #[must_use]
     pub fn untyped_needs_pruning(&self, object: &Value) -> bool {
         (self.row.needs_pruning)(object)
-    }
-
-    /// Whether an empty list or map in place of an absent one counts as a change.
-    #[must_use]
-    pub fn tells_empty_from_absent(&self) -> bool {
-        self.row.traits.tells_empty_from_absent
-    }
-
-    /// Whether an apply to the status creates a missing object.
-    #[must_use]
-    pub fn is_created_by_status_apply(&self) -> bool {
-        Traits::of(self).is_created_by_status_apply
     }
 
     /// The further errors of an object that a write to its status creates.
@@ -134,29 +121,11 @@ impl BuiltInKind {
         self.row.on_read
     }
 
-    fn apply_on_read(&self, object: &mut Value) {
-        if let Some(on_read) = self.on_read() {
-            on_read(object);
-        }
-    }
-
-    /// Whether the first delete only sets the deletionTimestamp.
-    #[must_use]
-    pub fn marks_first(&self) -> bool {
-        self.row.traits.marks_first
-    }
-
     fn generation(&self) -> Option<&'static [&'static str]> {
         self.row
             .generation
             .filter(|_| self.row.generation_gate.is_none_or(|gate| self.features.on(gate)))
     }
-}
-
-/// Sets a kind's defaults, other than those in its type table, which must already be applied. It is
-/// idempotent. A HorizontalPodAutoscaler must have its `apiVersion`.
-pub fn fill(group: &str, kind: &str, object: &mut Value) {
-    BuiltInKind::latest(group, kind, object).fill(object);
 }
 
 /// The error of converting a decoded object to its storage form, if any.
@@ -166,53 +135,10 @@ pub fn conversion_error(group: &str, kind: &str, object: &Value) -> Option<Strin
     (groups::find(group, kind)?.conversion_error)(object)
 }
 
-/// Prepares a new object for validation, which includes its initial status and generation.
-/// Upstream: the strategy's `PrepareForCreate`.
-///
-/// `metadata` must have its final name, UID and creation time. The caller allocates cluster IPs and
-/// node ports.
-pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
-    let kind = BuiltInKind::latest(group, kind, object);
-    kind.prepare_create(object);
-    kind.apply_on_read(object);
-}
-
-/// Prepares an update for validation: restores the old status, and increments the generation if a
-/// field that it tracks changed. Upstream: the strategy's `PrepareForUpdate`.
-pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
-    let kind = BuiltInKind::latest(group, kind, object);
-    kind.prepare_update(object, old);
-    kind.apply_on_read(object);
-}
-
-/// Prepares a subresource update for validation, and returns whether it may have changed the
-/// object. `now` is an RFC 3339 timestamp.
-pub fn prepare_part_update(
-    (group, kind, subresource): (&str, &str, &str),
-    object: &mut Value,
-    old: &Value,
-    now: &str,
-) -> bool {
-    let kind = BuiltInKind::latest(group, kind, object);
-    let has_changed =
-        kind.drop_disabled(object, old) | kind.prepare_subresource(subresource, object, old, now);
-    kind.apply_on_read(object);
-    has_changed || kind.on_read().is_some()
-}
-
 /// The pod that results from writing `sent` to the `resize` subresource of `live`.
 #[must_use]
 pub fn resized(sent: &Value, live: &Value) -> Value {
     pod::defaults::resized(sent, live)
-}
-
-/// The metadata fields that a status update also changes. By default, that is all client-set fields
-/// in the oldest API groups, and none in the others.
-#[must_use]
-pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
-    groups::find(group, kind)
-        .map_or(Traits::PLAIN, |kind| kind.traits)
-        .metadata_with_status_in(group)
 }
 
 /// The fields that a write leaves out of `managedFields`, if they are not those that it resets.
@@ -230,42 +156,11 @@ pub fn has_generation(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.generation.is_some())
 }
 
-/// Whether an update may leave out `metadata.resourceVersion`.
-#[must_use]
-pub fn allows_unconditional_update(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_none_or(|kind| kind.traits.allows_unconditional_update)
-}
-
-/// Whether an update of an object that does not exist creates it.
-#[must_use]
-pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.traits.allows_create_on_update)
-}
-
 /// The grace period for deleting an object of a core kind, given the one that the client requested;
 /// `None` for kinds without graceful deletion.
 #[must_use]
 pub fn deletion_grace_seconds(kind: &str, object: &Value, requested: Option<i64>) -> Option<i64> {
     (groups::find("", kind)?.deletion.grace_seconds)(object, requested)
-}
-
-/// Whether deleting without a propagation policy adds the `orphan` finalizer, so that the object's
-/// dependents outlive it.
-#[must_use]
-pub fn orphans_dependents(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.traits.orphans_by_default)
-}
-
-/// Whether the status that a client sends on create is passed to [`prepare_create`].
-#[must_use]
-pub fn keeps_status_on_create(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.traits.keeps_status_on_create)
-}
-
-/// Whether the server names an object that has neither `name` nor `generateName`.
-#[must_use]
-pub fn generates_name(group: &str, kind: &str) -> bool {
-    groups::find(group, kind).is_some_and(|kind| kind.traits.generates_name)
 }
 
 /// Decodes the parts of an object that its type table leaves untyped.
@@ -285,6 +180,7 @@ pub fn etcd_folder(group: &str, kind: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

@@ -8,18 +8,13 @@ use serde_json::Value;
 
 pub use crate::common::cells::{GENERIC, NONE, PLAIN, age_of, cell};
 pub use crate::common::fields::age;
+pub use crate::compat::table_of as of;
 #[doc(hidden)]
 pub use crate::groups::core::pod::table::row_conditions as pod_row_conditions;
 use crate::groups::{self, core::pod};
 pub use crate::kind::{Cells, Column, Table};
 
 /// The Table of a built-in resource, such as `apps` and `deployments`; [`GENERIC`] if it has none.
-#[must_use]
-pub fn of(group: &str, plural: &str) -> &'static Table {
-    in_release(group, plural, Release::LATEST)
-}
-
-/// Like [`of`], with the columns of a release.
 #[must_use]
 pub fn in_release(group: &str, plural: &str, release: Release) -> &'static Table {
     let Some(kind) = groups::find_resource(group, plural) else { return &GENERIC };

@@ -196,6 +196,7 @@ impl Catalog {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use storage::Key;
     use storage::cache::Freshness;

@@ -8,6 +8,7 @@ pub mod admission;
 mod binding;
 pub mod blocking;
 pub mod catalog;
+mod compat;
 mod context;
 pub mod conversion;
 pub mod documents;

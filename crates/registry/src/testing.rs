@@ -9,6 +9,7 @@ use api::status::Status;
 use api::time::Clock;
 use auth::User;
 use auth::authorize::AlwaysDeny;
+use features::Features;
 use parking_lot::Mutex;
 use serde_json::Value;
 use storage::Backend;
@@ -66,7 +67,7 @@ impl TestCluster {
     /// Starts without plugins and hooks.
     pub async fn start() -> Self {
         let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-        let resources = Resources::built_in(&RuntimeConfig::default());
+        let resources = Resources::for_features(Features::default(), &RuntimeConfig::default());
         let catalog = Catalog::open(&backend, resources, AboutServer::default()).await.unwrap();
         let registry = Registry {
             catalog: Arc::new(catalog),

@@ -59,6 +59,7 @@ pub(super) fn local(group: &str, version: &str) -> Option<Value> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
 

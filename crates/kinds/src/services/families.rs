@@ -161,6 +161,7 @@ pub(crate) fn family_of(address: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use super::*;
 

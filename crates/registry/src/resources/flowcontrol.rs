@@ -29,7 +29,7 @@ pub(super) fn resource(
         "PriorityLevelConfiguration" => "PriorityLevelConfiguration",
         _ => return None,
     };
-    let table = table::of(&group_version.group, &described.plural);
+    let table = table::in_release(&group_version.group, &described.plural, release);
     let version = group_version.version.as_str();
     let conversion = convert::of(&group_version.group, version, kind);
     let strategy =

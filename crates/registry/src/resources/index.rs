@@ -51,12 +51,6 @@ impl Resources {
     /// The built-in resources that have storage, plus the older flow control versions, as far as
     /// `config` enables them.
     #[must_use]
-    pub fn built_in(config: &RuntimeConfig) -> Self {
-        Self::for_features(Features::default(), config)
-    }
-
-    /// Like [`Self::built_in`], for a release and its feature gates.
-    #[must_use]
     pub fn for_features(features: Features, config: &RuntimeConfig) -> Self {
         let (mut all, mut older) = (Vec::new(), older_versions::flow_control());
         for recorded in recorded::group_versions() {

@@ -1,5 +1,7 @@
 //! Runs all controllers against a small model of the server, one write at a time in a seeded order.
 
+#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+
 mod large;
 mod limits;
 mod workloads;

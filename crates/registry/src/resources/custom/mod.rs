@@ -93,15 +93,6 @@ impl Compiled {
     /// # Errors
     ///
     /// If the CRD cannot be served. Such a CRD is never stored.
-    pub fn new(crd: &Value) -> Result<Self, DefinitionError> {
-        Self::in_release(crd, Release::LATEST)
-    }
-
-    /// Like [`Self::new`], with resources that validate as a release does.
-    ///
-    /// # Errors
-    ///
-    /// The same.
     pub fn in_release(crd: &Value, release: Release) -> Result<Self, DefinitionError> {
         let names = Names::accepted(crd);
         let awaits_ca_bundle = kinds::internal::awaits_ca_bundle(crd);
@@ -253,6 +244,7 @@ impl ResourceBuilder<'_> {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 

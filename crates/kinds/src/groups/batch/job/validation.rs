@@ -178,6 +178,7 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use serde_json::json;
 
