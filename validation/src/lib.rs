@@ -19,3 +19,19 @@ mod view;
 #[doc = include_str!("../../docs/adding-a-validation-rule.md")]
 #[doc = include_str!("../../docs/adding-a-validation-tag.md")]
 pub struct Documentation;
+
+/// An error of the derive stops the compiler. `api-derive` tests the text and position of each.
+///
+/// ```
+/// #[derive(serde::Serialize, api::Schema)]
+/// #[k8s(package = "example.v1")]
+/// struct T { #[k8s(validate(required, minimum = 1))] f: i32 }
+/// ```
+///
+/// ```compile_fail
+/// #[derive(serde::Serialize, api::Schema)]
+/// #[k8s(package = "example.v1")]
+/// struct T { #[k8s(validate(required, minimum = 1))] f: String }
+/// ```
+#[cfg(doctest)]
+struct MisplacedTag;

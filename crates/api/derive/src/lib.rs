@@ -4,6 +4,8 @@
 //! that a field is named once; descriptions come from doc comments.
 
 mod attributes;
+#[cfg(test)]
+mod tests;
 mod validate;
 
 use proc_macro2::TokenStream;
