@@ -5,6 +5,9 @@ pub mod accept;
 pub mod body;
 mod compat;
 pub mod continue_token;
+#[cfg(test)]
+#[path = "../../patch/src/growth.rs"]
+mod growth;
 pub mod json;
 pub mod older_versions;
 pub mod protobuf;

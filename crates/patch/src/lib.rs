@@ -10,6 +10,8 @@ mod duplicates;
 mod error;
 pub mod fieldset;
 pub mod go_text;
+#[cfg(test)]
+mod growth;
 mod json_patch;
 pub mod managed;
 mod merge_patch;

@@ -137,12 +137,14 @@ mod tests {
     /// The input is the size of a large request body.
     #[test]
     fn many_members_are_merged_in_time() {
-        let object = |value: Value| -> Value {
-            (0..50_000).map(|number| (format!("k{number:06}"), value.clone())).collect()
-        };
-        let once = apply(&json!({"m": object(json!(""))}), &json!({"m": object(json!("x"))}));
-        assert_eq!(once, Ok(json!({"m": object(json!("x"))})));
-        let gone = apply(&once.unwrap(), &json!({"m": object(json!(null))}));
-        assert_eq!(gone, Ok(json!({"m": {}})));
+        crate::growth::assert_about_linear(50_000, |size| {
+            let object = |value: Value| -> Value {
+                (0..size).map(|number| (format!("k{number:06}"), value.clone())).collect()
+            };
+            let once = apply(&json!({"m": object(json!(""))}), &json!({"m": object(json!("x"))}));
+            assert_eq!(once, Ok(json!({"m": object(json!("x"))})));
+            let gone = apply(&once.unwrap(), &json!({"m": object(json!(null))}));
+            assert_eq!(gone, Ok(json!({"m": {}})));
+        });
     }
 }

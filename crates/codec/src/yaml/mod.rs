@@ -179,8 +179,10 @@ mod tests {
 
     #[test]
     fn many_keys_are_read_in_time() {
-        let text: String = (0..20_000).map(|number| format!("k{number}: 1\n")).collect();
-        assert!(read(text.as_bytes()).unwrap().repeated_keys.lines.is_empty());
+        crate::growth::assert_about_linear(20_000, |size| {
+            let text: String = (0..size).map(|number| format!("k{number}: 1\n")).collect();
+            assert!(read(text.as_bytes()).unwrap().repeated_keys.lines.is_empty());
+        });
     }
 
     #[test]

@@ -468,14 +468,19 @@ mod tests {
     /// Ten thousand operations on documents the size of a large request body.
     #[test]
     fn many_operations_on_large_documents_are_carried_out_in_time() {
-        let members: serde_json::Map<String, Value> =
-            (0..50_000).map(|number| (format!("k{number:06}"), json!(""))).collect();
-        let names: Vec<String> = (0..10_000).map(|number| format!("/m/x{number}")).collect();
-        let added: Vec<(&str, &str, &str, Value)> =
-            names.iter().map(|name| ("add", name.as_str(), "", json!(1))).collect();
-        let patched = run(json!({"m": members}), &added).unwrap();
-        assert_eq!(patched["m"].as_object().unwrap().len(), 60_000);
+        crate::growth::assert_about_linear(10_000, |size| {
+            let members: serde_json::Map<String, Value> =
+                (0..5 * size).map(|number| (format!("k{number:06}"), json!(""))).collect();
+            let names: Vec<String> = (0..size).map(|number| format!("/m/x{number}")).collect();
+            let added: Vec<(&str, &str, &str, Value)> =
+                names.iter().map(|name| ("add", name.as_str(), "", json!(1))).collect();
+            let patched = run(json!({"m": members}), &added).unwrap();
+            assert_eq!(patched["m"].as_object().unwrap().len(), 6 * size);
+        });
+    }
 
+    #[test]
+    fn removals_that_shift_a_long_list_too_often_are_refused() {
         let list = json!({"l": vec![0; 100_000]});
         let removed = vec![("remove", "/l/0", "", json!(null)); 10_000];
         assert_eq!(run(list, &removed), Err(Failure::TooManyMoved));

@@ -238,42 +238,45 @@ fn a_patch_that_is_no_object_is_a_bad_request() {
 /// The input is the size of a large request body.
 #[test]
 fn large_lists_and_maps_are_merged_in_time() {
-    let names = |start: usize| -> Vec<String> {
-        (start..start + 20_000).map(|number| format!("x/{number}")).collect()
-    };
-    let (before, order) = (names(0), names(10_000));
-    let target = json!({"metadata": {"finalizers": before}});
-    let patch = json!({"metadata": {"$setElementOrder/finalizers": order, "finalizers": order}});
-    let merged = patched::<FlowSchema>(&target, &patch).unwrap();
-    assert_eq!(merged["metadata"]["finalizers"].as_array().unwrap().len(), 30_000);
-    let patch = json!({"metadata": {"$deleteFromPrimitiveList/finalizers": order}});
-    let rest = patched::<FlowSchema>(&merged, &patch).unwrap();
-    assert_eq!(rest["metadata"]["finalizers"], json!(before[..10_000]));
+    crate::growth::assert_about_linear(20_000, |size| {
+        let names = |start: usize| -> Vec<String> {
+            (start..start + size).map(|number| format!("x/{number}")).collect()
+        };
+        let (before, order) = (names(0), names(size / 2));
+        let target = json!({"metadata": {"finalizers": before}});
+        let patch =
+            json!({"metadata": {"$setElementOrder/finalizers": order, "finalizers": order}});
+        let merged = patched::<FlowSchema>(&target, &patch).unwrap();
+        assert_eq!(merged["metadata"]["finalizers"].as_array().unwrap().len(), size + size / 2);
+        let patch = json!({"metadata": {"$deleteFromPrimitiveList/finalizers": order}});
+        let rest = patched::<FlowSchema>(&merged, &patch).unwrap();
+        assert_eq!(rest["metadata"]["finalizers"], json!(before[..size / 2]));
 
-    let items = |status: &str| -> Vec<Value> {
-        names(0).iter().map(|name| json!({"type": name, "status": status})).collect()
-    };
-    let found = conditions(&json!(items("a")), &json!({"conditions": items("b")})).unwrap();
-    assert_eq!(found, json!(items("b")));
+        let items = |status: &str| -> Vec<Value> {
+            names(0).iter().map(|name| json!({"type": name, "status": status})).collect()
+        };
+        let found = conditions(&json!(items("a")), &json!({"conditions": items("b")})).unwrap();
+        assert_eq!(found, json!(items("b")));
 
-    let labels = |value: Value| -> Value {
-        names(0).into_iter().map(|name| (name, value.clone())).collect()
-    };
-    let target = json!({"metadata": {"labels": labels(json!("a"))}});
-    let patch = json!({"metadata": {"labels": labels(json!(null))}});
-    let merged = patched::<FlowSchema>(&target, &patch);
-    assert_eq!(merged, Ok(json!({"metadata": {"labels": {}}})));
-    let directives = names(0).into_iter().map(|name| {
-        let name = name.replace('/', "-");
-        (format!("$deleteFromPrimitiveList/{name}"), Value::Null)
-    });
-    let directives: Value = directives.collect();
-    let patch = json!({"metadata": {"labels": directives}});
-    let target = json!({"metadata": {"labels": names(0).iter().map(|name| {
+        let labels = |value: Value| -> Value {
+            names(0).into_iter().map(|name| (name, value.clone())).collect()
+        };
+        let target = json!({"metadata": {"labels": labels(json!("a"))}});
+        let patch = json!({"metadata": {"labels": labels(json!(null))}});
+        let merged = patched::<FlowSchema>(&target, &patch);
+        assert_eq!(merged, Ok(json!({"metadata": {"labels": {}}})));
+        let directives = names(0).into_iter().map(|name| {
+            let name = name.replace('/', "-");
+            (format!("$deleteFromPrimitiveList/{name}"), Value::Null)
+        });
+        let directives: Value = directives.collect();
+        let patch = json!({"metadata": {"labels": directives}});
+        let target = json!({"metadata": {"labels": names(0).iter().map(|name| {
         (name.replace('/', "-"), json!("a"))
     }).collect::<Value>()}});
-    let merged = patched::<FlowSchema>(&target, &patch);
-    assert_eq!(merged, Ok(json!({"metadata": {"labels": {}}})));
+        let merged = patched::<FlowSchema>(&target, &patch);
+        assert_eq!(merged, Ok(json!({"metadata": {"labels": {}}})));
+    });
 }
 
 #[test]

@@ -1,0 +1,38 @@
+//! Bounds the work of a test by counting instructions, which a busy machine does not change.
+
+use std::process::Command;
+
+/// Holds the size of the input in a process whose instructions are counted.
+const SIZE: &str = "COUNTED_INPUT_SIZE";
+
+/// Runs `work` on an input of `size`. With Valgrind on the `PATH`, the calling test then runs again
+/// on two smaller inputs, and fails if eight times the input takes over twelve times the
+/// instructions. That leaves room for sorting; quadratic code approaches 64 times.
+pub(crate) fn assert_about_linear(size: usize, work: impl Fn(usize)) {
+    if let Ok(size) = std::env::var(SIZE) {
+        return work(size.parse().unwrap());
+    }
+    if Command::new("valgrind").arg("--version").output().is_ok() {
+        // The difference to a tiny input leaves out the start of the process.
+        let [start, small, large] = [10, 10 + 250, 10 + 8 * 250].map(instructions);
+        let (small, large) = (small - start, large - start);
+        assert!(large > 4 * small, "the work ignores its size: {small}, then {large} instructions");
+        assert!(large <= 12 * small, "8 times the input: {small}, then {large} instructions");
+    } else {
+        eprintln!("instructions are not counted: valgrind is not on the PATH");
+    }
+    work(size);
+}
+
+fn instructions(size: usize) -> u64 {
+    let output = Command::new("valgrind")
+        .args(["--tool=cachegrind", "--cache-sim=no", "--cachegrind-out-file=/dev/stdout"])
+        .arg(std::env::current_exe().unwrap())
+        .args(["--exact", std::thread::current().name().unwrap()])
+        .env(SIZE, size.to_string())
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let counts = String::from_utf8_lossy(&output.stdout);
+    counts.lines().find_map(|line| line.strip_prefix("summary: ")).unwrap().parse().unwrap()
+}
