@@ -78,8 +78,14 @@ fn a_cached_classification_never_changes_the_result() {
             || infos.iter().map(|info| RequestDigest { user_name, groups, target: info.target() });
         let alone: Vec<_> =
             digests().map(|digest| classified(&controller, &digest, None)).collect();
+        let mut distinct = Vec::new();
+        for precedent in &alone {
+            if !distinct.contains(precedent) {
+                distinct.push(*precedent);
+            }
+        }
         for (digest, expected) in digests().zip(&alone) {
-            for earlier in &alone {
+            for earlier in &distinct {
                 assert_eq!(
                     classified(&controller, &digest, Some(*earlier)),
                     *expected,
