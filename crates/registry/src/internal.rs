@@ -1,5 +1,10 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use serde_json::Value;
+
+use crate::objects::Object;
+use crate::write::WriteContext;
+
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
 pub use crate::admission::timing::{Step, Timer};
 pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_context};
@@ -8,3 +13,9 @@ pub use custom::internal::{RuleWork, time_rules_with};
 
 /// The maximum number of attempts of an unconditional write that conflicts with others.
 pub const CONFLICT_TRIES: u32 = 100;
+
+/// A stored object as [`WriteContext::update`] sees it: with the fields and defaults of the served release.
+#[must_use]
+pub fn in_this_release(write: &WriteContext<'_>, object: &Object) -> Value {
+    write.in_this_release(object)
+}

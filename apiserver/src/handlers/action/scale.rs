@@ -28,7 +28,7 @@ use crate::response::Reply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
 use registry::errors;
-use registry::internal::CONFLICT_TRIES;
+use registry::internal::{CONFLICT_TRIES, in_this_release};
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
@@ -127,7 +127,7 @@ async fn write(
     let mut context = call.context(options, &call.name);
     context.options.is_admitted = true;
     for _ in 0..CONFLICT_TRIES {
-        let live = call.entry(Freshness::Consistent).await?.object.value(&call.resource);
+        let live = in_this_release(&context, &call.entry(Freshness::Consistent).await?.object);
         let mut scale = propose(&convert::before_write(&call.resource, &live))?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;

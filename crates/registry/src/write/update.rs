@@ -54,7 +54,7 @@ impl WriteContext<'_> {
 
     /// Decodes an object that another release may have stored, as kube-apiserver does on each read.
     /// Otherwise its unknown fields and missing defaults would count as changes by the client.
-    fn in_this_release(&self, object: &Object) -> Value {
+    pub(crate) fn in_this_release(&self, object: &Object) -> Value {
         let stored =
             object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
         if !self.resource.is_typed() || !self.registry.catalog.has_other_releases {

@@ -8,6 +8,7 @@ use super::{get, send};
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const SERVICES: &str = "/api/v1/namespaces/default/services";
 const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
+const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";
 const RULES: &str = "/apis/resource.k8s.io/v1/devicetaintrules";
 
 #[test]
@@ -82,7 +83,6 @@ fn after_restart<const N: usize>(
 
 #[test]
 fn a_change_of_gates_is_no_change_of_a_stored_spec() {
-    const SETS: &str = "/apis/apps/v1/namespaces/default/statefulsets";
     let rule =
         json!({"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [1]}});
     let needs_two_gates =
@@ -134,4 +134,21 @@ fn webhooks_and_addresses_stay_in_force_when_their_resources_are_disabled() {
     let responses =
         after_restart(["", disabled], (WEBHOOKS, json!({"webhooks": [webhook]})), requests);
     assert_eq!(responses.map(|(code, _)| code), [404, 500, 201, 422]);
+}
+
+#[test]
+fn a_write_to_scale_does_not_count_the_defaults_of_another_release_as_a_change() {
+    let labels = json!({"a": "b"});
+    let template = json!({"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let set = json!({"spec": {"selector": {"matchLabels": labels}, "template": template}});
+    let [(code, scale), (_, set)] = after_restart(
+        ["--emulated-version=1.33", "--emulated-version=1.37"],
+        (SETS, set),
+        [
+            ("PATCH", &format!("{SETS}/a/scale"), json!({"spec": {"replicas": 1}})),
+            ("PATCH", &format!("{SETS}/a"), json!({})),
+        ],
+    );
+    assert_eq!(code, 200, "{scale}");
+    assert_eq!(set["metadata"]["generation"], 1, "{set}");
 }
