@@ -11,7 +11,7 @@ use super::tests::UPSTREAM_FLAGS;
 use super::{flags, parse_temporary, parser, unsupported};
 use crate::commands::setup_envtest;
 
-const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test -p apiserver --lib options::reference";
+const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib options::reference";
 
 const ABOUT_FLAGS: &str = "\
 The flags of `apiserver`, `apiserver run` and `TestServer`. [flags.md](flags.md) explains how they are read.
@@ -109,7 +109,7 @@ fn other_flags() -> [String; 8] {
         "## Deprecated names".to_owned(),
         table(["flag", "sets"], former),
         "## Refused".to_owned(),
-        "These end the start, unless the value is empty or the port is 0. \
+        "These end the start, unless the value is empty, the port is 0, or the row names an exception. \
          So do [some values of other flags](flags.md#what-ends-the-start)."
             .to_owned(),
         table(["flag", "why"], refused),

@@ -52,7 +52,7 @@ fn watch_lag(reader: &mut Reader<'_>) -> Lags {
 }
 
 /// The flags that each move a setting from its default. They are found by reading each alone, so
-/// that a new one cannot be forgotten, and `--event-ttl=60m` counts as the default.
+/// that a new one needs no list, and `--event-ttl=60m` counts as the default.
 fn beyond_config(reader: &Reader<'_>, config: &Config) -> Vec<&'static str> {
     let defaults = Settings::from(config.clone());
     let set = flags::ours().map(|flag| flag.name).filter(|name| reader.is_set(name));

@@ -35,7 +35,7 @@ impl BuiltInKind {
         type_def: Option<Arc<TypeDef>>,
         features: Features,
     ) -> Self {
-        static UNLISTED: Kind = Kind::new("", "", "").lenient_generate_name();
+        static UNLISTED: Kind = Kind::new("unlisted", "", "").lenient_generate_name();
         Self {
             row: row.unwrap_or(&UNLISTED),
             features,

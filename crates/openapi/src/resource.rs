@@ -66,8 +66,6 @@ pub struct Version {
     pub resources: Vec<Resource>,
 }
 
-impl Version {}
-
 impl Group {
     /// Iterates over the versions, each with its [`GroupVersion`].
     pub fn group_versions(&self) -> impl Iterator<Item = (GroupVersion, &Version)> {

@@ -6,7 +6,7 @@ use std::fmt;
 use super::report::{Report, State, without_tags};
 
 const HEADER: &str = "\
-# Specs of Kubernetes' end-to-end tests that pass, by their names without [tags], in order.
+# Specs of Kubernetes' end-to-end tests to run, by their names without [tags], in order.
 # This list may only grow: `e2e upstream --grow` adds what passes.
 ";
 
