@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use proc_macro2::{LineColumn, TokenStream, TokenTree};
 use syn::parse::{ParseStream, Parser};
@@ -111,7 +112,9 @@ struct Scan<'s> {
     /// The definitions being run, innermost last.
     stack: Vec<usize>,
     variables: Variables,
-    closures: Vec<(ExprClosure, Variables, usize)>,
+    closures: Vec<(Rc<ExprClosure>, Variables, usize)>,
+    /// The results of `resolve_path`, by source.
+    resolved: BTreeMap<(usize, Vec<String>), Option<usize>>,
     results: BTreeMap<(usize, Vec<Known>), Known>,
     reads: Reads,
 }
@@ -330,7 +333,11 @@ impl<'s> Scan<'s> {
         {
             return value.clone();
         }
-        let Some(index) = self.resolve_path(segments) else { return UNKNOWN };
+        let key = (self.current().source, segments.to_vec());
+        if !self.resolved.contains_key(&key) {
+            self.resolved.insert(key.clone(), self.resolve_path(segments));
+        }
+        let Some(index) = self.resolved[&key] else { return UNKNOWN };
         match self.definitions[index].body {
             Body::Constant(_) => self.run(index, Vec::new()),
             Body::Function(..) => Known::Function(index),
@@ -390,7 +397,7 @@ impl<'s> Scan<'s> {
             }
             Expr::Closure(closure) => {
                 let owner = *self.stack.last().unwrap();
-                self.closures.push((closure.clone(), self.variables.clone(), owner));
+                self.closures.push((Rc::new(closure.clone()), self.variables.clone(), owner));
                 // Its caller may be out of sight, so it runs once with unknown arguments.
                 let closure = Known::Closure(self.closures.len() - 1);
                 self.call(&closure, Vec::new());
