@@ -37,7 +37,7 @@ static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {
     let mut recorded = recorded::group_versions().iter();
     let core = recorded.find(|recorded| *recorded.group_version() == core)?;
     let described = core
-        .resources_in(Release::LATEST)
+        .resources_in(Release::default())
         .into_iter()
         .find(|resource| resource.plural == PLURAL)?;
     let table = table::in_release("", PLURAL, Release::LATEST);

@@ -39,7 +39,12 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
                 uid: object.metadata.uid.clone(),
                 ..call.resource.group_resource().details(&call.name)
             };
-            Ok(Reply::Status(Box::new(Status::success(details)), accepted))
+            Ok(call.success(
+                200,
+                &Status::success(details),
+                &object.metadata.resource_version,
+                accepted,
+            ))
         }
         Deleted::Gone(object) => {
             let object =

@@ -163,9 +163,26 @@ impl Call<'_> {
     /// requested across all namespaces.
     fn unoffered(&self) -> Result<Reply, Failure> {
         if !self.resource.is_typed() && !self.is_in_one_scope() {
-            return Ok(Reply::not_found());
+            return Ok(Reply::unknown_path(self.server.catalog.features()));
         }
         Err(self.not_supported().into())
+    }
+
+    /// The response to a write that returns no object.
+    fn success(
+        &self,
+        code: u16,
+        status: &Status,
+        resource_version: &str,
+        accepted: codec::accept::Accepted,
+    ) -> Reply {
+        let mut status = serde_json::json!(status);
+        if self.server.catalog.features().has(features::Change::StatusResourceVersion)
+            && !resource_version.is_empty()
+        {
+            status["metadata"]["resourceVersion"] = resource_version.into();
+        }
+        Reply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
     }
 
     fn not_supported(&self) -> Status {

@@ -41,8 +41,15 @@ pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
         "" => Freshness::Consistent,
         "0" => Freshness::Any,
         text => {
-            let revision =
-                parse_uint(text).map_err(|why| Status::other(wrong_version(text, &why)))?;
+            let revision = parse_uint(text).map_err(|why| {
+                let why = wrong_version(text, &why);
+                if call.server.catalog.features().has(features::Change::InvalidRevisionIsBadRequest)
+                {
+                    Status::bad_request(format!("invalid resource version: {why}"))
+                } else {
+                    Status::other(why)
+                }
+            })?;
             Freshness::NotOlderThan(Revision(revision))
         }
     };

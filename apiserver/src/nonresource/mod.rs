@@ -85,7 +85,7 @@ fn unrouted(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
     let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
     match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
         Some(group) => plain(request, Some(group)),
-        None => Ok(Reply::not_found()),
+        None => Ok(Reply::unknown_path(server.catalog.features())),
     }
 }
 

@@ -97,6 +97,15 @@ impl Reply {
     pub fn not_found() -> Self {
         Self::text(404, "404 page not found\n")
     }
+
+    /// The response for a path that no part of the server takes.
+    pub(crate) fn unknown_path(features: &features::Features) -> Self {
+        if !features.has(features::Change::NotFoundStatus) {
+            return Self::not_found();
+        }
+        let text = json::to_vec(&Status::unknown_resource()).into();
+        Self::Json { code: 404, text, accepted: Accepted::JSON }
+    }
 }
 
 /// A failed or rejected request.

@@ -8,6 +8,8 @@ pub mod continue_token;
 #[cfg(test)]
 #[path = "../../patch/src/growth.rs"]
 mod growth;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod older_versions;
 pub mod protobuf;

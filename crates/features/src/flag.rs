@@ -20,7 +20,7 @@ pub enum FlagError {
     PatchVersion(String),
     #[error("duplicate version flag, kube={0} and kube={1}")]
     DuplicateVersion(String, String),
-    #[error("emulation version {0} is not between [{oldest}, {latest}.0]", oldest = Release::OLDEST, latest = Release::LATEST)]
+    #[error("emulation version {0} is not between [{oldest}, {latest}.0]{remedy}", remedy = remedy(.0), oldest = Release::OLDEST, latest = Release::LATEST)]
     UnsupportedVersion(String),
     #[error("the range {0} is empty: name the older release first")]
     EmptyRange(String),
@@ -40,6 +40,18 @@ pub enum FlagError {
     Locked(Vec<(Gate, bool)>),
     #[error("feature gate {0}={1} would restrict access, and is not supported")]
     WouldRestrict(Gate, bool),
+}
+
+/// What to do about a version or selector that is newer than every release.
+fn remedy(selector: &str) -> String {
+    let latest = Release::LATEST;
+    match major_and_minor(selector.trim_matches(['>', '=', '~', '!'])) {
+        Ok(wanted) if wanted >= (1, latest.0.into()) => format!(
+            ": the newest release here is {latest}; select it with --emulated-version={latest}, \
+             or add ENVTEST_K8S_VERSION={latest} to the make command"
+        ),
+        _ => String::new(),
+    }
 }
 
 fn locked(gates: &[(Gate, bool)]) -> String {

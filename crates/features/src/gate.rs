@@ -56,7 +56,7 @@ impl Gate {
     /// Looks up a gate of any release.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
-        ROWS.binary_search_by_key(&name, |row| row.name).ok().map(|index| Self::ALL[index])
+        Self::ALL.binary_search_by_key(&name, |gate| gate.name()).ok().map(|index| Self::ALL[index])
     }
 
     /// The name in `--feature-gates`.
@@ -88,6 +88,34 @@ impl Gate {
             (history, default) = (later, spec.default);
         }
         default
+    }
+}
+
+/// Sorts at compile time, where the standard library can neither sort nor compare strings.
+pub(crate) const fn by_name<const N: usize>(mut gates: [Gate; N]) -> [Gate; N] {
+    let mut next = 1;
+    while next < N {
+        let (gate, mut place) = (gates[next], next);
+        while place > 0
+            && precedes(
+                ROWS[gate as usize].name.as_bytes(),
+                ROWS[gates[place - 1] as usize].name.as_bytes(),
+            )
+        {
+            gates[place] = gates[place - 1];
+            place -= 1;
+        }
+        gates[place] = gate;
+        next += 1;
+    }
+    gates
+}
+
+const fn precedes(left: &[u8], right: &[u8]) -> bool {
+    match (left, right) {
+        ([a, left @ ..], [b, right @ ..]) if *a == *b => precedes(left, right),
+        ([a, ..], [b, ..]) => *a < *b,
+        _ => !right.is_empty(),
     }
 }
 

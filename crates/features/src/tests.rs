@@ -9,7 +9,7 @@ fn parse(minor: u8, gates: &str) -> Result<Features, String> {
 
 #[test]
 fn the_tables_are_sorted_and_name_only_gates_that_act() {
-    assert!(ROWS.is_sorted_by(|a, b| a.name < b.name));
+    assert!(Gate::ALL.is_sorted_by(|a, b| a.name() < b.name()));
     assert!(ROWS.iter().all(|row| row.history.is_sorted_by(|a, b| a.0 < b.0)));
     assert!(FIELDS.is_sorted_by(|a, b| a.name < b.name));
     let of_fields = FIELDS.iter().flat_map(|row| row.gates);
@@ -20,7 +20,7 @@ fn the_tables_are_sorted_and_name_only_gates_that_act() {
 fn a_gate_is_known_defaulted_and_locked_as_in_its_release() {
     let on: Vec<_> =
         Release::all().map(|each| Features::of(each).on(Gate::HostnameOverride)).collect();
-    assert_eq!(on, [false, false, true, true, true]);
+    assert_eq!(on, [false, false, true, true, true, true]);
     assert_eq!(
         parse(33, "HostnameOverride=true").unwrap_err(),
         "unrecognized feature gate: HostnameOverride"
@@ -66,7 +66,7 @@ fn version_errors_match_kube_apiserver() {
     assert_eq!(Release::from_flag(["kube=1.34"]), Ok(Some(Release(34))));
     for (value, error) in [
         ("a,b", r#"could not parse "a" as version"#),
-        ("1.20", "emulation version 1.20 is not between [1.33, 1.37.0]"),
+        ("1.20", "emulation version 1.20 is not between [1.33, 1.38.0]"),
         ("1.34.1", "patch version not allowed, got: kube=1.34.1"),
         ("x=1.34", "component not registered: x"),
         ("1.33,1.34", "duplicate version flag, kube=1.33 and kube=1.34"),

@@ -5,7 +5,7 @@
 
 mod classes;
 mod devices;
-mod limits;
+pub(crate) mod limits;
 pub mod pod_security;
 mod priority;
 pub mod quota;

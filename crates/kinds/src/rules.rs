@@ -21,13 +21,14 @@ pub use own_tags::meaning_of_own_tag;
 pub use wording::reword;
 
 /// The gates that change which values are valid, each with its lenient setting.
-const LENIENT: [(Gate, bool); 10] = [
+const LENIENT: [(Gate, bool); 11] = [
     (Gate::ContainerRestartRules, true),
     (Gate::HPAScaleToZero, true),
     (Gate::MatchLabelKeysInPodTopologySpreadSelectorMerge, true),
     (Gate::PodDeletionCost, false),
     (Gate::RelaxedServiceNameValidation, true),
     (Gate::RestartAllContainersOnContainerExits, true),
+    (Gate::SecurityProfileOCI, true),
     (Gate::StatefulSetRecreateStrategy, true),
     (Gate::StrictIPCIDRValidation, false),
     (Gate::TaintTolerationComparisonOperators, true),

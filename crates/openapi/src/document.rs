@@ -4,7 +4,7 @@ use features::Release;
 use serde_json::{Value, json};
 
 pub(crate) fn info() -> Value {
-    json!({ "title": "Kubernetes", "version": Release::LATEST.to_string() })
+    json!({ "title": "Kubernetes", "version": Release::default().to_string() })
 }
 
 /// The name of the only documented security scheme.

@@ -8,6 +8,8 @@ mod compat;
 pub mod digest;
 pub mod discovery;
 #[doc(hidden)]
+pub mod internal;
+#[doc(hidden)]
 pub mod marks;
 pub mod recorded;
 pub mod resource;

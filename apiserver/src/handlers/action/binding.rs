@@ -24,6 +24,6 @@ pub(super) async fn bind(mut call: Call<'_>) -> Result<Reply, Status> {
         return Err(Status::bad_request("name in URL does not match name in Binding object"));
     }
     named.clone_into(&mut call.name);
-    call.context(&options, &call.name).bind(binding).await?;
-    Ok(done(accepted))
+    let bound = call.context(&options, &call.name).bind(binding).await?;
+    Ok(done(&call, &bound.metadata.resource_version, accepted))
 }

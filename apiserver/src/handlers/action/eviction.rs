@@ -18,7 +18,7 @@ use registry::errors;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
-use registry::write::{UpdatedObject, WriteContext};
+use registry::write::{Deleted, UpdatedObject, WriteContext};
 
 /// The field manager for updates of a PodDisruptionBudget's status.
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -52,11 +52,12 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     call.request.record.set_committing(!options.dry_run);
     let evicted = charge_and_delete(&call, &options).await;
     call.request.record.set_committing(false);
-    evicted.map(|()| done(asked.accepted))
+    evicted.map(|version| done(&call, &version, asked.accepted))
 }
 
 /// Makes up to four writes: to the budget, the pod's condition, its deletionTimestamp, its removal.
-async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<(), Status> {
+/// Returns the resource version of the last.
+async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<String, Status> {
     let has_conditions = options.uid.is_some() || options.resource_version.is_some();
     for _ in 0..CONFLICT_TRIES {
         let entry = call.entry(Freshness::Consistent).await?;
@@ -146,7 +147,7 @@ impl Call<'_> {
         entry: &ObjectEntry,
         options: &DeleteOptions,
         is_counted: bool,
-    ) -> Result<(), Status> {
+    ) -> Result<String, Status> {
         let mut options = options.clone();
         if !is_counted {
             options.resource_version.get_or_insert_with(|| entry.modified.to_string());
@@ -158,7 +159,9 @@ impl Call<'_> {
             options.resource_version = options.resource_version.and(Some(marked));
         }
         let key = self.resource.key(&self.namespace, &self.name);
-        deletion.delete(&key, &self.name, &options).await.map(drop)
+        let (Deleted::Gone(pod) | Deleted::Waiting(pod)) =
+            deletion.delete(&key, &self.name, &options).await?;
+        Ok(pod.metadata.resource_version.clone())
     }
 
     /// Adds the condition, and returns the pod's new resource version.

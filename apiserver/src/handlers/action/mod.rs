@@ -144,10 +144,9 @@ fn answer(code: u16, object: &Value, accepted: Accepted) -> Reply {
 }
 
 /// A 201 with a success Status, for actions that return no object.
-fn done(accepted: Accepted) -> Reply {
+fn done(call: &Call<'_>, resource_version: &str, accepted: Accepted) -> Reply {
     let mut status = Status::success(Details::default());
     status.details = None;
     status.code = 201;
-    let text = json::to_vec(&status).into();
-    Reply::Json { code: 201, text, accepted }
+    call.success(201, &status, resource_version, accepted)
 }

@@ -21,7 +21,6 @@ use crate::response::Reply;
 use crate::state::Server;
 use codec::accept::{self, Transform};
 use codec::body::{self, Body, Typed};
-use codec::protobuf::known;
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::track_fields_of_unstored;
@@ -109,7 +108,8 @@ pub(super) async fn serve(
     let media_type = body_type(&request.parts.headers)?;
     let text = read_body(&mut request.body).await?;
     let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
-    let type_def = known::type_of(&kind).ok_or_else(Status::unknown_resource)?;
+    let release = server.catalog.features().release();
+    let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
     let read_as = Typed { kind: &kind, type_def: &type_def };
     let resources = &server.served().resources;
     let Body { object: mut asked, warnings, .. } =
@@ -118,6 +118,10 @@ pub(super) async fn serve(
     type_def.prune(&mut asked);
     place(&review, &mut asked)?;
     request.record.audit.note_object(&asked, || asked.clone());
+    // Its gate, ConditionalAuthorization, cannot be turned on here.
+    if let Some(Value::Object(spec)) = asked.get_mut("spec") {
+        spec.shift_remove("authorizationOptions");
+    }
     let manager = request.field_manager(&options.field_manager);
     let answer = Box::pin(answer(server, &request.user, &review, asked, &manager)).await?;
     let answer = in_form(answer, &kind, accepted.transform)?;

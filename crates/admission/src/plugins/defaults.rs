@@ -156,6 +156,11 @@ impl Plugin for RuntimeClass {
         pod: &'a mut Value,
         _: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
+        if pod["spec"]["runtimeClassName"].as_str() == Some("")
+            && request.registry.features().has(features::Change::EmptyRuntimeClassName)
+        {
+            return Box::pin(std::future::ready(Ok(Mutated::Unchanged)));
+        }
         let admitted = admission::set_runtime_class(pod, |name| Self::find(request, name));
         let admitted = admitted.map_err(|why| request.forbidden(pod, &why.0));
         Box::pin(std::future::ready(admitted.map(|()| Mutated::Unchanged)))

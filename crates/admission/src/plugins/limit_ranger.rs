@@ -1,6 +1,8 @@
 //! LimitRanger: defaults the resources of pods, and checks those of pods and claims.
 
-use kinds::admission::{check_limits, fill_limits};
+use features::Change;
+use kinds::admission::fill_limits;
+use kinds::internal::check_changed_limits;
 use registry::admission::{Admitting, Attributes, Mutated, Operation, Pass, Phase, Plugin};
 use registry::objects::metadata;
 use serde_json::Value;
@@ -39,8 +41,11 @@ impl Plugin for LimitRanger {
 
     fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
         let (_, kind) = request.group_kind();
-        let checked =
-            ranges(request).iter().try_for_each(|range| check_limits(kind, object, range));
+        let old =
+            request.old.filter(|_| request.registry.features().has(Change::UnchangedLimitsPass));
+        let checked = ranges(request)
+            .iter()
+            .try_for_each(|range| check_changed_limits(kind, object, old, range));
         Box::pin(std::future::ready(checked.map_err(|why| request.forbidden(object, &why.0))))
     }
 }

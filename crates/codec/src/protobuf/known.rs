@@ -7,7 +7,7 @@ use api::meta::aggregated::ApiGroupDiscoveryList;
 use api::meta::discovery::{ApiGroup, ApiGroupList, ApiResourceList, ApiVersions};
 use api::meta::status::Status;
 use api::schema::{Described, TypeDef};
-use features::Release;
+use features::{PerRelease, Release};
 use openapi::recorded;
 use openapi::resource::Serves;
 use serde_json::Value;
@@ -24,12 +24,21 @@ const DISCOVERY: &str = "apidiscovery.k8s.io";
 
 const DELETE_OPTIONS: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.DeleteOptions";
 
-/// The types of all kinds, by group, version and kind; loaded on first use.
-static TYPES: LazyLock<BTreeMap<(String, String, String), Arc<TypeDef>>> = LazyLock::new(|| {
+/// The types of all kinds, by group, version and kind.
+type Types = BTreeMap<(String, String, String), Arc<TypeDef>>;
+
+static TYPES: PerRelease<Types> = PerRelease::new(|release| load(release, Arc::clone));
+
+/// With the fields of all releases. A body then loses those that its release lacks, as JSON does.
+static WIRE_TYPES: LazyLock<Types> =
+    LazyLock::new(|| load(Release::default(), openapi::internal::wire_type));
+
+fn load(release: Release, adapt: fn(&Arc<TypeDef>) -> Arc<TypeDef>) -> Types {
     let mut types = BTreeMap::new();
     for recorded in recorded::group_versions() {
         let key = recorded.group_version();
-        for resource in recorded.resources_in(Release::LATEST) {
+        for mut resource in recorded.resources_in(release) {
+            resource.type_def = adapt(&resource.type_def);
             for (key, alias) in older_versions::aliases(key, &resource) {
                 types.insert((key.group, key.version, alias.kind), alias.type_def);
             }
@@ -37,7 +46,7 @@ static TYPES: LazyLock<BTreeMap<(String, String, String), Arc<TypeDef>>> = LazyL
                 let Serves::Object(type_def) = subresource.serves else { continue };
                 let key = subresource.foreign.as_ref().unwrap_or(key);
                 let name = (key.group.clone(), key.version.clone(), subresource.kind);
-                types.insert(name, type_def);
+                types.insert(name, adapt(&type_def));
             }
             let name = (key.group.clone(), key.version.clone(), resource.kind);
             types.insert(name, resource.type_def);
@@ -47,25 +56,37 @@ static TYPES: LazyLock<BTreeMap<(String, String, String), Arc<TypeDef>>> = LazyL
         types.insert((key.group, key.version, resource.kind), resource.type_def);
     }
     types
-});
+}
 
 /// Every kind, in the order of group, version and kind.
 #[cfg(test)]
 pub fn kinds() -> impl Iterator<Item = (GroupVersionKind, Arc<TypeDef>)> {
-    TYPES.iter().map(|((group, version, kind), type_def)| {
+    TYPES.get(Release::default()).iter().map(|((group, version, kind), type_def)| {
         (GroupVersionKind::new(group, version, kind), Arc::clone(type_def))
     })
 }
 
-/// The type of a kind.
+/// The type of a kind in the default release.
 #[must_use]
 pub fn type_of(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+    type_in(Release::default(), kind)
+}
+
+pub(crate) fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+    find(TYPES.get(release), kind)
+}
+
+pub(crate) fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+    find(&WIRE_TYPES, kind)
+}
+
+fn find(types: &Types, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
     if kind.kind == "DeleteOptions" {
         // Every group version accepts DeleteOptions.
         return recorded::type_def(DELETE_OPTIONS).map(Arc::clone);
     }
     let key = (kind.group.clone(), kind.version.clone(), kind.kind.clone());
-    TYPES.get(&key).map(Arc::clone)
+    types.get(&key).map(Arc::clone)
 }
 
 /// Decodes an object of any built-in kind; missing parts of its kind come from `expected`.
@@ -77,7 +98,7 @@ pub fn read(
     bytes: &[u8],
     expected: Option<&GroupVersionKind>,
 ) -> Result<(GroupVersionKind, Value), DecodeError> {
-    decode(bytes, expected, &type_of)
+    decode(bytes, expected, &wire_type)
 }
 
 /// Converts JSON text to protobuf; `None` if its kind has no protobuf encoding.
@@ -114,10 +135,10 @@ pub fn write(document: &Value) -> Option<Vec<u8>> {
             let item = super::partial_object_metadata();
             Some(encode_list(item, &kind, &document["metadata"], items))
         }
-        (_, name) => match (type_of(&kind), name.strip_suffix("List")) {
+        (_, name) => match (wire_type(&kind), name.strip_suffix("List")) {
             (Some(type_def), _) => Some(encode(&type_def, &kind, document)),
             (None, Some(item)) => {
-                let item = type_of(&of(item))?;
+                let item = wire_type(&of(item))?;
                 let items = document["items"].as_array()?;
                 Some(encode_list(&item, &kind, &document["metadata"], items))
             }

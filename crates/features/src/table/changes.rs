@@ -73,12 +73,39 @@ changes! {
     35 RuntimeClassTolerationPath "The path of a RuntimeClass's tolerations names them once.";
     35 ServiceDeprecations "Services get warnings for externalIPs and PreferClose.";
     35 UnownedReviewStatus "The status that a client sends in a review is not in its managedFields.";
+
+    // Found with the library that serves custom resources.
+    36 CrdStatusOwnsMetadata "A CRD's status write owns the metadata that it changes.";
+    36 PublishedExamples "OpenAPI documents keep `example` and `externalDocs` of a CRD's schema.";
+    37 CelArgumentRanges "CEL rejects a negative `lists.range`, and a time zone with over 59 minutes.";
+    37 CelMatchesCost "CEL estimates `matches(a, b)` like `a.matches(b)`.";
+    37 CrdPreconditionWording "The failed precondition of a CRD's deletion is in lower case.";
+    37 RoundedIntegers "A float just below an integer counts as that integer, as for `multipleOf`.";
+    37 SetItemWarnings "A CRD gets a warning for a set of objects or lists.";
+    38 CelRevisedEstimates "CEL cost estimates bound types and the parts of a URL, but no field of a computed value.";
+    38 CelStandardBase64 "CEL rules decode the format byte with the standard alphabet, not that of URLs.";
+    38 CelZoneHours "CEL rejects a time zone with over 23 hours.";
+
+    // From the release notes.
+    38 AttachRequiredPath "Errors of a CSIDriver spell attachRequired correctly.";
+    38 ClearedPodCidrsWording "Clearing a Node's podCIDRs has an error of its own.";
+    38 EmptyRuntimeClassName "The RuntimeClass plugin admits an empty runtimeClassName.";
+    38 InvalidRevisionIsBadRequest "A get with a malformed resourceVersion is 400, not 500.";
+    38 NotFoundStatus "An unknown path gets a Status, not plain text.";
+    38 OneSlashInDeviceNames "The name of a device's attribute or capacity has one slash at most.";
+    38 StatusResourceVersion "The Status of a deletion, binding or eviction has a resourceVersion.";
+    38 TooFew "`minItems` and `minProperties` of a CRD's schema give the error Too few.";
+    38 UnchangedLimitsPass "LimitRanger checks only the values that an update changes.";
+
+    // Undated like those above: 1.35 and 1.36 get the stricter verdict.
+    35 ResizeOfAbsentResources "A resize adds only CPU and memory to absent requests or limits.";
 }
 
 /// CEL functions, by the release that added their library.
 const CEL_FUNCTIONS: &[(u8, &[&str])] = &[
     (33, &["isSemver", "semver"]),
     (34, &["distinct", "flatten", "range", "reverse", "slice", "sort", "sortBy"]),
+    (37, &["includes"]),
 ];
 
 /// String formats of CRD schemas, without hyphens, by the release that added them.

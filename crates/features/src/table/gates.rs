@@ -1,8 +1,8 @@
-//! Every feature gate, sorted by name: what it does here, and its state from each release on.
+//! Every feature gate: what it does here, and its state from each release on.
 
 use crate::gate::Stage::{Alpha, Beta, Deprecated, Ga};
 use crate::gate::Support::{Acts, Missing, Other, Restricts};
-use crate::gate::{Row, Spec};
+use crate::gate::{Row, Spec, by_name};
 
 const ALPHA: Option<Spec> = Some(Spec { stage: Alpha, default: false, locked: false });
 const BETA: Option<Spec> = Some(Spec { stage: Beta, default: true, locked: false });
@@ -28,7 +28,7 @@ macro_rules! gates {
 
         impl Gate {
             /// All gates, sorted by name.
-            pub const ALL: &[Self] = &[$(Self::$name),*];
+            pub const ALL: &[Self] = &by_name([$(Self::$name),*]);
         }
 
         pub(crate) const ROWS: &[Row] = &[
@@ -43,7 +43,7 @@ gates! {
     APIServerTracing: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     APIServerWebhookAuthenticationToken: Restricts(true), 37 ALPHA;
     APIServingWithRoutine: Other, 33 ALPHA;
-    AggregatedDiscoveryRemoveBetaType: Missing, 33 DEPRECATED_ON, 35 DEPRECATED_ON_LOCKED;
+    AggregatedDiscoveryRemoveBetaType: Missing, 33 DEPRECATED_ON, 35 DEPRECATED_ON_LOCKED, 38 REMOVED;
     AllAlpha: Acts, 33 ALPHA;
     AllBeta: Acts, 33 BETA_OFF;
     AllowDNSOnlyNodeCSR: Other, 33 DEPRECATED;
@@ -56,7 +56,7 @@ gates! {
     AnonymousAuthConfigurableEndpoints: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     AnyVolumeDataSource: Other, 33 GA_LOCKED, 37 REMOVED;
     AtomicFIFO: Other, 36 BETA;
-    AtomicWriteVolumeUserFields: Acts, 37 ALPHA;
+    AtomicWriteVolumeUserFields: Acts, 37 ALPHA, 38 BETA;
     AuthorizeNodeWithSelectors: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     AuthorizePodWebsocketUpgradeCreatePermission: Missing, 35 BETA;
     AuthorizeWithSelectors: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
@@ -66,7 +66,7 @@ gates! {
     CPUManagerPolicyBetaOptions: Other, 33 BETA;
     CPUManagerPolicyOptions: Other, 33 GA_LOCKED;
     CRDObservedGenerationTracking: Acts, 35 BETA_OFF, 36 BETA;
-    CRDValidationRatcheting: Other, 33 GA_LOCKED;
+    CRDValidationRatcheting: Other, 33 GA_LOCKED, 38 REMOVED;
     CRIListStreaming: Other, 36 ALPHA;
     CSIMigrationPortworx: Other, 33 GA_LOCKED, 36 REMOVED;
     CSIServiceAccountTokenSecrets: Acts, 35 BETA, 36 GA_LOCKED;
@@ -98,17 +98,17 @@ gates! {
     CronJobsScheduledAnnotation: Other, 33 GA_LOCKED, 35 REMOVED;
     CrossNamespaceVolumeDataSource: Acts, 33 ALPHA;
     CustomCPUCFSQuotaPeriod: Other, 33 ALPHA, 36 GA;
-    CustomResourceFieldSelectors: Other, 33 GA_LOCKED;
+    CustomResourceFieldSelectors: Other, 33 GA_LOCKED, 38 REMOVED;
     DRAAdminAccess: Acts, 33 ALPHA, 34 BETA, 36 GA_LOCKED;
     DRAConsumableCapacity: Acts, 34 ALPHA, 36 BETA;
     DRADerivedAttributes: Acts, 37 ALPHA;
     DRADeviceBindingConditions: Acts, 34 ALPHA, 36 BETA;
     DRADeviceCompatibilityGroups: Acts, 37 ALPHA;
-    DRADeviceTaintRules: Acts, 35 ALPHA, 36 BETA_OFF, 37 GA;
-    DRADeviceTaints: Acts, 33 ALPHA, 36 BETA, 37 GA;
+    DRADeviceTaintRules: Acts, 35 ALPHA, 36 BETA_OFF, 37 GA, 38 GA_LOCKED;
+    DRADeviceTaints: Acts, 33 ALPHA, 36 BETA, 37 GA, 38 GA_LOCKED;
     DRAExtendedResource: Acts, 34 ALPHA, 36 BETA, 37 GA_LOCKED;
     DRAFractionalCapacityRange: Missing, 37 BETA_OFF;
-    DRAListTypeAttributes: Acts, 36 ALPHA;
+    DRAListTypeAttributes: Acts, 36 ALPHA, 38 BETA;
     DRANodeAllocatableResources: Acts, 36 ALPHA;
     DRAOptionalNodeOperations: Acts, 37 ALPHA;
     DRAPartitionableDevices: Acts, 33 ALPHA, 36 BETA;
@@ -129,10 +129,10 @@ gates! {
     DisableAllocatorDualWrite: Other, 33 BETA_OFF, 34 GA, 35 GA_LOCKED;
     DisableCPUQuotaWithExclusiveCPUs: Other, 33 BETA, 36 DEPRECATED_ON, 37 DEPRECATED_ON_LOCKED;
     DisableNodeKubeProxyVersion: Other, 33 DEPRECATED_ON, 36 DEPRECATED_ON_LOCKED;
-    DynamicResourceAllocation: Acts, 33 BETA_OFF, 34 GA, 35 GA_LOCKED;
+    DynamicResourceAllocation: Acts, 33 BETA_OFF, 34 GA, 35 GA_LOCKED, 38 REMOVED;
     ElasticIndexedJob: Other, 33 GA_LOCKED, 34 REMOVED;
     EmptyDirVolumeMode: Acts, 37 ALPHA;
-    EnvFiles: Acts, 34 ALPHA, 35 BETA;
+    EnvFiles: Acts, 34 ALPHA, 35 BETA, 38 GA_LOCKED;
     EtcdRangeStream: Other, 37 BETA;
     EventedPLEG: Other, 33 ALPHA;
     EvictionRequestAPI: Acts, 37 ALPHA;
@@ -148,7 +148,7 @@ gates! {
     GracefulNodeShutdownBasedOnPodPriority: Other, 33 BETA;
     H2CContainerProbe: Acts, 37 ALPHA;
     HPAConfigurableTolerance: Acts, 33 ALPHA, 35 BETA, 37 GA_LOCKED;
-    HPAGeneration: Acts, 37 BETA;
+    HPAGeneration: Acts, 37 BETA, 38 GA_LOCKED;
     HPAOptimizedSelectorStore: Other, 37 BETA;
     HPAScaleToZero: Acts, 33 ALPHA, 37 BETA;
     HonorPVReclaimPolicy: Other, 33 GA_LOCKED, 36 REMOVED;
@@ -166,7 +166,7 @@ gates! {
     InPlacePodVerticalScalingExclusiveMemory: Other, 34 ALPHA;
     InPlacePodVerticalScalingInitContainers: Acts, 36 BETA, 37 GA_LOCKED;
     InPlacePodVerticalScalingMemoryBackedVolumes: Missing, 37 ALPHA;
-    InPlacePodVerticalScalingSchedulerPreemption: Acts, 37 ALPHA;
+    InPlacePodVerticalScalingSchedulerPreemption: Acts, 37 ALPHA, 38 BETA;
     InTreePluginPortworxUnregister: Other, 33 ALPHA, 36 REMOVED;
     InformerResourceVersion: Other, 33 ALPHA, 35 GA;
     InterPodAffinityHostnameFastPath: Other, 37 ALPHA;
@@ -176,7 +176,7 @@ gates! {
     JobSuccessPolicy: Other, 33 GA_LOCKED, 37 REMOVED;
     KMSv1: Missing, 33 DEPRECATED;
     KubeProxyIPVS: Other, 37 DEPRECATED_ON;
-    KubeProxyNFTablesLocalhostNodePorts: Other, 37 ALPHA;
+    KubeProxyNFTablesLocalhostNodePorts: Other, 37 ALPHA, 38 BETA;
     KubeletAllocatedPodsEndpoint: Other, 37 ALPHA;
     KubeletCgroupDriverFromCRI: Other, 33 BETA, 34 GA_LOCKED;
     KubeletCrashLoopBackOffMax: Other, 33 ALPHA, 35 BETA;
@@ -190,7 +190,7 @@ gates! {
     KubeletRegistrationGetOnExistsOnly: Other, 33 DEPRECATED;
     KubeletSeparateDiskGC: Other, 33 BETA;
     KubeletServiceAccountTokenForCredentialProviders: Acts, 33 ALPHA, 34 BETA;
-    KubeletTracing: Other, 33 BETA, 34 GA_LOCKED;
+    KubeletTracing: Other, 33 BETA, 34 GA_LOCKED, 38 REMOVED;
     LegacySidecarContainers: Other, 33 DEPRECATED, 34 REMOVED;
     ListFromCacheSnapshot: Missing, 33 ALPHA, 34 BETA;
     LoadBalancerIPMode: Other, 33 GA_LOCKED, 35 REMOVED;
@@ -199,7 +199,7 @@ gates! {
     LoggingAlphaOptions: Other, 33 ALPHA;
     LoggingBetaOptions: Other, 33 BETA;
     ManifestBasedAdmissionControlConfig: Missing, 36 ALPHA, 37 BETA;
-    MatchLabelKeysInPodAffinity: Other, 33 GA_LOCKED;
+    MatchLabelKeysInPodAffinity: Other, 33 GA_LOCKED, 38 REMOVED;
     MatchLabelKeysInPodTopologySpread: Acts, 33 BETA;
     MatchLabelKeysInPodTopologySpreadSelectorMerge: Acts, 34 BETA;
     MaxUnavailableStatefulSet: Acts, 33 ALPHA, 35 BETA_OFF, 37 BETA;
@@ -241,7 +241,7 @@ gates! {
     PodLogsQuerySplitStreams: Missing, 33 ALPHA;
     PodObservedGenerationTracking: Acts, 33 ALPHA, 34 BETA, 35 GA_LOCKED;
     PodReadyToStartContainersCondition: Other, 33 BETA, 37 GA_LOCKED;
-    PodSchedulingReadiness: Other, 33 GA_LOCKED;
+    PodSchedulingReadiness: Other, 33 GA_LOCKED, 38 REMOVED;
     PodTopologyLabelsAdmission: Acts, 33 ALPHA, 35 BETA;
     PodsAPI: Other, 36 ALPHA, 37 BETA;
     PortForwardWebsockets: Missing, 33 BETA;
@@ -275,15 +275,15 @@ gates! {
     SchedulerPreQueueingHints: Other, 37 ALPHA;
     SchedulerQueueingHints: Other, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     SeparateCacheWatchRPC: Other, 33 DEPRECATED, 36 DEPRECATED_LOCKED;
-    SeparateTaintEvictionController: Other, 33 BETA, 34 GA_LOCKED;
+    SeparateTaintEvictionController: Other, 33 BETA, 34 GA_LOCKED, 38 REMOVED;
     ServiceAccountNodeAudienceRestriction: Missing, 33 BETA;
     ServiceAccountTokenJTI: Other, 33 GA_LOCKED;
     ServiceAccountTokenNodeBinding: Other, 33 GA_LOCKED;
     ServiceAccountTokenNodeBindingValidation: Other, 33 GA_LOCKED;
-    ServiceAccountTokenPodNodeInfo: Other, 33 GA_LOCKED;
+    ServiceAccountTokenPodNodeInfo: Other, 33 GA_LOCKED, 38 REMOVED;
     ServiceCIDRStatusFieldWiping: Acts, 36 DEPRECATED_ON;
     ServiceTrafficDistribution: Other, 33 GA_LOCKED, 36 REMOVED;
-    ShardedListAndWatch: Missing, 36 ALPHA;
+    ShardedListAndWatch: Missing, 36 ALPHA, 38 BETA;
     SidecarContainers: Other, 33 GA_LOCKED, 37 REMOVED;
     SizeBasedListCostEstimate: Acts, 34 BETA;
     SizeMemoryBackedVolumes: Other, 33 GA_LOCKED, 35 REMOVED;
@@ -305,7 +305,7 @@ gates! {
     StreamingCollectionEncodingToProtobuf: Other, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     StrictCostEnforcementForVAP: Other, 33 GA_LOCKED, 35 REMOVED;
     StrictCostEnforcementForWebhooks: Other, 33 GA_LOCKED, 35 REMOVED;
-    StrictIPCIDRValidation: Acts, 33 ALPHA, 36 BETA;
+    StrictIPCIDRValidation: Acts, 33 ALPHA, 36 BETA, 38 GA_LOCKED;
     StructuredAuthenticationConfiguration: Acts, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     StructuredAuthenticationConfigurationEgressSelector: Missing, 34 BETA;
     StructuredAuthenticationConfigurationJWKSMetrics: Missing, 35 BETA;
@@ -331,15 +331,42 @@ gates! {
     VolumeLimitScaling: Acts, 35 ALPHA, 37 BETA;
     WatchCacheInitializationPostStartHook: Other, 33 BETA_OFF, 36 BETA, 37 GA_LOCKED;
     WatchFromStorageWithoutResourceVersion: Other, 33 DEPRECATED_LOCKED, 36 REMOVED;
-    WatchList: Acts, 33 BETA_OFF, 34 BETA;
-    WatchListClient: Other, 33 BETA_OFF, 35 BETA;
+    WatchList: Acts, 33 BETA_OFF, 34 BETA, 38 GA_LOCKED;
+    WatchListClient: Other, 33 BETA_OFF, 35 BETA, 38 GA_LOCKED;
     WatchListCompression: Missing, 37 BETA;
     WebhookRoundTripLoadBalancing: Missing, 37 BETA;
     WinDSR: Other, 33 BETA, 34 GA_LOCKED;
     WinOverlay: Other, 33 BETA, 34 GA_LOCKED;
-    WindowsCPUAndMemoryAffinity: Other, 33 ALPHA;
+    WindowsCPUAndMemoryAffinity: Other, 33 ALPHA, 38 BETA;
     WindowsGracefulNodeShutdown: Other, 33 ALPHA, 34 BETA;
-    WindowsHostNetwork: Other, 33 DEPRECATED;
+    WindowsHostNetwork: Other, 33 DEPRECATED, 38 REMOVED;
     WorkloadAwarePreemption: Missing, 36 ALPHA, 37 REMOVED;
     WorkloadWithJob: Acts, 36 ALPHA;
+
+    // New gates go last, so that the released ones keep their discriminants.
+    AllocatorPoolBufferCap: Other, 38 BETA;
+    CSIControllerGetNodeInfo: Acts, 38 ALPHA;
+    CertificateSigningRequestMLDSA: Missing, 38 BETA_OFF;
+    CgroupNamespacesSupport: Acts, 38 ALPHA;
+    CgroupOptions: Acts, 38 ALPHA;
+    ClientsAllowConnectionPool: Other, 38 BETA;
+    ClientsAllowConnectionPoolFailureAvoidance: Other, 38 BETA;
+    CloudNodeAdditionalLabelsReconciliation: Other, 38 ALPHA;
+    ConditionalAuthorization: Restricts(true), 38 ALPHA;
+    ConsistentGetFromCache: Other, 38 BETA;
+    DRAExtendedResourceCapacity: Acts, 38 ALPHA;
+    DRASharedConsumableCapacity: Acts, 38 ALPHA;
+    DynamicNodeLocalEphemeralVolumes: Missing, 38 ALPHA;
+    ManagedFieldsOptOut: Missing, 38 ALPHA;
+    ManagedFieldsOptOutClient: Other, 38 ALPHA;
+    NetworkIsolatedPods: Acts, 38 ALPHA;
+    OpenAPIV2LazyBuild: Other, 38 BETA;
+    PodCertificateMLDSA: Missing, 38 BETA_OFF;
+    PodFailurePolicyName: Acts, 38 ALPHA;
+    RequestCostAggregation: Missing, 38 ALPHA;
+    SecurityProfileOCI: Acts, 38 ALPHA;
+    WatchCacheStallResume: Other, 38 BETA;
+    WatchFromStorageWithoutPrevKV: Other, 38 BETA;
+    WatchListClientConcurrentDecoding: Other, 38 BETA;
+    WorkloadWithDeployment: Acts, 38 ALPHA;
 }

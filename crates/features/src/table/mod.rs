@@ -6,4 +6,4 @@ pub(crate) mod gates;
 pub(crate) mod resources;
 
 /// Each minor version, and the patch release that it stands for.
-pub(crate) const RELEASES: [(u8, u8); 5] = [(33, 4), (34, 3), (35, 7), (36, 3), (37, 2)];
+pub(crate) const RELEASES: [(u8, u8); 6] = [(33, 4), (34, 3), (35, 7), (36, 3), (37, 2), (38, 0)];

@@ -74,22 +74,41 @@ fn items<'a>(range: &'a Value, kind: &'a str) -> impl Iterator<Item = &'a Value>
 ///
 /// Every minimum, maximum and ratio that the object violates, in one message.
 pub fn check_limits(kind: &str, object: &Value, range: &Value) -> Result<(), Refusal> {
+    check_changed_limits(kind, object, None, range)
+}
+
+/// [`check_limits`] without the values that are the same in `old`.
+///
+/// # Errors
+///
+/// As [`check_limits`].
+pub fn check_changed_limits(
+    kind: &str,
+    object: &Value,
+    old: Option<&Value>,
+    range: &Value,
+) -> Result<(), Refusal> {
+    let (spec, old) = (object.member("spec"), old.map(|old| old.member("spec")));
+    let own = |parent: &Value, field: &str| quantities(parent.member("resources").member(field));
     let mut errors = Vec::new();
     if kind == "Pod" {
-        let spec = object.member("spec");
         for item in items(range, "Container") {
-            let containers = ["containers", "initContainers"].into_iter();
-            for container in containers.flat_map(|list| spec.items(list)) {
-                let resources = container.member("resources");
-                let quantities = |field| quantities(resources.member(field));
-                check_item(item, &quantities("requests"), &quantities("limits"), &mut errors);
+            for list in ["containers", "initContainers"] {
+                for (index, container) in spec.items(list).iter().enumerate() {
+                    let old = old.and_then(|old| old.items(list).get(index));
+                    check_item(
+                        item,
+                        &Updated::requests_and_limits(container, old, own),
+                        &mut errors,
+                    );
+                }
             }
         }
         for item in items(range, "Pod") {
-            check_item(item, &pod_total(spec, "requests"), &pod_total(spec, "limits"), &mut errors);
+            check_item(item, &Updated::requests_and_limits(spec, old, pod_total), &mut errors);
         }
     } else {
-        let requests = quantities(object.member("spec").member("resources").member("requests"));
+        let [requests, _] = Updated::requests_and_limits(spec, old, own);
         for item in items(range, kind) {
             check_requests(item, kind, &requests, &mut errors);
         }
@@ -116,12 +135,43 @@ pub(super) fn pod_total(spec: &Value, field: &str) -> Amounts {
     sums
 }
 
-fn check_item(item: &Value, requests: &Amounts, limits: &Amounts, errors: &mut Vec<String>) {
+/// Requests or limits, and what they were before an update.
+struct Updated {
+    new: Amounts,
+    old: Option<Amounts>,
+}
+
+impl Updated {
+    fn requests_and_limits(
+        new: &Value,
+        old: Option<&Value>,
+        read: fn(&Value, &str) -> Amounts,
+    ) -> [Self; 2] {
+        ["requests", "limits"]
+            .map(|field| Self { new: read(new, field), old: old.map(|old| read(old, field)) })
+    }
+
+    fn keeps(&self, name: &str) -> bool {
+        self.old.as_ref().is_some_and(|old| match (old.get(name), self.new.get(name)) {
+            (Some(old), Some(new)) => old.equals(*new),
+            (old, new) => old == new,
+        })
+    }
+
+    /// The new amount, unless it is missing or unchanged.
+    fn changed(&self, name: &str) -> Option<&Quantity> {
+        self.new.get(name).filter(|_| !self.keeps(name))
+    }
+}
+
+fn check_item(item: &Value, [requests, limits]: &[Updated; 2], errors: &mut Vec<String>) {
     let kind = item.text("type");
     for (name, min) in quantities(item.member("min")) {
         let rule = format!("minimum {name} usage per {kind} is {min}");
-        match (requests.get(&name), limits.get(&name)) {
-            (None, _) => errors.push(format!("{rule}.  No request is specified")),
+        match (requests.changed(&name), limits.changed(&name)) {
+            (None, _) if !requests.keeps(&name) => {
+                errors.push(format!("{rule}.  No request is specified"));
+            }
             (Some(own), _) if *own < min => errors.push(format!("{rule}, but request is {own}")),
             (_, Some(own)) if *own < min => errors.push(format!("{rule}, but limit is {own}")),
             _ => {}
@@ -129,8 +179,10 @@ fn check_item(item: &Value, requests: &Amounts, limits: &Amounts, errors: &mut V
     }
     for (name, max) in quantities(item.member("max")) {
         let rule = format!("maximum {name} usage per {kind} is {max}");
-        match (requests.get(&name), limits.get(&name)) {
-            (_, None) => errors.push(format!("{rule}.  No limit is specified")),
+        match (requests.changed(&name), limits.changed(&name)) {
+            (_, None) if !limits.keeps(&name) => {
+                errors.push(format!("{rule}.  No limit is specified"));
+            }
             (_, Some(own)) if *own > max => errors.push(format!("{rule}, but limit is {own}")),
             (Some(own), _) if *own > max => errors.push(format!("{rule}, but request is {own}")),
             _ => {}
@@ -140,7 +192,8 @@ fn check_item(item: &Value, requests: &Amounts, limits: &Amounts, errors: &mut V
         let rule = format!("{name} max limit to request ratio per {kind} is {max}");
         let own =
             |quantities: &Amounts| quantities.get(&name).copied().filter(|own| own.sign().is_gt());
-        match (own(requests), own(limits)) {
+        match (own(&requests.new), own(&limits.new)) {
+            _ if requests.keeps(&name) && limits.keeps(&name) => {}
             (None, _) => {
                 errors.push(format!("{rule}, but no request is specified or request is 0"));
             }
@@ -159,10 +212,11 @@ fn check_item(item: &Value, requests: &Amounts, limits: &Amounts, errors: &mut V
 }
 
 /// Checks a PersistentVolumeClaim, which has requests but no limits.
-fn check_requests(item: &Value, kind: &str, requests: &Amounts, errors: &mut Vec<String>) {
+fn check_requests(item: &Value, kind: &str, requests: &Updated, errors: &mut Vec<String>) {
     for (name, min) in quantities(item.member("min")) {
         let rule = format!("minimum {name} usage per {kind} is {min}");
-        match requests.get(&name) {
+        match requests.changed(&name) {
+            None if requests.keeps(&name) => {}
             None => errors.push(format!("{rule}.  No request is specified")),
             Some(own) if *own < min => errors.push(format!("{rule}, but request is {own}")),
             Some(_) => {}
@@ -170,7 +224,8 @@ fn check_requests(item: &Value, kind: &str, requests: &Amounts, errors: &mut Vec
     }
     for (name, max) in quantities(item.member("max")) {
         let rule = format!("maximum {name} usage per {kind} is {max}");
-        match requests.get(&name) {
+        match requests.changed(&name) {
+            None if requests.keeps(&name) => {}
             None => errors.push(format!("{rule}.  No request is specified")),
             Some(own) if *own > max => errors.push(format!("{rule}, but request is {own}")),
             Some(_) => {}

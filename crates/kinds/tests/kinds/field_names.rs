@@ -68,6 +68,12 @@ impl Tables {
         for resource in recorded::group_versions().iter().flat_map(|each| each.resources()) {
             tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
         }
+        tables.types.clear();
+        let latest =
+            |each: &recorded::RecordedVersion| each.resources_in(features::Release::LATEST);
+        for resource in recorded::group_versions().iter().flat_map(latest) {
+            tables.add(&Shape::Struct(TypeRef::Owned(resource.type_def)));
+        }
         tables.add(&api::meta::DeleteOptions::shape());
         tables.add(&api::meta::status::Status::shape());
         tables

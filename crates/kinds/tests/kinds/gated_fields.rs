@@ -11,7 +11,8 @@ use serde_json::{Value, json};
 /// For each field below a type that has a row: the row, and an object that sets only that field.
 fn examples(type_def: &TypeDef) -> Vec<(&'static FieldHistory, Value)> {
     let mut found = Vec::new();
-    for field in type_def.fields.iter().filter(|field| field.name != "openAPIV3Schema") {
+    let recursive = ["openAPIV3Schema", "union"];
+    for field in type_def.fields.iter().filter(|field| !recursive.contains(&&*field.name)) {
         let row = FieldHistory::of(&type_def.openapi_name, &field.name);
         let values = row.map(|row| (row, json!("marker"))).into_iter().chain(below(&field.shape));
         found.extend(values.map(|(row, value)| (row, json!({ &field.name: value }))));

@@ -252,8 +252,7 @@ mod tests {
     fn every_line_describes_a_recorded_field_once() {
         assert_eq!(entries().count(), DESCRIPTIONS.len());
         let mut unknown = DESCRIPTIONS.clone();
-        for type_def in types::names().map(|name| types::required(name, features::Release::LATEST))
-        {
+        for type_def in types::of_any_release() {
             let name = short_name(&type_def.openapi_name);
             for field in type_def.fields.iter().map(|field| &*field.name).chain([OF_TYPE]) {
                 unknown.remove(&(name, field));

@@ -103,7 +103,7 @@ mod tests {
     fn every_line_names_a_recorded_type_or_field_and_every_enum_has_constants() {
         let mut unknown = LINES.clone();
 
-        for type_def in types::names().map(|name| types::required(name, Release::LATEST)) {
+        for type_def in types::of_any_release() {
             let name = short_name(&type_def.openapi_name);
             unknown.remove(name);
             for field in &type_def.fields {

@@ -61,9 +61,8 @@ fn aggregated_discovery_is_the_recorded_one() {
 
 #[test]
 fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
-    let mut count = 0;
-    for name in types::names() {
-        let type_def = type_def(name).expect("a table");
+    for type_def in types::of_any_release() {
+        let name = &type_def.openapi_name;
         let numbers: BTreeSet<Vec<u32>> = type_def
             .fields
             .iter()
@@ -79,9 +78,31 @@ fn field_names_and_protobuf_numbers_are_unique_in_every_type() {
         let without = type_def.fields.len() - numbers.len();
         let of_kind = names.contains("kind") && names.contains("apiVersion");
         assert!(without == 0 || without == 2 && of_kind, "{name}: {without}");
-        count += 1;
     }
-    assert_eq!(count, 508);
+    assert_eq!(types::names().count(), 508);
+}
+
+/// Protobuf writes such a field even when it is unset, which would change other releases' responses.
+#[test]
+fn no_field_of_another_release_is_a_plain_value() {
+    for any in types::of_any_release() {
+        let Some(default) = type_def(&any.openapi_name) else { continue };
+        for field in &any.fields {
+            let is_omitted = match field.shape {
+                Shape::List(_) | Shape::Map(_) => true,
+                _ => field.presence == Presence::Optional,
+            };
+            let is_same = |own: &api::schema::Field| {
+                (own.number, own.presence) == (field.number, field.presence)
+            };
+            assert!(
+                default.field(&field.name).map_or(is_omitted, is_same),
+                "{}.{}",
+                any.name,
+                field.name
+            );
+        }
+    }
 }
 
 #[test]

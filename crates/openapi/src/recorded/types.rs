@@ -1,8 +1,9 @@
 //! Parses the lines of `data/types.jsonl` into the [`TypeDef`]s of a release.
-//! `data/removed-types.jsonl` adds the types and fields that only earlier releases have.
+//! `data/removed-types.jsonl` adds the types and fields that only earlier releases have, and
+//! each later release has a file with the types that it adds or changes.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
 use api::meta::{DeleteOptions, ListMeta, ObjectMeta};
@@ -17,12 +18,32 @@ use serde_json::Value;
 use super::{describe, tags};
 use crate::marks::{self, MapType};
 
-/// A line of `types.jsonl`, parsed on first use.
+/// The recorder's files of the releases after the default one, oldest first.
+const LATER: [(&str, &str); 1] = [("1.38", include_str!("../../data/types-1.38.jsonl"))];
+
+/// Which fields the types have.
+#[derive(Clone, Copy)]
+pub(super) enum Scope {
+    Of(Release),
+    /// Those of all releases. Protobuf needs no more, because a field's number is never reused.
+    AnyRelease,
+}
+
+impl Scope {
+    fn release(self) -> Release {
+        match self {
+            Self::Of(release) => release,
+            Self::AnyRelease => Release::LATEST,
+        }
+    }
+}
+
+/// A type's line, parsed on first use.
 struct Entry {
     line: &'static str,
-    /// The type's second line, with the fields that the latest release no longer has.
-    removed: Option<&'static str>,
-    release: Release,
+    /// Its lines of earlier releases, for the fields that `line` no longer has.
+    earlier: Vec<&'static str>,
+    scope: Scope,
     parsed: OnceLock<Parsed>,
 }
 
@@ -45,34 +66,43 @@ impl RecordedType for Entry {
     }
 }
 
-fn entry(openapi_name: &str, release: Release) -> Option<&'static Entry> {
-    static TYPES: PerRelease<BTreeMap<&'static str, Entry>> = PerRelease::new(|release| {
-        let files = [
-            include_str!("../../data/types.jsonl"),
-            include_str!("../../data/removed-types.jsonl"),
-        ];
-        let mut types = BTreeMap::<_, Entry>::new();
-        for line in files.into_iter().flat_map(str::lines) {
-            // Cut the name out of the line; deserializing would parse every type up front.
-            let name = line.split('"').nth(3).unwrap_or_default();
-            let entry = types.entry(name).and_modify(|entry| entry.removed = Some(line));
-            entry.or_insert(Entry { line, removed: None, release, parsed: OnceLock::new() });
-        }
+fn entries(scope: Scope) -> BTreeMap<&'static str, Entry> {
+    let files =
+        [include_str!("../../data/removed-types.jsonl"), include_str!("../../data/types.jsonl")];
+    let later = LATER.into_iter().filter(|(since, _)| scope.release().includes(since));
+    let mut types = BTreeMap::<_, Entry>::new();
+    for line in files.into_iter().chain(later.map(|(_, file)| file)).flat_map(str::lines) {
+        // Cut the name out of the line; deserializing would parse every type up front.
+        let name = line.split('"').nth(3).unwrap_or_default();
         types
-    });
-    TYPES.get(release).get(openapi_name)
+            .entry(name)
+            .and_modify(|entry| entry.earlier.push(std::mem::replace(&mut entry.line, line)))
+            .or_insert(Entry { line, earlier: Vec::new(), scope, parsed: OnceLock::new() });
+    }
+    types
 }
 
-pub(super) fn find(openapi_name: &str, release: Release) -> Option<&'static Arc<TypeDef>> {
-    in_rust(openapi_name).or_else(|| Some(&entry(openapi_name, release)?.parsed().type_def))
+fn entry(openapi_name: &str, scope: Scope) -> Option<&'static Entry> {
+    static OF_EACH: PerRelease<BTreeMap<&str, Entry>> =
+        PerRelease::new(|release| entries(Scope::Of(release)));
+    static OF_ANY: LazyLock<BTreeMap<&str, Entry>> = LazyLock::new(|| entries(Scope::AnyRelease));
+    match scope {
+        Scope::Of(release) => OF_EACH.get(release).get(openapi_name),
+        Scope::AnyRelease => OF_ANY.get(openapi_name),
+    }
+}
+
+pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<TypeDef>> {
+    in_rust(openapi_name).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
 }
 
 pub(super) fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
-    entry(openapi_name, Release::LATEST)?.parsed().wire_paths.get(field).map(Vec::as_slice)
+    entry(openapi_name, Scope::AnyRelease)?.parsed().wire_paths.get(field).map(Vec::as_slice)
 }
 
 pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {
-    entry(openapi_name, Release::LATEST)
+    entry(openapi_name, Scope::Of(Release::default()))
+        .or_else(|| entry(openapi_name, Scope::Of(Release::LATEST)))
         .is_some_and(|entry| !entry.parsed().undescribed.contains(&field))
 }
 
@@ -91,22 +121,22 @@ fn in_rust(openapi_name: &str) -> Option<&'static Arc<TypeDef>> {
 /// Looks up a type that `resources.jsonl` refers to; panics if it is unknown.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
 pub(super) fn required(openapi_name: &str, release: Release) -> &'static Arc<TypeDef> {
-    find(openapi_name, release).expect("a recorded type")
+    find(openapi_name, Scope::Of(release)).expect("a recorded type")
 }
 
 /// A lazy reference to a field's type: most are never used, and `JSONSchemaProps` is recursive.
 #[expect(clippy::expect_used, reason = "a test resolves every name in the committed lines")]
-fn reference(openapi_name: &str, release: Release) -> TypeRef {
+fn reference(openapi_name: &str, scope: Scope) -> TypeRef {
     if let Some(type_def) = in_rust(openapi_name) {
         let mut type_def = Arc::clone(type_def);
-        if !release.has(Change::OmittedCreationTimestamp)
+        if !scope.release().has(Change::OmittedCreationTimestamp)
             && let Some((index, _)) = type_def.cursor().find("creationTimestamp")
         {
             Arc::make_mut(&mut type_def).fields[index].presence = Presence::Nullable;
         }
         return TypeRef::Owned(type_def);
     }
-    TypeRef::Recorded(entry(openapi_name, release).expect("a recorded type"))
+    TypeRef::Recorded(entry(openapi_name, scope).expect("a recorded type"))
 }
 
 #[derive(Deserialize)]
@@ -180,9 +210,15 @@ impl From<PresenceLine> for Presence {
 #[expect(clippy::expect_used, reason = "a test parses every committed line")]
 fn parse(entry: &Entry) -> Parsed {
     let read = |line| serde_json::from_str::<TypeLine>(line).expect("a type");
-    let (mut line, release) = (read(entry.line), entry.release);
-    line.fields.extend(entry.removed.into_iter().flat_map(|removed| read(removed).fields));
-    line.fields.retain(|field| release.has_field(line.name, field.name));
+    let (mut line, release) = (read(entry.line), entry.scope.release());
+    for field in entry.earlier.iter().rev().copied().flat_map(|earlier| read(earlier).fields) {
+        if line.fields.iter().all(|later| later.name != field.name) {
+            line.fields.push(field);
+        }
+    }
+    if let Scope::Of(release) = entry.scope {
+        line.fields.retain(|field| release.has_field(line.name, field.name));
+    }
     let (package, name) = line.name.rsplit_once('.').unwrap_or(("", line.name));
     let wire_paths = line.fields.iter().filter(|field| !field.wire_path.is_empty());
     let wire_paths = wire_paths.map(|field| (field.name, field.wire_path.clone())).collect();
@@ -195,7 +231,7 @@ fn parse(entry: &Entry) -> Parsed {
         fields: line
             .fields
             .into_iter()
-            .map(|field| field.into_field(line.name, package, release))
+            .map(|field| field.into_field(line.name, package, entry.scope))
             .collect(),
         atomic: line.atomic,
         open: false,
@@ -214,7 +250,8 @@ impl From<UnionLine> for Union {
 }
 
 impl FieldLine {
-    fn into_field(mut self, type_name: &str, package: &str, release: Release) -> Field {
+    fn into_field(mut self, type_name: &str, package: &str, scope: Scope) -> Field {
+        let release = scope.release();
         self.values.retain(|value| release.has_enum_value(type_name, self.name, value));
         let presence = match (type_name, self.name) {
             ("io.k8s.api.resource.v1.ResourceSliceSpec", "devices")
@@ -225,7 +262,7 @@ impl FieldLine {
             _ => self.presence.into(),
         };
         let map_type = marks::map_type(type_name, self.name);
-        let shape = match self.shape(package, release) {
+        let shape = match self.shape(package, scope) {
             Shape::Struct(type_def) if map_type == Some(MapType::Granular) => granular(&type_def),
             shape => shape,
         };
@@ -246,8 +283,8 @@ impl FieldLine {
         }
     }
 
-    fn shape(&self, package: &str, release: Release) -> Shape {
-        let mut shape = shape(self.shape, package, &self.values, release);
+    fn shape(&self, package: &str, scope: Scope) -> Shape {
+        let mut shape = shape(self.shape, package, &self.values, scope);
         if let Shape::List(list) = &mut shape {
             list.list_type = match (&self.list_map_keys, self.list_type) {
                 (Some(keys), _) => ListType::Map(keys.clone()),
@@ -270,13 +307,13 @@ fn granular(type_def: &TypeDef) -> Shape {
 }
 
 /// Parses a shape such as `[]string`. `values` are the enum values of the strings in it.
-fn shape(text: &'static str, package: &str, values: &[&'static str], release: Release) -> Shape {
+fn shape(text: &'static str, package: &str, values: &[&'static str], scope: Scope) -> Shape {
     if let Some(item) = text.strip_prefix("[]") {
-        let item = shape(item, package, values, release);
+        let item = shape(item, package, values, scope);
         return Shape::List(Box::new(List { item, list_type: ListType::Unset, patch_merge: None }));
     }
     if let Some(value) = text.strip_prefix("{}") {
-        return Shape::Map(Box::new(shape(value, package, values, release)));
+        return Shape::Map(Box::new(shape(value, package, values, scope)));
     }
     match text {
         // The leak is bounded: each type is parsed once and lives as long as the process.
@@ -290,13 +327,13 @@ fn shape(text: &'static str, package: &str, values: &[&'static str], release: Re
         "microTime" => Shape::MicroTime,
         "quantity" => Shape::Quantity,
         "intOrString" => Shape::IntOrString,
-        _ => named_shape(text, package, release),
+        _ => named_shape(text, package, scope),
     }
 }
 
 /// Parses a named shape: `json:<name>` is arbitrary JSON, `.Volume` a struct in the same package,
 /// and anything else the full name of a struct.
-fn named_shape(text: &'static str, package: &str, release: Release) -> Shape {
+fn named_shape(text: &'static str, package: &str, scope: Scope) -> Shape {
     if let Some(name) = text.strip_prefix("json:") {
         return Shape::Json(name);
     }
@@ -304,7 +341,7 @@ fn named_shape(text: &'static str, package: &str, release: Release) -> Shape {
         Some(own) => format!("{package}.{own}"),
         None => text.to_owned(),
     };
-    Shape::Struct(reference(&name, release))
+    Shape::Struct(reference(&name, scope))
 }
 
 /// The names of all types in `types.jsonl`.
@@ -312,4 +349,10 @@ fn named_shape(text: &'static str, package: &str, release: Release) -> Shape {
 pub(super) fn names() -> impl Iterator<Item = &'static str> {
     let lines = include_str!("../../data/types.jsonl").lines();
     lines.map(|line| line.split('"').nth(3).expect("a name"))
+}
+
+/// All types, with the fields of all releases.
+#[cfg(test)]
+pub(super) fn of_any_release() -> impl Iterator<Item = &'static Arc<TypeDef>> {
+    entries(Scope::AnyRelease).into_keys().filter_map(|name| find(name, Scope::AnyRelease))
 }

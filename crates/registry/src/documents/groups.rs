@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, OnceLock};
 
-use features::Release;
+use features::{PerRelease, Release};
 use openapi::recorded;
 use openapi::resource::{Group, GroupVersion, Resource as Described, Version};
 
@@ -48,7 +48,7 @@ fn groups(resources: &Resources) -> Vec<Group> {
         let GroupVersionKind { group, version, .. } = &resource.kind;
         add(&mut groups, group, version, resource.described.clone());
     }
-    for (GroupVersion { group, version }, described) in reviews() {
+    for (GroupVersion { group, version }, described) in reviews(resources.features().release()) {
         add(&mut groups, group, version, described.clone());
     }
     add_unstored(&mut groups);
@@ -73,7 +73,7 @@ fn add_unstored(groups: &mut ByName) {
     static UNSTORED: LazyLock<Vec<Described>> = LazyLock::new(|| {
         let core = GroupVersion::new("", "v1");
         let core = recorded::group_versions().iter().filter(|each| *each.group_version() == core);
-        let resources = core.flat_map(|version| version.resources_in(Release::LATEST));
+        let resources = core.flat_map(|version| version.resources_in(Release::default()));
         resources.filter(|each| matches!(&*each.plural, "bindings" | "componentstatuses")).collect()
     });
     for described in &*UNSTORED {
@@ -85,21 +85,21 @@ fn add_unstored(groups: &mut ByName) {
 }
 
 /// The review resources, such as TokenReview: in discovery, but never stored.
-fn reviews() -> &'static [(GroupVersion, Described)] {
-    static REVIEWS: LazyLock<Vec<(GroupVersion, Described)>> = LazyLock::new(|| {
+fn reviews(release: Release) -> &'static [(GroupVersion, Described)] {
+    static REVIEWS: PerRelease<Vec<(GroupVersion, Described)>> = PerRelease::new(|release| {
         let recorded = recorded::group_versions().iter();
         let recorded = recorded
             .filter(|recorded| REVIEW_GROUPS.contains(&recorded.group_version().group.as_str()));
         let of_version = |recorded: &recorded::RecordedVersion| {
             let key = recorded.group_version().clone();
             recorded
-                .resources_in(Release::LATEST)
+                .resources_in(release)
                 .into_iter()
                 .map(move |described| (key.clone(), described))
         };
         recorded.flat_map(of_version).collect()
     });
-    &REVIEWS
+    REVIEWS.get(release)
 }
 
 fn add(groups: &mut ByName, group: &str, version: &str, resource: Described) {

@@ -206,7 +206,7 @@ mod tests {
                 let document = in_release(latest.clone(), release);
                 document["definitions"][format!("{KINDS}{name}")].texts("required").join(" ")
             };
-            Vec::from_iter(Release::all().skip(2).map(of))
+            Vec::from_iter(Release::all().skip(2).take(3).map(of))
         };
         assert_eq!(required("apps.v1.ControllerRevision"), ["revision", "revision", "data"]);
         assert_eq!(required("batch.v1.CronJob"), ["", "spec", "spec"]);

@@ -212,7 +212,7 @@ impl Object {
     #[must_use]
     pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
         let write = || {
-            let type_def = protobuf::known::type_of(&resource.kind)?;
+            let type_def = codec::internal::wire_type(&resource.kind)?;
             Some(protobuf::message(&type_def, &self.value(resource), self.raw.as_deref()))
         };
         if resource.is_stored_as_served() {

@@ -47,10 +47,15 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
 #[test]
 fn settings_that_cannot_be_honoured_end_the_start() {
     for (flags, cause) in [
-        ("--emulated-version=1.32", "emulation version 1.32 is not between [1.33, 1.37.0]"),
+        ("--emulated-version=1.32", "emulation version 1.32 is not between [1.33, 1.38.0]"),
         (
             "--runtime-config=/v1/podtemplates=false",
             "api/v1/podtemplates=false: it cannot be disabled",
+        ),
+        ("--emulated-version=1.39", "is 1.38; select it with --emulated-version=1.38"),
+        (
+            "--emulated-version=1.38 --feature-gates=ConditionalAuthorization=true",
+            "would restrict access",
         ),
         ("--runtime-config=example.com/v1", "unknown api groups example.com"),
         ("--feature-gates=ExcludeAdmissionWebhookVirtualResources=false", "would restrict access"),
@@ -104,7 +109,7 @@ fn envtest_assets_remember_their_release_and_a_flag_overrides_it() {
 
 #[test]
 fn every_release_starts_with_all_controllers_and_any_stage_of_gates() {
-    for minor in 33..=37 {
+    for minor in 33..=38 {
         for gates in ["", "AllAlpha=true", "AllBeta=false"] {
             let folder = tempfile::tempdir().unwrap();
             let launch =
@@ -135,15 +140,23 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         ("use 1.34 --bin-dir bin -p path", "34"),
         ("--arch=amd64 use -i --bin-dir=bin --print=path ~1.35.1!", "35"),
         ("use <1.37 --bin-dir bin -p path", "36"),
-        ("use latest --bin-dir bin -p path", "37"),
+        ("use latest --bin-dir bin -p path", "38"),
+        ("use 1.37 --bin-dir bin -p path", "37"),
+        ("use 1.38.x --bin-dir bin -p path", "38"),
     ] {
         let program = setup(arguments) + "/kube-apiserver";
         let server = diff::launch(program.as_ref(), folder.path()).start().unwrap();
         assert_eq!(get(server.target(), "/version")["minor"], minor);
     }
+    for newer in ["use 1.39", "use 1.39.x!", "use >1.38", "use 2.0"] {
+        assert!(
+            setup(newer).contains("add ENVTEST_K8S_VERSION=1.38 to the make command"),
+            "{newer}"
+        );
+    }
     assert!(setup("version").starts_with("setup-envtest version: v"));
     assert_eq!(
         setup("use 1.31.0"),
-        "Error: emulation version 1.31.0 is not between [1.33, 1.37.0]\n"
+        "Error: emulation version 1.31.0 is not between [1.33, 1.38.0]\n"
     );
 }

@@ -63,6 +63,33 @@ fn a_change_of_release_rewrites_nothing_and_leaves_objects_writable() {
     assert_eq!(job["metadata"]["generation"], 1, "{job}");
 }
 
+#[test]
+fn data_of_the_default_release_opens_as_the_next_and_back() {
+    let folder = tempfile::tempdir().unwrap();
+    let start = |release: &str| {
+        Launch::new(&e2e::binary::server().unwrap(), folder.path(), Backend::Sled)
+            .flag("--disable-admission-plugins=ServiceAccount")
+            .flag("--feature-gates=CSIVolumeHealth=true")
+            .flag(format!("--emulated-version={release}"))
+            .start()
+            .unwrap()
+    };
+    let pod =
+        json!({"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
+    let (_, mut stored) = send(start("1.37").target(), "POST", PODS, &pod);
+    let (path, fields) = (format!("{PODS}/a/status"), ["volumeHealth", "volumeStatuses"]);
+    // Each release has one of the two fields, and its write loses the other.
+    for (release, own) in [("1.37", fields[0]), ("1.38", fields[1]), ("1.37", fields[0])] {
+        let server = start(release);
+        assert_eq!(get(server.target(), &path), stored);
+        (_, stored) =
+            send(server.target(), "PATCH", &path, &json!({"status": {own: [{"name": "v"}]}}));
+        let present = fields.into_iter().filter(|field| stored["status"][field].is_array());
+        assert_eq!(Vec::from_iter(present), [own], "{stored}");
+        assert_eq!(stored["metadata"]["generation"], 1);
+    }
+}
+
 /// Stores an object, restarts with other flags, and sends each request to the new server.
 fn after_restart<const N: usize>(
     flags: [&str; 2],

@@ -2,7 +2,7 @@
 //!
 //! A line has the requests, and for each release the status code of the last, or the value at
 //! `pointer` in its response. `flipped` is the result with the gate of that name set. The values for
-//! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source. `"absent"`
+//! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source and notes. `"absent"`
 //! stands for a release without the resource. `apiserver`'s test `gates` wants a line for each acting gate.
 
 use std::time::Duration;
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{send, start};
 
-const RELEASES: [&str; 5] = ["1.33", "1.34", "1.35", "1.36", "1.37"];
+const RELEASES: [&str; 6] = ["1.33", "1.34", "1.35", "1.36", "1.37", "1.38"];
 
 fn cases() -> impl Iterator<Item = Value> {
     let lines = include_str!("../../../data/releases/switches.jsonl").lines().enumerate();

@@ -1,6 +1,6 @@
 //! The PodSecurity plugin, which applies the Pod Security Standards set by namespace labels.
 //!
-//! `checks` lists the checks of Kubernetes 1.37, and `plugin` decides which requests are checked.
+//! `checks` lists the checks of Kubernetes 1.38, and `plugin` decides which requests are checked.
 //! `crates/kinds/tests/data/pod-security.jsonl` has kube-apiserver's results for every version.
 
 mod check;

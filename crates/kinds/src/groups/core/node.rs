@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use api::time::Timestamp;
+use features::Change;
 use serde_json::{Value, json};
 use validation::field::{Error, Path, Shown};
 use validation::format;
@@ -150,7 +151,16 @@ fn validate_node_update(errors: &mut Errors, node: &Value, old: &Value) {
     }
     // The message for `podCIDRs` uses the singular `podCIDR`.
     for (field, name) in [("podCIDRs", "podCIDR"), ("providerID", "providerID")] {
-        if !before.is_blank(field) && spec.member(field) != before.member(field) {
+        if before.is_blank(field) || spec.member(field) == before.member(field) {
+            continue;
+        }
+        if field == "podCIDRs"
+            && spec.is_blank(field)
+            && errors.features.has(Change::ClearedPodCidrsWording)
+        {
+            let detail = "field cannot be cleared once set";
+            errors.push(Error::invalid(&path.child(field), Shown::null(), detail));
+        } else {
             let detail = format!("node updates may not change {name} except from \"\" to valid");
             errors.push(Error::forbidden(&path.child(field), detail));
         }

@@ -32,7 +32,12 @@ pub(super) fn pool(errors: &mut Errors, parent: &Value, path: &Path, field: &str
 pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
     let identifier = match name.split_once('/') {
         None => name,
-        Some((_, rest)) if rest.contains('/') => return,
+        Some((_, rest)) if rest.contains('/') => {
+            if errors.features.has(Change::OneSlashInDeviceNames) {
+                errors.push(Error::invalid(path, name, "must not contain more than one slash"));
+            }
+            return;
+        }
         Some((domain, identifier)) => {
             if domain.is_empty() {
                 errors.push(Error::invalid(path, "", "the domain must not be empty"));

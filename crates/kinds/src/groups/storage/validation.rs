@@ -26,12 +26,20 @@ const UPDATE_SECONDS_MIN: i64 = 10;
 const TOKEN_SECONDS_MIN: i64 = 600;
 const TOKEN_SECONDS_MAX: i64 = 1 << 32;
 
+/// The field's name in errors, which earlier releases misspell.
+fn attach_required(errors: &Errors) -> &'static str {
+    if errors.features.has(Change::AttachRequiredPath) {
+        "attachRequired"
+    } else {
+        "attachedRequired"
+    }
+}
+
 /// Upstream: `ValidateCSIDriver`.
 pub(super) fn validate_driver(errors: &mut Errors, driver: &Value) {
     let (spec, path) = (driver.member("spec"), Path::new("spec"));
-    // kube-apiserver misspells `attachRequired` in the error's path.
     for (field, reported) in [
-        ("attachRequired", "attachedRequired"),
+        ("attachRequired", attach_required(errors)),
         ("podInfoOnMount", "podInfoOnMount"),
         ("storageCapacity", "storageCapacity"),
     ] {
@@ -90,9 +98,10 @@ fn validate_tokens(errors: &mut Errors, spec: &Value, path: &Path) {
 pub(super) fn validate_driver_update(errors: &mut Errors, driver: &Value, old: &Value) {
     validate_driver(errors, driver);
     let (spec, before, path) = (driver.member("spec"), old.member("spec"), Path::new("spec"));
-    for (field, reported) in
-        [("attachRequired", "attachedRequired"), ("volumeLifecycleModes", "volumeLifecycleModes")]
-    {
+    for (field, reported) in [
+        ("attachRequired", attach_required(errors)),
+        ("volumeLifecycleModes", "volumeLifecycleModes"),
+    ] {
         if spec.member(field) != before.member(field) {
             let shown = Shown::json(spec.member(field));
             errors.push(Error::invalid(&path.child(reported), shown, checks::IMMUTABLE));

@@ -171,6 +171,7 @@ fn pod_status(node: &str, write: &Write<'_>) -> Result<(), Refusal> {
         ("resourceClaimStatuses", "resource claim statues"),
         ("extendedResourceClaimStatus", "extended resource claim status"),
         ("nodeAllocatableResourceClaimStatuses", "node allocatable resource claim statuses"),
+        ("extraNodeAllocatableResources", "extra node allocatable resources"),
     ] {
         if old["status"][field] != new["status"][field] {
             return Err(format!("node {quoted} cannot update {what}").into());

@@ -315,6 +315,9 @@ fn a_kubelet_cannot_give_its_pod_a_claim() {
     pod["status"]["extendedResourceClaimStatus"]["resourceClaimName"] = json!("other");
     let updated = ask("n1", "/pods/status", "p", Operation::Update, &old, &pod);
     assert_eq!(updated.unwrap_err(), "node \"n1\" cannot update extended resource claim status");
+    pod["status"] = json!({ "extraNodeAllocatableResources": [{ "containerName": "c" }] });
+    let updated = ask("n1", "/pods/status", "p", Operation::Update, &old, &pod);
+    assert_eq!(updated.unwrap_err(), "node \"n1\" cannot update extra node allocatable resources");
 }
 
 #[test]

@@ -6,7 +6,7 @@ use api::json::Fields;
 use serde_json::Value;
 
 use super::{Finding, container_finding};
-use crate::admission::pod_security::pod::{Pod, plural, quoted};
+use crate::admission::pod_security::pod::{Pod, containers, plural, quoted};
 
 /// The allowed sysctls, each with the minor version that first allowed it.
 const SYSCTLS: [(&str, u64); 14] = [
@@ -28,8 +28,12 @@ const SYSCTLS: [(&str, u64); 14] = [
 
 pub(super) fn namespaces(pod: Pod<'_>) -> Option<Finding> {
     let shared = ["hostNetwork", "hostPID", "hostIPC"].into_iter();
-    let shared: Vec<String> =
+    let mut shared: Vec<String> =
         shared.filter(|name| pod.spec.flag(name)).map(|name| format!("{name}=true")).collect();
+    let names = pod.container_names(|each| each.flag("hostCgroupNamespace"));
+    if !names.is_empty() {
+        shared.push(format!("{} must not set hostCgroupNamespace=true", containers(&names)));
+    }
     let some = !shared.is_empty();
     some.then(|| Finding::new("host namespaces", shared.join(", ")))
 }

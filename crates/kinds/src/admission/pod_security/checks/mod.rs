@@ -1,4 +1,4 @@
-//! The table of all Pod Security checks of Kubernetes 1.37, with their revisions.
+//! The table of all Pod Security checks of Kubernetes 1.38, with their revisions.
 
 mod capabilities;
 mod host;
@@ -11,7 +11,7 @@ use super::check::{Check, Finding};
 use super::level::Level::{Baseline, Restricted};
 
 /// Sorted by level, least strict first, then by ID. Findings are reported in this order.
-pub(super) static CHECKS: [Check; 19] = [
+pub(super) static CHECKS: [Check; 20] = [
     Check {
         id: "appArmorProfile",
         level: Baseline,
@@ -107,6 +107,12 @@ pub(super) static CHECKS: [Check; 19] = [
         replaces: Some("capabilities_baseline"),
     },
     Check {
+        id: "cgroupOptions",
+        level: Restricted,
+        revisions: &[(0, privileges::cgroups)],
+        replaces: None,
+    },
+    Check {
         id: "procMount_restricted",
         level: Restricted,
         revisions: &[(35, privileges::proc_mount)],
@@ -191,6 +197,13 @@ mod tests {
         let expected =
             ["allowPrivilegeEscalation != false", "unrestricted capabilities", "seccompProfile"];
         assert_eq!(reasons(Version::Minor(24), &spec), expected);
+    }
+
+    #[test]
+    fn every_version_forbids_the_hosts_cgroup_namespace_and_writable_cgroups() {
+        let spec = json!({ "containers": [{ "name": "a", "hostCgroupNamespace": true,
+            "securityContext": { "runAsNonRoot": true, "cgroupOptions": { "mountMode": "ReadWrite" } } }] });
+        assert_eq!(reasons(Version::Minor(0), &spec), ["host namespaces", "cgroupOptions"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Checks of `privileged`, `allowPrivilegeEscalation` and `procMount`.
+//! Checks of `privileged`, `allowPrivilegeEscalation`, `procMount` and `cgroupOptions`.
 
 use api::json::Fields;
 use serde_json::Value;
@@ -31,5 +31,16 @@ pub(super) fn proc_mount(pod: Pod<'_>) -> Option<Finding> {
     let mounts = quoted(forbidden_values(pod.containers().filter_map(set), is_allowed));
     container_finding(&names, "procMount", |containers| {
         format!("{containers} must not set securityContext.procMount to {mounts}")
+    })
+}
+
+pub(super) fn cgroups(pod: Pod<'_>) -> Option<Finding> {
+    let names = pod.container_names(|each| {
+        each.member("securityContext").member("cgroupOptions").text("mountMode") == "ReadWrite"
+    });
+    container_finding(&names, "cgroupOptions", |containers| {
+        format!(
+            "{containers} must not set securityContext.cgroupOptions.mountMode to \"ReadWrite\""
+        )
     })
 }

@@ -114,7 +114,14 @@ fn validate_type(errors: &mut Errors, profile: &Value, path: &Path, parent: &str
 }
 
 fn validate_seccomp(errors: &mut Errors, profile: &Value, path: &Path) {
-    validate_type(errors, profile, path, "seccompProfile");
+    let is_oci = profile.text("type") == "OCI" && errors.features.on(Gate::SecurityProfileOCI);
+    if !is_oci {
+        validate_type(errors, profile, path, "seccompProfile");
+    }
+    if is_oci != profile.has("oci") {
+        let detail = "must be set if and only if seccomp type is OCI";
+        errors.push(Error::invalid(&path.child("oci"), Shown::json(profile.member("oci")), detail));
+    }
     let (text, at) = (profile.text("localhostProfile"), path.child("localhostProfile"));
     match (profile.text("type") == "Localhost", profile.has("localhostProfile")) {
         (true, false) => {

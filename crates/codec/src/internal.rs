@@ -1,0 +1,21 @@
+//! Items for the other crates of the workspace. They may change in any commit.
+
+use std::sync::Arc;
+
+use api::meta::GroupVersionKind;
+use api::schema::TypeDef;
+use features::Release;
+
+use crate::protobuf::known;
+
+/// The type of a built-in kind in a release.
+#[must_use]
+pub fn type_in(release: Release, kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+    known::type_in(release, kind)
+}
+
+/// The type of a built-in kind for protobuf, with the fields of all releases.
+#[must_use]
+pub fn wire_type(kind: &GroupVersionKind) -> Option<Arc<TypeDef>> {
+    known::wire_type(kind)
+}
