@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::ops::{Deref, Range};
 
 use api::status::Status;
+use features::Change;
 use storage::Revision;
 use storage::cache::{Filter, Freshness, List, ReadError};
 
@@ -20,6 +21,7 @@ use registry::conversion;
 use registry::errors;
 use registry::objects::{Object, ObjectEntry};
 use registry::resources::needs_whole;
+use validation::field::{Error, ErrorList};
 use validation::text::go_quote;
 
 /// The error message for an expired continue token.
@@ -41,20 +43,21 @@ pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
         "" => Freshness::Consistent,
         "0" => Freshness::Any,
         text => {
-            let revision = parse_uint(text).map_err(|why| {
-                let why = wrong_version(text, &why);
-                if call.server.catalog.features().has(features::Change::InvalidRevisionIsBadRequest)
-                {
-                    Status::bad_request(format!("invalid resource version: {why}"))
-                } else {
-                    Status::other(why)
-                }
-            })?;
+            let revision = parse_uint(text).map_err(|why| malformed_in_get(call, text, &why))?;
             Freshness::NotOlderThan(Revision(revision))
         }
     };
     let entry = call.entry(freshness).await?;
     call.respond(200, &entry.object, accepted)
+}
+
+fn malformed_in_get(call: &Call<'_>, text: &str, why: &str) -> Status {
+    let message = wrong_version(text, why);
+    if !call.server.catalog.features().has(Change::InvalidGetRevision) {
+        return Status::other(message);
+    }
+    let errors = ErrorList::from_iter([Error::invalid(&"resourceVersion", text, why)]);
+    Status::invalid(call.resource.group_resource(), &call.name, &message, errors.causes())
 }
 
 /// The error message for a malformed resource version.

@@ -90,7 +90,7 @@ changes! {
     38 AttachRequiredPath "Errors of a CSIDriver spell attachRequired correctly.";
     38 ClearedPodCidrsWording "Clearing a Node's podCIDRs has an error of its own.";
     38 EmptyRuntimeClassName "The RuntimeClass plugin admits an empty runtimeClassName.";
-    38 InvalidRevisionIsBadRequest "A get with a malformed resourceVersion is 400, not 500.";
+    38 InvalidGetRevision "A get with a malformed resourceVersion is 422, not 500.";
     38 NotFoundStatus "An unknown path gets a Status, not plain text.";
     38 OneSlashInDeviceNames "The name of a device's attribute or capacity has one slash at most.";
     38 StatusResourceVersion "The Status of a deletion, binding or eviction has a resourceVersion.";
