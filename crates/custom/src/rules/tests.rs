@@ -179,7 +179,7 @@ fn ratcheted_failures_are_reported_separately() {
 fn estimate(value: &Value, rule: &str) -> u64 {
     let mut schema = value.clone();
     schema["x-kubernetes-validations"] = json!([{ "rule": rule }]);
-    super::check(&crate::schema::Node::parse(&schema, features::Release::LATEST).unwrap(), false)
+    super::check(&crate::schema::Node::parse(&schema, features::Release::default()).unwrap(), false)
         .unwrap()[0]
         .cost
 }
