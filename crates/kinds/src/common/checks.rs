@@ -206,6 +206,14 @@ pub(crate) fn immutable_as_declared(
     }
 }
 
+/// The origin of the errors of [`forbidden_whole`].
+pub(crate) const FORBIDDEN_WHOLE: &str = "forbiddenWhole";
+
+/// Forbids a field, and keeps validation tags from reporting on its content.
+pub(crate) fn forbidden_whole(path: &Path, detail: &str) -> Error {
+    Error::forbidden(path, detail).with_origin(FORBIDDEN_WHOLE)
+}
+
 pub(crate) fn not_found(path: &Path, name: &str) -> Error {
     Error { error_type: ErrorType::NotFound, ..Error::duplicate(path, name) }
 }

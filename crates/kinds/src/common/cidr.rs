@@ -81,13 +81,19 @@ fn is_mapped(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.to_ipv4_mapped().is_some())
 }
 
+/// Whether an address is IPv4; `None` if it cannot be parsed.
+pub(crate) fn address_family(text: &str) -> Option<bool> {
+    lenient(text).map(|(address, _)| address.to_canonical().is_ipv4())
+}
+
+/// Whether a list has at most one item, or one of each family. `None` is an invalid item.
+pub(crate) fn is_one_per_family(families: &[Option<bool>]) -> bool {
+    families.len() < 2 || matches!(families, [Some(first), Some(second)] if first != second)
+}
+
 /// Whether the address of a CIDR is IPv4; `None` if it cannot be parsed.
 pub(crate) fn family(text: &str) -> Option<bool> {
-    let (address, _) = lenient(text.split_once('/')?.0)?;
-    Some(match address {
-        IpAddr::V4(_) => true,
-        IpAddr::V6(address) => address.to_ipv4_mapped().is_some(),
-    })
+    lenient_network(text).map(|(address, _)| address.to_canonical().is_ipv4())
 }
 
 /// Parses an IP address, allowing leading zeros in IPv4, and returns whether it had any.

@@ -3,6 +3,7 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 use validation::field::{Error, Path};
+use validation::format::path_segment;
 
 use super::admissionregistration::defaults::default_service_reference;
 use super::admissionregistration::validation::{dns_1035_label, service_port};
@@ -59,7 +60,10 @@ fn validate_api_service(errors: &mut Errors, service: &Value) {
     let expected = format!("{version}.{group}");
     for field in ["generateName", "name"] {
         let name = service.member("metadata").text(field);
-        if !name.is_empty() && name != expected {
+        if !name.is_empty()
+            && name != expected
+            && (field != "name" || path_segment(name).is_empty())
+        {
             let detail = format!("must be `spec.version+\".\"+spec.group`: \"{expected}\"");
             errors.push(Error::invalid(&Path::new("metadata").child(field), name, detail));
         }

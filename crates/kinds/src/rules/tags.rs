@@ -1,5 +1,7 @@
 //! Runs the validation tags of a kind, which are in `crates/openapi/data/tags`.
 
+use std::collections::BTreeSet;
+
 use features::Change;
 use openapi::recorded;
 use serde_json::Value;
@@ -10,6 +12,7 @@ use validation::rules::{Request, Validator};
 
 use super::own_tags;
 use crate::BuiltInKind;
+use crate::common::checks::FORBIDDEN_WHOLE;
 
 impl BuiltInKind {
     /// Merges the errors of the validation tags into those of the handwritten rules.
@@ -35,14 +38,19 @@ impl BuiltInKind {
         };
         // A subresource needs no tags of its own, because unchanged fields are not validated again.
         let request = Request { object, old, subresource: "", options };
+        let forbidden = handwritten.iter().filter(|error| error.origin == FORBIDDEN_WHOLE);
+        let forbidden: BTreeSet<_> = forbidden.map(|error| error.field.clone()).collect();
+        let untagged = self.row.tags_since.filter(|(change, _)| !self.features.has(*change));
+        let is_skipped = |field: &str| {
+            untagged.is_some_and(|(_, path)| field.starts_with(path))
+                || field.match_indices('.').any(|(end, _)| forbidden.contains(&field[..end]))
+        };
         lifecycle.combine_by_field(handwritten, || {
-            let errors = validator.validate(request);
-            match self.row.tags_since.filter(|(change, _)| !self.features.has(*change)) {
-                Some((_, path)) => {
-                    errors.into_iter().filter(|error| !error.field.starts_with(path)).collect()
-                }
-                None => errors,
-            }
+            validator
+                .validate(request)
+                .into_iter()
+                .filter(|error| !is_skipped(&error.field))
+                .collect()
         })
     }
 }

@@ -3,10 +3,10 @@
 pub(super) mod defaults;
 mod match_conditions;
 mod policies;
+mod status;
 mod table;
 pub(super) mod validation;
 
-use crate::common::conditions;
 use crate::common::objects::empty;
 use crate::kind::{Kind, SPEC};
 use crate::traits::Traits;
@@ -55,7 +55,7 @@ pub(super) const KINDS: &[Kind] = &[
         is_created_by_status_apply: true,
         ..Traits::PLAIN
     })
-    .status_rules(conditions::validate_status),
+    .status_rules(status::validate),
     Kind::new(
         "admissionregistration.k8s.io",
         "ValidatingAdmissionPolicyBinding",

@@ -100,6 +100,11 @@ pub(super) fn validate_replica_set(errors: &mut Errors, object: &Value) {
 
 /// Upstream: `ValidateStatefulSetSpec`.
 pub(super) fn validate_stateful_set(errors: &mut Errors, object: &Value) {
+    stateful_set_spec(errors, object, true);
+}
+
+/// An update skips the claim templates and the service name, which are immutable.
+fn stateful_set_spec(errors: &mut Errors, object: &Value, is_new: bool) {
     let (spec, path) = (object.member("spec"), Path::new("spec"));
     let policy_path = path.child("podManagementPolicy");
     match spec.text("podManagementPolicy") {
@@ -112,7 +117,7 @@ pub(super) fn validate_stateful_set(errors: &mut Errors, object: &Value) {
         )),
     }
     stateful_strategy(errors, spec.member("updateStrategy"), &path.child("updateStrategy"));
-    if errors.features.has(Change::StatefulSetTemplateRules) {
+    if is_new && errors.features.has(Change::StatefulSetTemplateRules) {
         for (index, template) in spec.items("volumeClaimTemplates").iter().enumerate() {
             let path = path.child("volumeClaimTemplates").index(index).child("spec");
             persistent_volume_claim::validate_claim(errors, template.member("spec"), &path);
@@ -121,7 +126,7 @@ pub(super) fn validate_stateful_set(errors: &mut Errors, object: &Value) {
 
     // Not a validation tag, because this error must precede those for immutable fields.
     checks::not_negative(errors, spec, &path, &["replicas"]);
-    if !spec.is_blank("serviceName") {
+    if is_new && !spec.is_blank("serviceName") {
         checks::label(errors, &path.child("serviceName"), spec.text("serviceName"));
     }
     required_selector(errors, spec, &path, "statefulset");
@@ -243,7 +248,7 @@ const STATEFUL_SET_IMMUTABLE_FIELDS: [&str; 4] =
 
 /// Upstream: `ValidateStatefulSetUpdate`.
 pub(super) fn validate_stateful_set_update(errors: &mut Errors, object: &Value, old: &Value) {
-    validate_stateful_set(errors, object);
+    stateful_set_spec(errors, object, false);
     let (spec, before) = (object.member("spec"), old.member("spec"));
     for field in STATEFUL_SET_IMMUTABLE_FIELDS {
         if errors.features.has(Change::StatefulSetImmutableFields) {

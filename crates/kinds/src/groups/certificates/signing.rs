@@ -13,6 +13,7 @@ use validation::format::{Unit, dns_label, dns_subdomain};
 
 use crate::common::Errors;
 use crate::common::checks;
+use crate::common::metadata::finalizer_names;
 
 /// The supported values of `spec.usages`.
 const USAGES: [&str; 23] = [
@@ -43,6 +44,7 @@ const USAGES: [&str; 23] = [
 
 /// Upstream: `ValidateCertificateSigningRequestCreate`.
 pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
+    errors.extend(finalizer_names(request));
     let (spec, path) = (request.member("spec"), Path::new("spec"));
     if let Err(why) = check_request(&STANDARD.decode(spec.text("request")).unwrap_or_default()) {
         let shown = match spec.text("request") {
@@ -56,6 +58,7 @@ pub(super) fn validate_signing_request(errors: &mut Errors, request: &Value) {
 
 /// Validates an update without parsing and verifying an unchanged `spec.request` again.
 pub(super) fn validate_signing_request_update(errors: &mut Errors, request: &Value, old: &Value) {
+    errors.extend(finalizer_names(request));
     let spec = request.member("spec");
     match spec.text("request") == old.member("spec").text("request") {
         true => usages_and_signer(errors, spec),
@@ -126,6 +129,7 @@ pub(crate) fn signer_name(errors: &mut Errors, signer: &str, path: &Path) {
 /// Validates `status.conditions`. `Approved`, `Denied` and `Failed` cannot be removed.
 pub(super) fn decisions(errors: &mut Errors, request: &Value, old: &Value) {
     const FINAL: [&str; 3] = ["Approved", "Denied", "Failed"];
+    errors.extend(finalizer_names(request));
     let path = Path::new("status").child("conditions");
     let conditions = |request: &Value| -> Vec<String> {
         let conditions = request.member("status").items("conditions").iter();

@@ -32,7 +32,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Node", "nodes")
         keeps_status_on_create: true,
         ..Traits::PLAIN
     })
-    .status_rules_as_update()];
+    .status_rules(validate_node_update)];
 
 /// `allocatable` defaults to `capacity`. Upstream: `SetDefaults_NodeStatus`.
 fn fill_node(node: &mut Value) {
@@ -82,9 +82,17 @@ fn validate_node(errors: &mut Errors, node: &Value) {
     for (index, range) in checks::strings(spec, "podCIDRs") {
         checks::network(errors, &path.index(index), range);
     }
-    let families: Option<BTreeSet<_>> =
-        checks::strings(spec, "podCIDRs").map(|(_, range)| cidr::family(range)).collect();
-    if families.is_some_and(|families| families.len() < spec.items("podCIDRs").len()) {
+    let ranges = spec.texts("podCIDRs");
+    let families: Vec<_> = ranges.iter().map(|range| cidr::family(range)).collect();
+    if !cidr::is_one_per_family(&families) {
+        if let Some(index) = families.iter().position(Option::is_none) {
+            let detail = format!(
+                "invalid PodCIDRs. failed to check with dual stack with error:invalid \
+                 CIDR[{index}]: <nil> (invalid CIDR address: {})",
+                ranges[index]
+            );
+            errors.push(Error::internal(&path, detail));
+        }
         let detail = "may specify no more than one CIDR for each IP family";
         errors.push(Error::invalid(&path, Shown::json(spec.member("podCIDRs")), detail));
     }

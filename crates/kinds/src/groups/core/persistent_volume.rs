@@ -109,7 +109,11 @@ pub(super) fn validate_modes(errors: &mut Errors, modes: &[Value], path: &Path) 
         }
     }
     let alone = modes.iter().any(|mode| mode == "ReadWriteOncePod");
-    if alone && modes.iter().any(|mode| mode != "ReadWriteOncePod") {
+    if alone
+        && modes.iter().any(|mode| {
+            mode != "ReadWriteOncePod" && ACCESS_MODES.iter().any(|known| mode == known)
+        })
+    {
         let detail = "may not use ReadWriteOncePod with other access modes";
         errors.push(Error::forbidden(path, detail));
     }

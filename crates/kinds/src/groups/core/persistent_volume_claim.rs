@@ -254,18 +254,12 @@ fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
     for list in ["capacity", "allocatedResources", "allocatedResourceStatuses"] {
         let path = path.child(list);
         for (name, value) in status.entries(list) {
-            if list != "capacity" {
-                checks::qualified_name(errors, &path, name);
-                if resources::is_native(name) && name != "storage" {
-                    errors.push(Error::not_supported(&path, name, &["storage"]));
-                    continue;
-                }
-            }
+            let is_known = list == "capacity" || validate_resource_key(errors, name, &path);
             if list == "allocatedResourceStatuses" {
                 if !STATES.iter().any(|state| value == state) {
                     errors.push(Error::not_supported(&path, name, &STATES));
                 }
-            } else if Quantity::of(value).sign() == Ordering::Less {
+            } else if is_known && Quantity::of(value).sign() == Ordering::Less {
                 let shown = Shown::plain(Quantity::of(value).to_string());
                 errors.push(Error::invalid(
                     &path.key(name),
@@ -275,6 +269,16 @@ fn claim_status(errors: &mut Errors, object: &Value, _: &Value) {
             }
         }
     }
+}
+
+/// Requires `storage` or an extended resource, and returns whether the name is one.
+fn validate_resource_key(errors: &mut Errors, name: &str, path: &Path) -> bool {
+    let before = errors.iter().len();
+    checks::qualified_name(errors, path, name);
+    if errors.iter().len() == before && resources::is_native(name) && name != "storage" {
+        errors.push(Error::not_supported(path, name, &["storage"]));
+    }
+    errors.iter().len() == before
 }
 
 fn claim_warnings(claim: &Value, warnings: &mut Warnings) {

@@ -13,7 +13,7 @@ use crate::common::cells::{CONTAINERS, IMAGES, SELECTOR, age_of, containers, lab
 use crate::common::checks;
 use crate::common::fields::{map, name, number};
 use crate::groups::core::pod::workload::inherit_template_labels;
-use crate::kind::{Column, Kind, SPEC, Table};
+use crate::kind::{Column, Kind, SPEC, Table, Warnings};
 use crate::traits::Traits;
 
 pub(crate) const KINDS: &[Kind] =
@@ -21,7 +21,7 @@ pub(crate) const KINDS: &[Kind] =
         .etcd_folder("controllers")
         .table(&REPLICATION_CONTROLLER)
         .selectable(&["status.replicas"])
-        .warnings(workload::replicated)
+        .warnings(warn)
         .rules(validate_replication_controller)
         .fill(fill_replication_controller)
         .on_read(inherit_template_labels)
@@ -62,6 +62,11 @@ fn validate_replication_controller(errors: &mut Errors, object: &Value) {
     }
     pod_spec::validate_template(errors, template, &path);
     always_running(errors, template, &path, "ReplicationController");
+}
+
+/// In an update, kube-apiserver warns about the old template instead of the new one.
+fn warn(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
+    workload::replicated(old.unwrap_or(object), old.and(Some(object)), warnings);
 }
 
 /// The columns of ReplicationControllers and ReplicaSets.

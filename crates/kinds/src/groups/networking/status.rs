@@ -1,13 +1,11 @@
 //! Status validation of API group `networking.k8s.io`.
 
-use std::net::IpAddr;
-
 use api::json::Fields;
 use serde_json::Value;
 use validation::field::Error;
 
 use crate::common::Errors;
-use crate::common::checks;
+use crate::common::{checks, cidr};
 use crate::groups::core::service::status::path;
 
 /// Validates an Ingress's `status.loadBalancer`. IPs from the old status are not checked again.
@@ -22,7 +20,7 @@ pub(crate) fn of_ingress(errors: &mut Errors, object: &Value, old: &Value) {
         if !name.is_empty() {
             checks::subdomain(errors, &path.child("hostname"), name);
         }
-        if name.parse::<IpAddr>().is_ok() {
+        if !cidr::is_no_address(name) {
             errors.push(Error::invalid(
                 &path.child("hostname"),
                 name,

@@ -80,10 +80,11 @@ fn path_segment(errors: &mut Errors, parent: &Value, path: &Path, field: &str) {
 
 fn validate_rule(errors: &mut Errors, rule: &Value, path: &Path) {
     let (host, host_path) = (rule.text("host"), path.child("host"));
-    if host.parse::<IpAddr>().is_ok() {
+    if !cidr::is_no_address(host) {
         let detail = "must be a DNS name, not an IP address";
         errors.push(Error::invalid(&host_path, host, detail));
-    } else if !host.is_empty() && !host.contains('*') {
+    }
+    if !host.is_empty() && !host.contains('*') {
         checks::subdomain(errors, &host_path, host);
     } else if !host.is_empty() {
         validate_wildcard(errors, host, &host_path);

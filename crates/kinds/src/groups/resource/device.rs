@@ -31,12 +31,12 @@ pub(super) fn validate(errors: &mut Errors, device: &Value, path: &Path) {
         errors.push(Error::invalid(path, count, detail));
     }
     for (name, attribute) in device.entries("attributes") {
-        let path = path.child("attributes").key(name);
+        let path = device_names::entry_path(&path.child("attributes"), name);
         qualified(errors, name, &path);
         validate_attribute(errors, attribute, &path);
     }
     for (name, capacity) in device.entries("capacity") {
-        let path = path.child("capacity").key(name);
+        let path = device_names::entry_path(&path.child("capacity"), name);
         qualified(errors, name, &path);
         device_capacity::validate(errors, capacity, device, &path.child("requestPolicy"));
     }

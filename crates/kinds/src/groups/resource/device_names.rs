@@ -30,7 +30,12 @@ pub(super) fn pool(errors: &mut Errors, parent: &Value, path: &Path, field: &str
 
 /// Validates an attribute or capacity name: a C identifier with an optional `domain/` prefix.
 pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
+    let has_tags = errors.features.has(Change::DeviceValidationTags);
+    let empty = |detail: &str| {
+        if has_tags { Error::invalid(path, "", detail) } else { Error::required(path, detail) }
+    };
     let identifier = match name.split_once('/') {
+        None if name.is_empty() && !has_tags => return errors.push(empty("name required")),
         None => name,
         Some((_, rest)) if rest.contains('/') => {
             if errors.features.has(Change::OneSlashInDeviceNames) {
@@ -40,7 +45,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
         }
         Some((domain, identifier)) => {
             if domain.is_empty() {
-                errors.push(Error::invalid(path, "", "the domain must not be empty"));
+                errors.push(empty("the domain must not be empty"));
             } else {
                 if domain.len() > DOMAIN_BYTES_MAX {
                     errors.push(Error::too_long(path, DOMAIN_BYTES_MAX));
@@ -50,7 +55,7 @@ pub(super) fn qualified(errors: &mut Errors, name: &str, path: &Path) {
                 checks::each_message(errors, path, domain, violations);
             }
             if identifier.is_empty() {
-                return errors.push(Error::invalid(path, "", "the name must not be empty"));
+                return errors.push(empty("the name must not be empty"));
             }
             identifier
         }
@@ -68,24 +73,39 @@ pub(super) fn set<'a>(
     parent: &'a Value,
     path: &Path,
     (list, key, max): (&str, Option<&str>, usize),
-    mut check: impl FnMut(&mut Errors, &'a Value, &Path),
+    check: impl FnMut(&mut Errors, &'a Value, &Path),
 ) {
+    each(errors, parent, path, (list, max), check);
     let mut seen = BTreeSet::new();
-    each(errors, parent, path, (list, max), |errors, item, path| {
+    let reported = key.filter(|_| !errors.features.has(Change::DeviceValidationTags));
+    for (index, item) in checked_items(errors, parent.items(list), max).iter().enumerate() {
         let name = key.map_or(item, |key| item.member(key)).as_str().unwrap_or_default();
-        if seen.insert(name) {
-            check(errors, item, path);
-        } else {
-            let key = key.filter(|_| !errors.features.has(Change::DeviceValidationTags));
-            errors.push(Error::duplicate(
-                &key.map_or_else(|| path.clone(), |key| path.child(key)),
-                name,
-            ));
+        if !seen.insert(name) {
+            let path = path.child(list).index(index);
+            errors
+                .push(Error::duplicate(&reported.map(|key| path.child(key)).unwrap_or(path), name));
         }
-    });
+    }
 }
 
-/// Runs `check` on each item of `list`, or reports only that it has more than `max` items.
+/// Later releases skip the items of a list that is too long.
+fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
+    if items.len() > max && errors.features.has(Change::DeviceValidationTags) { &[] } else { items }
+}
+
+/// The path of an attribute or capacity. A name that is too long loses its middle.
+pub(super) fn entry_path(map: &Path, name: &str) -> Path {
+    const MAX: usize = DOMAIN_BYTES_MAX + 1 + IDENTIFIER_BYTES_MAX;
+    const KEPT: usize = MAX - "...".len();
+    let bytes = name.as_bytes();
+    if bytes.len() <= MAX {
+        return map.key(name);
+    }
+    let ends = [&bytes[..KEPT.div_ceil(2)], &bytes[bytes.len() - KEPT / 2..]];
+    map.key(&ends.map(String::from_utf8_lossy).join("..."))
+}
+
+/// Runs `check` on each item of `list`, which may have at most `max`.
 pub(super) fn each<'a>(
     errors: &mut Errors,
     parent: &'a Value,
@@ -93,11 +113,10 @@ pub(super) fn each<'a>(
     (list, max): (&str, usize),
     mut check: impl FnMut(&mut Errors, &'a Value, &Path),
 ) {
-    if checks::at_most(errors, parent, path, list, max) {
-        for (index, item) in parent.items(list).iter().enumerate() {
-            check(errors, item, &path.child(list).index(index));
-        }
+    for (index, item) in checked_items(errors, parent.items(list), max).iter().enumerate() {
+        check(errors, item, &path.child(list).index(index));
     }
+    checks::at_most(errors, parent, path, list, max);
 }
 
 /// Validates `bindingConditions` and `bindingFailureConditions`: both or neither, and disjoint.

@@ -127,10 +127,6 @@ fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
     let shown = || Shown::json(&json!({"Driver": {}, "Pool": {}, "Device": {}, "ShareID": {}}));
     for (index, device) in status.items("devices").iter().enumerate() {
         let path = path.child("devices").index(index);
-        if !seen.insert(identity(device)) {
-            errors.push(Error::duplicate(&path, shown()));
-            continue;
-        }
         volume_source::driver_name(errors, device, &path, "driver");
         device_names::pool(errors, device, &path, "pool");
         checks::label(errors, &path.child("device"), device.text("device"));
@@ -144,6 +140,11 @@ fn validate_devices(errors: &mut Errors, status: &Value, path: &Path) {
             super::validation::validate_raw(errors, device.member("data"), &path.child("data"));
         }
         validate_network(errors, device.member("networkData"), &path.child("networkData"));
+        if !seen.insert(identity(device)) {
+            let has_tags = errors.features.has(Change::DeviceValidationTags);
+            let path = if has_tags { path } else { path.child("deviceID") };
+            errors.push(Error::duplicate(&path, shown()));
+        }
     }
 }
 

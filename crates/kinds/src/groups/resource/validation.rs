@@ -69,9 +69,12 @@ pub(super) fn validate_template_update(errors: &mut Errors, template: &Value, ol
 /// Returns every valid request reference: `request` and `request/subrequest`.
 pub(super) fn request_names(claim: &Value) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
-    for request in claim.items("requests") {
+    // Of requests with one name, the last counts.
+    for request in claim.items("requests").iter().rev() {
         let name = request.text("name");
-        names.insert(name.to_owned());
+        if !names.insert(name.to_owned()) {
+            continue;
+        }
         names.extend(
             request
                 .items("firstAvailable")
@@ -98,9 +101,14 @@ fn validate_claim(errors: &mut Errors, claim: &Value, path: &Path) {
         };
         let (name, path) = (constraint.text(field), path.child(field));
         qualified(errors, name, &path);
-        if !name.contains('/') {
+        if name.contains('/') {
+            return;
+        }
+        if errors.features.has(Change::DeviceValidationTags) {
             let detail = "a fully qualified name must be a domain and a name separated by a slash";
             errors.push(Error::invalid(&path, name, detail));
+        } else if !name.is_empty() {
+            errors.push(Error::invalid(&path, name, "must include a domain"));
         }
     });
     each(errors, claim, path, ("config", ITEMS_MAX), |errors, config, path| {
@@ -141,24 +149,22 @@ fn validate_request(errors: &mut Errors, request: &Value, path: &Path) {
     checks::label(errors, &path.child("name"), request.text("name"));
     match (request.has("exactly"), !request.is_blank("firstAvailable")) {
         (false, false) => errors.push(Error::required(path, ONE)),
-        (true, true) => errors.push(Error::invalid(
-            path,
-            Shown::null(),
-            format!("{ONE}, but multiple fields are set"),
-        )),
-        (true, false) => {
-            validate_details(errors, request.member("exactly"), &path.child("exactly"));
+        (true, true) => {
+            let detail = format!("{ONE}, but multiple fields are set");
+            errors.push(Error::invalid(path, Shown::null(), detail));
+            if errors.features.has(Change::DeviceValidationTags) {
+                return;
+            }
         }
-        (false, true) => set(
-            errors,
-            request,
-            path,
-            ("firstAvailable", Some("name"), SUBREQUESTS_MAX),
-            |errors, request, path| {
-                checks::label(errors, &path.child("name"), request.text("name"));
-                validate_details(errors, request, path);
-            },
-        ),
+        _ => {}
+    }
+    let subrequests = ("firstAvailable", Some("name"), SUBREQUESTS_MAX);
+    set(errors, request, path, subrequests, |errors, request, path| {
+        checks::label(errors, &path.child("name"), request.text("name"));
+        validate_details(errors, request, path);
+    });
+    if request.has("exactly") {
+        validate_details(errors, request.member("exactly"), &path.child("exactly"));
     }
 }
 

@@ -48,5 +48,5 @@ pub(super) const KINDS: &[Kind] = &[
         .fill(defaults::default_attachment)
         .status(|_| json!({"attached": false}))
         .traits(Traits { allows_unconditional_update: false, ..Traits::PLAIN })
-        .status_rules(validation::attachment_status),
+        .status_rules_as_update(),
 ];

@@ -229,7 +229,7 @@ fn validate_source(errors: &mut Errors, source: &Value, path: &Path) {
 }
 
 /// Upstream: `validateVolumeAttachmentStatus`.
-pub(super) fn attachment_status(errors: &mut Errors, object: &Value, _: &Value) {
+fn attachment_status(errors: &mut Errors, object: &Value) {
     let (status, path) = (object.member("status"), &Path::new("status"));
     let size = |(key, value): (&String, &Value)| key.len() + value.as_str().map_or(0, str::len);
     if status.entries("attachmentMetadata").map(size).sum::<usize>() > METADATA_BYTES_MAX {
@@ -248,6 +248,7 @@ pub(super) fn validate_attachment_update(errors: &mut Errors, attachment: &Value
     let (spec, path) = (attachment.member("spec"), Path::new("spec"));
     checks::required(errors, spec, &path, "attacher");
     validate_attachment(errors, spec, &path);
+    attachment_status(errors, attachment);
     let spec = ("spec", "VolumeAttachmentSpec");
     checks::immutable_of_type(errors, attachment, old, &Path::default(), spec);
 }
@@ -255,8 +256,10 @@ pub(super) fn validate_attachment_update(errors: &mut Errors, attachment: &Value
 /// Validates a VolumeAttachment's `inlineVolumeSpec`, a restricted PersistentVolume spec.
 fn validate_inline_volume(errors: &mut Errors, spec: &Value, path: &Path) {
     let detail = "may not be specified in the context of inline volumes";
-    for field in ["claimRef", "capacity"].into_iter().filter(|field| !spec.is_blank(field)) {
-        errors.push(Error::forbidden(&path.child(field), detail));
+    for (field, is_set) in
+        [("claimRef", spec.has("claimRef")), ("capacity", !spec.is_blank("capacity"))]
+    {
+        errors.extend(is_set.then(|| Error::forbidden(&path.child(field), detail)));
     }
     if !spec.has("csi") {
         let detail = "has to be specified in the context of inline volumes";

@@ -10,8 +10,7 @@ use validation::field::{Error, Path, Shown};
 use super::container_status;
 use super::validation::pod_annotations;
 use crate::common::Errors;
-use crate::common::checks;
-use crate::services::family_of;
+use crate::common::{checks, cidr};
 
 /// Upstream: `ValidatePodStatusUpdate`.
 pub(super) fn validate_pod_status_update(errors: &mut Errors, pod: &Value, old: &Value) {
@@ -66,9 +65,15 @@ fn validate_addresses(errors: &mut Errors, status: &Value, list: &str, path: &Pa
     for (index, address) in addresses.iter().enumerate() {
         checks::address(errors, &path.index(index), address.text("ip"));
     }
-    let families: Option<BTreeSet<_>> =
-        addresses.iter().map(|each| family_of(each.text("ip"))).collect();
-    if families.is_some_and(|families| families.len() < addresses.len()) {
+    let families: Vec<_> =
+        addresses.iter().map(|each| cidr::address_family(each.text("ip"))).collect();
+    if !cidr::is_one_per_family(&families) {
+        if let Some(index) = families.iter().position(Option::is_none) {
+            let text = addresses[index].text("ip");
+            let detail =
+                format!("failed to check for dual stack with error:invalid IP[{index}]: {text}");
+            errors.push(Error::internal(path, detail));
+        }
         let shown: Vec<_> =
             addresses.iter().map(|each| BTreeMap::from([("IP", each.text("ip"))])).collect();
         let detail = "may specify no more than one IP for each IP family";

@@ -80,7 +80,6 @@ pub(super) fn ephemeral_containers_update(errors: &mut Errors, pod: &Value, old:
     const LIST: &str = "ephemeralContainers";
     let (spec, old, path) = (pod.member("spec"), old.member("spec"), Path::new("spec").child(LIST));
     pod_spec::validate(errors, spec, &Path::new("spec"));
-    forbid_padded_images(errors, spec.items(LIST), &path);
     not_in_static_pod(errors, pod, LIST, "ephemeral containers");
     // Reversed, so that the first container with each name wins.
     let by_name: BTreeMap<_, _> =

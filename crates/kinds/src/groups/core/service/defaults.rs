@@ -146,10 +146,12 @@ fn keep_cluster_ips(spec: &mut Value, old: &Value) {
         let address = spec.text("clusterIP").to_owned();
         spec.set("clusterIPs", vec![address]);
     }
-    for field in ["ipFamilies", "ipFamilyPolicy"] {
-        if spec.is_blank(field) && old.has(field) {
-            spec.set(field, old.member(field).clone());
-        }
+    // The families follow from the cluster IPs, so a headless Service gets the default ones again.
+    if spec.is_blank("ipFamilies") && old.has("ipFamilies") && old.text("clusterIP") != "None" {
+        spec.set("ipFamilies", old.member("ipFamilies").clone());
+    }
+    if old.has("ipFamilyPolicy") {
+        spec.set_absent("ipFamilyPolicy", old.member("ipFamilyPolicy").clone());
     }
 }
 

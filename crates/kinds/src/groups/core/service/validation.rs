@@ -106,7 +106,7 @@ fn validate_type(errors: &mut Errors, spec: &Value, path: &Path) {
         "LoadBalancer" | "NodePort" => not_headless(errors, spec, path),
         "ExternalName" => {
             for field in ["clusterIPs", "ipFamilies", "ipFamilyPolicy"] {
-                if !spec.is_blank(field) {
+                if !spec.is_blank(field) || spec.member(field) == "" {
                     let detail = "may not be set for ExternalName services";
                     errors.push(Error::forbidden(&path.child(field), detail));
                 }
@@ -262,7 +262,7 @@ fn validate_addresses(errors: &mut Errors, spec: &Value, path: &Path) {
     for (index, ((address, family), wanted)) in
         addresses.iter().zip(families).zip(wanted).enumerate()
     {
-        if family != Some(wanted) {
+        if family != Some(wanted) && matches!(wanted, "IPv4" | "IPv6") {
             let detail =
                 format!("expected an {wanted} value as indicated by `ipFamilies[{index}]`");
             let shown = address.as_str().unwrap_or_default();

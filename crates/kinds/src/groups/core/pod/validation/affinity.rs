@@ -163,6 +163,7 @@ fn validate_label_keys(errors: &mut Errors, parent: &Value, path: &Path, fields:
         if !parent.is_blank(field) && selected.is_null() {
             let detail = "must not be specified when labelSelector is not set";
             errors.push(Error::forbidden(&path, detail));
+            continue;
         }
         for (index, key) in parent.items(field).iter().enumerate() {
             let (text, path) = (key.as_str().unwrap_or_default(), path.index(index));

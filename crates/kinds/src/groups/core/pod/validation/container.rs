@@ -86,6 +86,7 @@ fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path
     let others = ["containers", "initContainers"].into_iter().flat_map(|list| spec.items(list));
     let others: BTreeSet<&str> = others.map(|container| container.text("name")).collect();
     let mut names = others.clone();
+    super::forbid_padded_images(errors, spec.items("ephemeralContainers"), path);
     for (index, container) in spec.items("ephemeralContainers").iter().enumerate() {
         let path = path.index(index);
         validate_common(errors, container, spec, named, &path);
@@ -104,7 +105,7 @@ fn validate_ephemeral(errors: &mut Errors, spec: &Value, named: &Named<'_>, path
                 value.is_null() || value.as_object().is_some_and(serde_json::Map::is_empty);
             // An empty list or object counts as set, except for `resources: {}`.
             if !nothing || (value.is_object() && !matches!(field, "resources")) {
-                errors.push(Error::forbidden(&path.child(field), detail));
+                errors.push(checks::forbidden_whole(&path.child(field), detail));
             }
         }
         for (index, mount) in container.items("volumeMounts").iter().enumerate() {
@@ -147,7 +148,7 @@ fn validate_init(errors: &mut Errors, container: &Value, path: &Path, grace_seco
     }
     for field in ["lifecycle", "livenessProbe", "readinessProbe", "startupProbe"] {
         if container.has(field) {
-            errors.push(Error::forbidden(
+            errors.push(checks::forbidden_whole(
                 &path.child(field),
                 "may not be set for init containers without restartPolicy=Always",
             ));

@@ -74,7 +74,7 @@ fn validate_handler(errors: &mut Errors, handler: &Value, path: &Path, actions: 
             continue;
         }
         if !first {
-            errors.push(Error::forbidden(&path, "may not specify more than 1 handler type"));
+            errors.push(checks::forbidden_whole(&path, "may not specify more than 1 handler type"));
             continue;
         }
         first = false;

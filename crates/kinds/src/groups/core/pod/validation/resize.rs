@@ -6,7 +6,7 @@ use features::{Change, Gate};
 use serde_json::{Value, json};
 use validation::field::{Error, Path, Shown};
 
-use super::pod_spec;
+use super::{pod_annotations, pod_spec};
 use crate::common::Errors;
 use crate::common::annotations::MIRROR;
 use crate::groups::core::pod::defaults::{qos_class_in, qos_class_of};
@@ -31,6 +31,7 @@ pub(crate) fn validate_update(errors: &mut Errors, pod: &Value, old: &Value) {
         errors.push(Error::forbidden(&Path::new("[]"), why));
         return;
     }
+    pod_annotations::validate(errors, pod, &Path::new("metadata").child("annotations"));
     pod_spec::validate(errors, spec, &path);
     let status = old.member("status");
     if qos_class_of(old) != qos_class_in(spec, &errors.features) {
@@ -138,7 +139,7 @@ fn forbid_other_changes(errors: &mut Errors, spec: &Value, old: &Value, list: &s
     for (index, (now, had)) in spec.items(list).iter().zip(old.items(list)).enumerate() {
         let is_init = list == "initContainers";
         // kube-apiserver compares the new container, without its claims, to the stored one.
-        let changes_others = reset_container(now, had) != reset_container(had, had)
+        let changes_others = reset_container(errors, now, had) != reset_container(errors, had, had)
             || !had.member("resources").is_blank("claims");
         if changes_others && !is_init {
             errors.push(Error::forbidden(path, "only cpu and memory resources are mutable"));
@@ -202,10 +203,17 @@ fn reset_resizable(now: &Value, before: &Value) -> Value {
     resources
 }
 
-fn reset_container(container: &Value, before: &Value) -> Value {
+fn reset_container(errors: &Errors, container: &Value, before: &Value) -> Value {
     let mut container = container.clone();
     let mut resources = reset_resizable(container.member("resources"), before.member("resources"));
     resources.take_member("claims");
+    if !errors.features.has(Change::ResizeOfAbsentResources) {
+        for list in ["requests", "limits"] {
+            if before.member("resources").is_blank(list) {
+                resources.take_member(list);
+            }
+        }
+    }
     container.set("resources", resources);
     container
 }

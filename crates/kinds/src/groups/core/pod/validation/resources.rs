@@ -182,7 +182,7 @@ pub(super) fn validate_claims(
         }
         names.insert(name);
         // Checked here because a validation tag would also apply in the pod's status.
-        if !request.is_empty() {
+        if !request.is_empty() && !seen.contains(&(name, "")) {
             checks::label(errors, &path.child("request"), request);
         }
         if !known.contains(name) {

@@ -158,7 +158,7 @@ fn validate_local_affinity(
     first: bool,
 ) {
     match name {
-        "local" if volume.member("nodeAffinity").member("required").is_null() && first => {
+        "local" if !volume.has("nodeAffinity") && first => {
             let detail = "Local volume requires node affinity";
             errors.push(Error::required(&path.child("nodeAffinity"), detail));
         }
@@ -512,8 +512,8 @@ pub(crate) fn validate_template_metadata(errors: &mut Errors, metadata: &Value, 
     let others = metadata.as_object().into_iter().flatten();
     for (name, _) in others.filter(|(name, value)| {
         !matches!(name.as_str(), "annotations" | "labels")
-            && !value.is_null()
-            && *value != ""
+            // A zero time is decoded as `null`.
+&& (!value.is_null() || name.as_str() == "deletionTimestamp") && *value != ""
             && (*value != 0 || name.as_str() != "generation")
     }) {
         // kube-apiserver lowercases only the first letter of the Go field name `UID`.

@@ -1,0 +1,69 @@
+//! Status validation of ValidatingAdmissionPolicies.
+
+use api::json::Fields;
+use serde_json::Value;
+use validation::field::{Error, Path};
+
+use crate::common::{Errors, conditions};
+
+/// The characters that end a field name or an identifier in a JSONPath.
+const WORD_ENDS: [char; 12] = [' ', '\t', '\r', '\n', '.', ',', '[', ']', '$', '@', '{', '}'];
+
+/// A validation tag reports an empty `fieldRef`.
+pub(super) fn validate(errors: &mut Errors, policy: &Value, old: &Value) {
+    let warnings = policy.member("status").member("typeChecking").items("expressionWarnings");
+    let path = Path::new("status").child("typeChecking").child("expressionWarnings");
+    for (index, warning) in warnings.iter().enumerate() {
+        let (text, path) = (warning.text("fieldRef").trim(), path.index(index).child("fieldRef"));
+        if text.is_empty() && !warning.is_blank("fieldRef") {
+            errors.push(Error::required(&path, ""));
+        } else if let Err(why) = check_json_path(text) {
+            errors.push(Error::invalid(&path, text, format!("invalid JSONPath: {why}")));
+        }
+    }
+    conditions::validate_status(errors, policy, old);
+}
+
+/// Checks the tokens of a JSONPath, but not what filters and quotes hold.
+fn check_json_path(mut text: &str) -> Result<(), String> {
+    while let Some(first) = text.chars().next() {
+        let rest = &text[first.len_utf8()..];
+        text = match first {
+            '\r' | '\n' => return Err("unclosed action".to_owned()),
+            '}' => "",
+            ' ' | '@' | '$' => rest,
+            '"' | '\'' => rest.split_once(first).ok_or("unterminated quoted string")?.1,
+            '[' if rest.starts_with("?(") => rest.split_once(")]").ok_or("unterminated filter")?.1,
+            '[' => {
+                let (indexes, rest) = rest.split_once(']').ok_or("unterminated array")?;
+                if let Some(index) = indexes.split(',').find(|index| !is_index(index.trim())) {
+                    return Err(format!("invalid array index {index}"));
+                }
+                rest
+            }
+            '+' | '-' | '0'..='9' => {
+                let rest = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+                let number = &text[..text.len() - rest.len()];
+                if number.parse::<f64>().is_err() {
+                    return Err(format!("cannot parse number {number}"));
+                }
+                rest
+            }
+            _ if first.is_alphanumeric() || matches!(first, '.' | '_') => {
+                rest.trim_start_matches(|c| !WORD_ENDS.contains(&c))
+            }
+            _ => {
+                let code = u32::from(first);
+                return Err(format!("unrecognized character in action: U+{code:04X} '{first}'"));
+            }
+        };
+    }
+    Ok(())
+}
+
+/// Whether the text is a wildcard, a quoted key, a number or a slice.
+fn is_index(text: &str) -> bool {
+    text == "*"
+        || text.strip_prefix('\'').is_some_and(|key| key.ends_with('\''))
+        || text.splitn(3, ':').all(|bound| bound.is_empty() || bound.parse::<i64>().is_ok())
+}
