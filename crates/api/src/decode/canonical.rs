@@ -114,6 +114,7 @@ impl<'s> Reader<'s> {
         // Each value with its field's position. Of duplicates the last wins.
         let mut read: Vec<(usize, String, Value)> = Vec::with_capacity(members.len());
         let mut others = Map::new();
+        let mut has_zero_deletion_time = false;
         let mut fields = type_def.cursor();
         for (name, tree) in members {
             match fields.find(&name) {
@@ -123,8 +124,12 @@ impl<'s> Reader<'s> {
                         self.note("duplicate", &name);
                     }
                     self.path.push(Step::Field(type_def, &field.name));
+                    let is_text = matches!(tree, Tree::String(_));
                     let value = self.value(&field.shape, tree)?;
                     self.path.pop();
+                    if name == DELETION_TIME {
+                        has_zero_deletion_time = is_text && value.is_null();
+                    }
                     match place {
                         Ok(place) => read[place].2 = value,
                         Err(place) => read.insert(place, (index, name, value)),
@@ -140,6 +145,10 @@ impl<'s> Reader<'s> {
             }
         }
         let mut members = canonical_members(type_def, read);
+        if has_zero_deletion_time {
+            // Go writes a zero time as `null`, but validation counts it as set. Pruning drops it.
+            members.insert(DELETION_TIME.to_owned(), Value::Null);
+        }
         members.extend(others);
         Ok(Value::Object(members))
     }
@@ -356,6 +365,8 @@ fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> M
     }
     members
 }
+
+const DELETION_TIME: &str = "deletionTimestamp";
 
 /// The canonical value of a field that was decoded as `value`; `None` if it is omitted.
 fn canonical_member(field: &Field, value: Option<Value>) -> Option<Value> {

@@ -110,7 +110,8 @@ impl Field {
                 let is_collection = matches!(self.shape, Shape::List(_) | Shape::Map(_));
                 is_collection && !value.is_null() && is_empty(&self.shape, value)
             }
-            Presence::Optional | Presence::Always => false,
+            Presence::Optional => value.is_null() && self.name == "deletionTimestamp",
+            Presence::Always => false,
         }
     }
 

@@ -53,24 +53,28 @@ impl Hook for AdminAccess {
             let missing = claim_status::missing_permissions(write, authorizer, object, old);
             errors::invalid(write.resource, write.name, &missing)?;
         }
-        let Some(path) = first_asked(object, old) else { return Ok(()) };
+        Ok(())
+    }
+
+    fn error(
+        &self,
+        write: &WriteContext<'_>,
+        object: &Value,
+        old: Option<&Value>,
+    ) -> Option<Error> {
+        let path = first_asked(object, old)?;
         let is_renamed = write.registry.catalog.features().has(Change::AdminAccessLabel);
         let label = if is_renamed { LABEL } else { "resource.k8s.io/admin-access" };
         let namespace = write.registry.served().stores.peek("", "namespaces", "", write.namespace);
         if namespace.is_some_and(|found| {
             serde_json::json!(found.object.metadata.labels).text(label) == "true"
         }) {
-            return Ok(());
+            return None;
         }
         let detail = format!(
             "admin access to devices requires the `{label}: true` label on the containing namespace"
         );
-        let error = Error::forbidden(&path, detail);
-        errors::invalid(
-            write.resource,
-            object.member("metadata").text("name"),
-            &[error].into_iter().collect(),
-        )
+        Some(Error::forbidden(&path, detail))
     }
 }
 

@@ -15,6 +15,7 @@ use auth::User;
 use auth::authorize::Authorizer;
 use futures_util::future::BoxFuture;
 use serde_json::Value;
+use validation::field::{Error, ErrorList};
 
 use self::admin_access::AdminAccess;
 use self::policy_parameters::PolicyParameters;
@@ -55,6 +56,16 @@ pub(crate) trait Hook: Send + Sync {
         _old: Option<&Value>,
     ) -> Result<(), Status> {
         Ok(())
+    }
+
+    /// An error that is reported together with those of validation.
+    fn error(
+        &self,
+        _write: &WriteContext<'_>,
+        _object: &Value,
+        _old: Option<&Value>,
+    ) -> Option<Error> {
+        None
     }
 
     /// Runs after validation. It may run several times.
@@ -151,6 +162,20 @@ impl Hooks {
         let Some(hook) = self.of_write(write) else { return Ok(()) };
         self.authorize(write, object, old).await?;
         hook.prepare(write, object, old)
+    }
+
+    /// Puts the hook's error before those of validation.
+    pub(crate) fn with_errors(
+        &self,
+        write: &WriteContext<'_>,
+        object: &Value,
+        old: Option<&Value>,
+        errors: ErrorList,
+    ) -> ErrorList {
+        match self.of_write(write).and_then(|hook| hook.error(write, object, old)) {
+            Some(error) => [error].into_iter().chain(errors).collect(),
+            None => errors,
+        }
     }
 
     pub(crate) async fn validate(

@@ -5,6 +5,7 @@ use api::status::Status;
 use patch::managed::ApplyError;
 use serde_json::Value;
 
+use super::empty::respell_zero_deletion_times;
 use super::update::desired_state;
 use super::{UpdatedObject, WriteContext};
 use crate::errors;
@@ -26,7 +27,12 @@ impl WriteContext<'_> {
             (result, _) => result.map_err(errors::apply)?,
         };
         if self.resource.is_typed() {
+            let changed = live.filter(|live| !self.keeps_raw_texts(&object, live));
+            respell_zero_deletion_times(&mut object);
             (object, _) = self.decode(object).map_err(Status::other)?;
+            if let Some(live) = changed.filter(|live| self.keeps_raw_texts(&object, live)) {
+                self.check_reencoding(live)?;
+            }
         } else {
             // Metadata is typed even in a custom resource.
             let only = serde_json::json!({ "metadata": object["metadata"].take() });

@@ -125,7 +125,8 @@ impl WriteContext<'_> {
         let request = self.attributes(&name, None);
         hooks.prepare(self, &mut object, None).await?;
         admission.restrict_async(&request, &object).await?;
-        errors::invalid_object(self.resource, &object, &name, &self.errors_of_new(&object))?;
+        let found = hooks.with_errors(self, &object, None, self.errors_of_new(&object));
+        errors::invalid_object(self.resource, &object, &name, &found)?;
         hooks.validate(self, &object, None).await?;
         self.warn(&object, None);
         let unallocated = self.allocate_tentatively(&request, &mut object).await?;

@@ -10,6 +10,7 @@ use validation::flowcontrol::Context;
 use validation::lifecycle::Silent;
 
 use super::WriteContext;
+use crate::objects::metadata;
 
 impl WriteContext<'_> {
     /// Drops empty lists and maps. Returns the object with them, if a rule may reject one.
@@ -31,18 +32,46 @@ impl WriteContext<'_> {
         with_empty
     }
 
-    /// The errors that only the empty lists and maps of an object cause.
-    pub(super) fn errors_of_empty(&self, mut object: Value, live: &Value) -> ErrorList {
+    /// Whether an update sets `deletionTimestamp` to the zero time, which is decoded as `null`.
+    pub(super) fn has_zero_deletion_time(&self, object: &Value, live: &Value) -> bool {
+        let takes_metadata =
+            || self.resource.strategy.traits().metadata_with_status.contains(&"ownerReferences");
+        object["metadata"].get("deletionTimestamp").is_some_and(Value::is_null)
+            && self.resource.is_typed()
+            && !metadata::is_being_deleted(live)
+            && (self.subresource.is_none()
+                || (matches!(self.subresource.name, "status" | "approval" | "finalize")
+                    && takes_metadata()))
+    }
+
+    /// Adds the errors that only the empty lists and maps of an object cause.
+    pub(super) fn add_errors_of_empty(
+        &self,
+        errors: &mut ErrorList,
+        mut object: Value,
+        live: &Value,
+    ) {
         let strategy = &self.resource.strategy;
         let context = Context { observer: &Silent, ..self.registry.validation() };
         strategy.drop_disabled(&mut object, live);
         let with = strategy.validate_create(&object, context);
         if with.is_empty() {
-            return with;
+            return;
         }
         self.resource.drop_empty(&mut object);
         let without = strategy.validate_create(&object, context);
-        let without: BTreeSet<_> = without.into_iter().map(|error| error.field).collect();
-        with.into_iter().filter(|error| !without.contains(&error.field)).collect()
+        let known: BTreeSet<_> =
+            without.iter().chain(errors.iter()).map(|error| error.field.clone()).collect();
+        errors.extend(with.into_iter().filter(|error| !known.contains(&error.field)));
+    }
+}
+
+/// Lets the zero deletion time of a decoded object or of its claim template survive another decoding.
+pub(super) fn respell_zero_deletion_times(object: &mut Value) {
+    for path in [&["metadata"][..], &["spec", "metadata"]] {
+        let metadata = path.iter().try_fold(&mut *object, |parent, name| parent.get_mut(*name));
+        if let Some(time @ Value::Null) = metadata.and_then(|it| it.get_mut("deletionTimestamp")) {
+            *time = "0001-01-01T00:00:00Z".into();
+        }
     }
 }

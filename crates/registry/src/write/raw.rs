@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use api::json::Fields as _;
+use api::status::Status;
 use kinds::defaults;
 use kinds::raw::{EACH, RawMember};
 use patch::managed::copy_without_managed_fields;
@@ -11,11 +11,11 @@ use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::WriteContext;
-use crate::Subresource;
 use crate::objects::{Object, metadata};
+use crate::{Subresource, errors};
 use codec::raw::RawTexts;
 
-const IMMUTABLE: &str = "field is immutable";
+pub(super) const IMMUTABLE: &str = "field is immutable";
 const SET_ONCE: &str = "field cannot be modified once set";
 
 /// How a write encodes raw JSON fields.
@@ -69,6 +69,18 @@ impl WriteContext<'_> {
     pub(super) fn keeps_raw_texts(&self, object: &Value, live: &Value) -> bool {
         let content = copy_without_managed_fields;
         !self.resource.raw.is_empty() && content(object) == content(live)
+    }
+
+    /// An apply whose changes the defaults undo still re-encodes raw JSON, which may be immutable.
+    pub(super) fn check_reencoding(&self, live: &Value) -> Result<(), Status> {
+        let (group, plural) = (&self.resource.kind.group, &self.resource.described.plural);
+        let stored = self.registry.served().stores.peek(group, plural, self.namespace, self.name);
+        let Some(stored) = stored else { return Ok(()) };
+        let (mut object, mut found) = (live.clone(), ErrorList::default());
+        let raw = self.raw_texts(&mut object, Some(&stored.object));
+        let changed = self.changed_raw((&object, &raw), (live, &stored.object.raw()));
+        check(&changed, (&object, &raw), live, &mut found);
+        errors::invalid(self.resource, self.name, &found)
     }
 
     /// Increments the generation if only the text of raw JSON in `spec` changed, which comparing
@@ -129,24 +141,24 @@ pub(super) fn check(
     }
 }
 
-/// The live object without the raw JSON that changes inside atomic lists, so that managedFields
-/// and validation see a change even if only the text differs.
-pub(super) fn without<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
-    fn remove(value: &mut Value, path: &[&str]) {
+/// The live object with a placeholder for the raw JSON that changes inside atomic lists, so that
+/// managedFields and validation see a change even if only the text differs. The placeholder is
+/// valid, because an invalid stored object relaxes validation.
+pub(super) fn masked<'a>(live: &'a Value, changed: &[&RawMember]) -> Cow<'a, Value> {
+    fn mask(value: &mut Value, path: &[&str]) {
         match (path, value) {
-            ([name], value) => drop(value.take_member(name)),
+            ([], value) => *value = serde_json::json!({"\0": "changed"}),
             ([EACH, rest @ ..], Value::Array(items)) => {
-                items.iter_mut().for_each(|item| remove(item, rest));
+                items.iter_mut().for_each(|item| mask(item, rest));
             }
             ([name, rest @ ..], value) => {
-                value.get_mut(name).into_iter().for_each(|field| remove(field, rest));
+                value.get_mut(name).into_iter().for_each(|field| mask(field, rest));
             }
-            ([], _) => {}
         }
     }
     let mut live = Cow::Borrowed(live);
     for field in changed.iter().filter(|field| field.path.contains(&EACH)) {
-        remove(live.to_mut(), field.path);
+        mask(live.to_mut(), field.path);
     }
     live
 }

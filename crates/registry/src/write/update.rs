@@ -10,7 +10,7 @@ use kinds::raw::RawMember;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Value, json};
 use storage::Revision;
-use validation::field::ErrorList;
+use validation::field::{Error, ErrorList, Shown};
 
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
 use crate::admission::{Mutated, Phase};
@@ -26,6 +26,8 @@ struct Draft {
     changed_raw: Vec<&'static RawMember>,
     /// The object before its empty lists and maps were dropped, if those need validation.
     with_empty: Option<Value>,
+    /// The request sets a deletionTimestamp to the zero time, which is dropped like an empty list.
+    has_zero_deletion_time: bool,
 }
 
 impl WriteContext<'_> {
@@ -110,9 +112,10 @@ impl WriteContext<'_> {
         if !is_tracked {
             let mut changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
             changed.retain(|_| self.subresource.is_none());
-            self.update_managed_fields(&mut object, &raw::without(live, &changed)).await;
+            self.update_managed_fields(&mut object, &raw::masked(live, &changed)).await;
         }
-        Ok(Draft { object, raw, changed_raw: Vec::new(), with_empty: None })
+        let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
+        Ok(Draft { object, raw, changed_raw: Vec::new(), with_empty: None, has_zero_deletion_time })
     }
 
     /// Runs mutating admission, and leaves only the changes that this request may make.
@@ -179,21 +182,29 @@ impl WriteContext<'_> {
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<(), Status> {
-        let Draft { object, raw, changed_raw, with_empty } = draft;
+        let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time } = draft;
         let (strategy, context) = (&self.resource.strategy, self.registry.validation());
-        let before = raw::without(live, changed_raw);
+        let before = raw::masked(live, changed_raw);
         let mut errors = match self.subresource.name {
             "" => strategy.validate_update(object, &before, context),
             "status" => strategy.validate_status_update(object, &before, context),
             subresource => strategy.validate_part_update(subresource, object, live, context),
         };
-        if let Some(with_empty) = with_empty.take().filter(|_| errors.is_empty()) {
-            errors = self.errors_of_empty(with_empty, live);
+        if let Some(with_empty) = with_empty.take() {
+            self.add_errors_of_empty(&mut errors, with_empty, live);
+        }
+        if *has_zero_deletion_time {
+            errors.push(Error::invalid(
+                &"metadata.deletionTimestamp",
+                Shown::null(),
+                raw::IMMUTABLE,
+            ));
         }
         if !errors.is_empty() && self.only_releases(object, live, &errors) {
             errors = ErrorList::default();
         }
         raw::check(changed_raw, (object, raw), live, &mut errors);
+        let errors = self.registry.hooks.with_errors(self, object, Some(live), errors);
         if let Some(recorder) = self.options.recorder.as_ref().filter(|_| !errors.is_empty()) {
             let warnings = strategy.rejection_warnings(object, live, &errors);
             warnings.into_iter().for_each(|warning| recorder.warn(warning));
