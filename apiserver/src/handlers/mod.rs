@@ -222,13 +222,7 @@ impl Call<'_> {
         if self.resource.is_typed() {
             self.check_place()?;
         }
-        match path_segment(&self.name).as_slice() {
-            [] => Ok(()),
-            wrong => {
-                let (name, wrong) = (go_quote(&self.name), wrong.join(";"));
-                Err(Status::bad_request(format!("Name parameter invalid: {name}: {wrong}")))
-            }
-        }
+        check_name_parameter(&self.name)
     }
 
     /// Checks `Accept` for built-in resources. kube-apiserver skips this for custom resources.
@@ -297,4 +291,14 @@ fn unknown_format(names: &[&str]) -> Status {
             names.join(", ")
         ),
     )
+}
+
+fn check_name_parameter(name: &str) -> Result<(), Status> {
+    match path_segment(name).as_slice() {
+        [] => Ok(()),
+        wrong => {
+            let (name, wrong) = (go_quote(name), wrong.join(";"));
+            Err(Status::bad_request(format!("Name parameter invalid: {name}: {wrong}")))
+        }
+    }
 }

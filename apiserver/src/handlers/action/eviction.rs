@@ -2,10 +2,12 @@
 
 use std::sync::Arc;
 
-use api::status::{Cause, Details, Reason, Status};
+use api::json::Fields as _;
+use api::status::{Cause, Details, GroupResource, Reason, Status};
 use kinds::eviction;
 use serde_json::Value;
 use storage::cache::Freshness;
+use validation::field::{Error, Path};
 
 use super::super::Call;
 use super::super::admission::SubresourceRequest;
@@ -41,18 +43,38 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
     }
     let request = SubresourceRequest::create("eviction", &kind, &asked.object);
     call.restrict(&request).await?;
-    let mut options = DeleteOptions::read(asked.object["deleteOptions"].clone())?;
-    options.dry_run |= asked.options.dry_run;
+    let mut options = delete_options(&asked.object, asked.options.dry_run)?;
     let dry_run = options.dry_run;
     if let Some(changed) = call.admit(&request, dry_run).await? {
-        options = DeleteOptions::read(changed["deleteOptions"].clone())?;
-        options.dry_run |= dry_run;
+        options = delete_options(&changed, dry_run)?;
     }
     // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
     call.request.record.set_committing(!options.dry_run);
     let evicted = charge_and_delete(&call, &options).await;
     call.request.record.set_committing(false);
     evicted.map(|version| done(&call, &version, asked.accepted))
+}
+
+/// The options in an Eviction. `dry_run` is that of the request.
+fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Status> {
+    const UNSAFE: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
+    let given = eviction.member("deleteOptions");
+    if given.flag(UNSAFE) {
+        let detail = "can not be set for pod eviction, try after removing the option";
+        let error = Error::invalid(&Path::new("deleteOptions").child(UNSAFE), true, detail);
+        let kind = GroupResource { group: "policy", resource: "Eviction" };
+        errors::invalid_as(kind, metadata::text(eviction, "name"), &[error].into_iter().collect())?;
+    }
+    let values = given.texts("dryRun");
+    if dry_run && !values.is_empty() && values != ["All"] {
+        return Err(Status::other(format!(
+            "Non-matching dry-run options in request and content: [All] and [{}]",
+            values.join(" ")
+        )));
+    }
+    let mut options = DeleteOptions::read(given.clone())?;
+    options.dry_run |= dry_run;
+    Ok(options)
 }
 
 /// Makes up to four writes: to the budget, the pod's condition, its deletionTimestamp, its removal.

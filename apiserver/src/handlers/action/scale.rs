@@ -177,6 +177,7 @@ fn validate(call: &Call<'_>, scale: &Value, live: &Value) -> Result<(), Status> 
             "must be greater than or equal to 0",
         ));
     }
+    let found = kinds::rules::reword(found, call.server.catalog.features().release());
     let kind = GroupResource { group: "autoscaling", resource: "Scale" };
     errors::invalid_as(kind, &call.name, &found)
 }

@@ -199,6 +199,7 @@ impl Call<'_> {
         if name.is_empty() {
             return Err(Status::bad_request("Name parameter required."));
         }
+        super::super::check_name_parameter(name)?;
         let resource = GroupResource { group: "", resource: plural };
         let Some(found) = self.server.catalog.peek().stores.peek("", plural, namespace, name)
         else {
