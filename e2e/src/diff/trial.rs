@@ -58,10 +58,9 @@ impl Operation {
     /// the operations which ignore them do so.
     pub(super) fn writes(self, names: &[&str]) -> bool {
         match (self, names) {
-            (_, ["spec" | "status"]) => true,
-            (Self::Status | Self::Approval, _) => {
-                matches!(names, ["status", ..] | ["metadata", "labels" | "annotations"])
-            }
+            // Each subresource has its own choice of the metadata that it keeps, checks or ignores.
+            (_, ["spec" | "status"] | ["metadata", _]) => true,
+            (Self::Status | Self::Approval, _) => matches!(names, ["status", ..]),
             (Self::EphemeralContainers, _) => matches!(names, ["spec", "ephemeralContainers", ..]),
             (Self::Finalize, _) => matches!(names, ["spec", ..]),
             (Self::Resize, _) => matches!(

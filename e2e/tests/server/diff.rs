@@ -1,9 +1,14 @@
 //! Tests the differential tester, with a second process of this server in place of kube-apiserver.
 
+use std::collections::BTreeSet;
+
+use e2e::case::{Body, Call};
+use e2e::client::Client;
 use e2e::diff::{self, Class, Plan};
 use e2e::internal::metrics::{self, Observed};
 use e2e::replay::{self, Options};
 use e2e::server::Server;
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 fn start(flags: &[&str]) -> (Server, TempDir) {
@@ -78,5 +83,34 @@ fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
         let server = launch.flag(format!("--emulated-version={release}")).start().unwrap();
         let comparison = recorded.compare(&Observed::of(server.target()).unwrap());
         assert!(comparison.differences.is_empty(), "{release}: {comparison}");
+    }
+}
+
+/// Causes are compared as a set, because kube-apiserver 1.34 repeats them.
+#[test]
+fn recorded_mutants_get_the_responses_of_kube_apiserver() {
+    let (server, _folder) = start(&["--emulated-version=1.34"]);
+    let mut client = Client::connect(server.target()).unwrap();
+    let file =
+        std::fs::read_to_string(e2e::binary::home().join("data/diff/mutants.jsonl")).unwrap();
+    let text = |value: &Value, name: &str| value[name].as_str().unwrap().to_owned();
+    for line in file.lines() {
+        let case: Value = serde_json::from_str(line).unwrap();
+        let call = Call::of(case["method"].as_str().unwrap(), text(&case, "path"))
+            .with_header("Content-Type", case["type"].as_str().unwrap())
+            .with_body(Body::Json(case["body"].clone()));
+        let response = client.call(&call).unwrap();
+        let body: Value = serde_json::from_slice(&response.body).unwrap();
+        let causes = |part: &str| -> BTreeSet<_> {
+            let causes = body["details"]["causes"].as_array().into_iter().flatten();
+            causes.map(|cause| format!("{}: {}", text(cause, "field"), text(cause, part))).collect()
+        };
+        let warns =
+            response.head.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("warning"));
+        let found = json!({"code": response.head.status, "message": body["message"], "warns": warns,
+            "causes": causes("message"), "reasons": causes("reason")});
+        for (part, expected) in case["expect"].as_object().unwrap() {
+            assert_eq!(found[part], *expected, "{line}");
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! A conversion webhook for both servers. It renames `spec.colour` to `spec.color` in v2, and
-//! loses `spec.note`.
+//! A webhook for both servers. A conversion renames `spec.colour` to `spec.color` in v2, loses
+//! `spec.note`, and turns empty strings into nulls. Admission warns of what it was shown.
 
 use std::net::TcpListener;
 use std::sync::Arc;
@@ -50,6 +50,25 @@ impl Converter {
 
 fn respond(review: &mut Value) {
     let request = review["request"].take();
+    let is_admission = review["kind"] == "AdmissionReview";
+    review["response"] = if is_admission { admit(&request) } else { convert(&request) };
+}
+
+/// Allows up to three replicas. The warnings bring the review into the comparison.
+fn admit(request: &Value) -> Value {
+    let of_request = "/operation /kind/kind /subResource /name /dryRun /options/kind";
+    let of_object = "/metadata/generation /metadata/labels /metadata/finalizers /spec/replicas /status/replicas";
+    let warning = |name: &str, value: &Value, pointers: &str| {
+        let shown: Value = pointers.split(' ').map(|at| value.pointer(at).cloned()).collect();
+        format!("{name} {shown}")
+    };
+    let [new, old] = ["object", "oldObject"].map(|name| warning(name, &request[name], of_object));
+    let warnings = [warning("request", request, of_request), new, old];
+    let allowed = request["object"]["spec"]["replicas"].as_i64().is_none_or(|count| count <= 3);
+    json!({"uid": request["uid"], "allowed": allowed, "warnings": warnings})
+}
+
+fn convert(request: &Value) -> Value {
     let version = request["desiredAPIVersion"].as_str().unwrap_or_default();
     let (from, to) =
         if version.ends_with("/v2") { ("colour", "color") } else { ("color", "colour") };
@@ -58,9 +77,10 @@ fn respond(review: &mut Value) {
         object["apiVersion"] = version.into();
         if let Some(Value::Object(spec)) = object.get_mut("spec") {
             spec.shift_remove("note");
+            spec.values_mut().filter(|value| **value == "").for_each(|value| *value = Value::Null);
             let moved = spec.shift_remove(from);
             spec.extend(moved.map(|value| (to.to_owned(), value)));
         }
     }
-    review["response"] = json!({"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": objects});
+    json!({"uid": request["uid"], "result": {"status": "Success"}, "convertedObjects": objects})
 }

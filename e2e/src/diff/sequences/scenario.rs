@@ -17,7 +17,8 @@ use crate::error::Error;
 use crate::normalise::compile;
 use crate::rng::SeededRng;
 
-const FILES: [&str; 3] = ["admission.yaml", "kinds.yaml", "custom-resources.yaml"];
+const FILES: [&str; 4] =
+    ["admission.yaml", "interactions.yaml", "kinds.yaml", "custom-resources.yaml"];
 const STEPS: usize = 8;
 const WRITTEN_PERCENT: u64 = 60;
 const COMMON_PERCENT: u64 = 25;
