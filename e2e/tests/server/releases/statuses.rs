@@ -1,0 +1,42 @@
+//! The Status responses that 1.38 changed.
+
+use serde_json::{Value, json};
+
+use super::{get, send, start};
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+
+fn version(object: &Value) -> Option<u64> {
+    object["metadata"]["resourceVersion"].as_str()?.parse().ok()
+}
+
+#[test]
+fn writes_return_their_resource_version_and_unknown_paths_a_status() {
+    for (release, is_changed) in [("1.37", false), ("1.38", true)] {
+        let (server, _folder) = start(release, &[]);
+        let post = |path: &str, mut body: Value| {
+            body["metadata"] = json!({"name": "a"});
+            let (code, response) = send(server.target(), "POST", path, &body);
+            assert_eq!(code, 201, "{response}");
+            version(&response)
+        };
+        post(PODS, json!({"spec": {"containers": [{"name": "c", "image": "i"}]}}));
+        for (action, body) in
+            [("binding", json!({"target": {"name": "n"}})), ("eviction", json!({}))]
+        {
+            let returned = post(&format!("{PODS}/a/{action}"), body);
+            let stored = version(&get(server.target(), &format!("{PODS}/a"))).unwrap();
+            assert_eq!(returned, is_changed.then_some(stored), "{action}");
+        }
+        let created = post(SECRETS, json!({})).unwrap();
+        let (_, deleted) = send(server.target(), "DELETE", &format!("{SECRETS}/a"), &json!({}));
+        assert_eq!(deleted["status"], "Success");
+        assert_eq!(version(&deleted).map(|gone| gone > created), is_changed.then_some(true));
+
+        for path in ["/apis/example.com", "/apis/example.com/v1/things", "/nothing"] {
+            let (code, body) = send(server.target(), "GET", path, &Value::Null);
+            assert_eq!((code, body["reason"] == "NotFound"), (404, is_changed), "{path}");
+        }
+    }
+}
