@@ -8,14 +8,18 @@ use ::cel::common::ast::{
 };
 
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use features::{Change, Release};
 
 use super::Variable;
 use super::cost::{self, UNKNOWN};
 use super::expr::{Access, Checked, Expr, both, conditional, constant};
+use super::functions::strict_range;
 use super::literals::{self, Agreed};
 use super::made::{self, Dialect};
 use super::names;
+use super::origin::Origin;
 use super::signature::{self, Overload};
 use super::sizes::sized;
 use super::source;
@@ -37,8 +41,10 @@ pub(super) struct Checker<'p> {
     text: &'p str,
     places: &'p SourceInfo,
     pub(super) scope: Vec<(String, Type)>,
-    /// The indexes of the variables that have no path in a schema.
-    pub(super) computed: BTreeSet<usize>,
+    /// The origins of the variables of macros, by variable index.
+    pub(super) origins: BTreeMap<usize, Origin>,
+    /// The maximum lengths of URLs, by the ID of their expression.
+    pub(super) url_lengths: BTreeMap<u64, u64>,
     used: Vec<bool>,
     /// The selected fields of variables, by variable index.
     members: BTreeSet<(usize, String)>,
@@ -50,6 +56,7 @@ pub(super) struct Checker<'p> {
     /// An error that prevents instantiating the program although its types check.
     pub(super) broken: Option<String>,
     pub(super) dialect: Dialect,
+    pub(super) release: Release,
 }
 
 impl<'p> Checker<'p> {
@@ -58,6 +65,7 @@ impl<'p> Checker<'p> {
         places: &'p SourceInfo,
         variables: &[Variable],
         dialect: Dialect,
+        release: Release,
     ) -> Self {
         let scope = variables.iter().map(|each| (each.name.clone(), each.value_type.clone()));
         let used = vec![false; variables.len()];
@@ -65,7 +73,8 @@ impl<'p> Checker<'p> {
             text,
             places,
             scope: scope.collect(),
-            computed: BTreeSet::new(),
+            origins: BTreeMap::new(),
+            url_lengths: BTreeMap::new(),
             used,
             members: BTreeSet::new(),
             problems: Vec::new(),
@@ -73,6 +82,7 @@ impl<'p> Checker<'p> {
             formatted: Vec::new(),
             broken: None,
             dialect,
+            release,
         }
     }
 
@@ -136,7 +146,7 @@ impl<'p> Checker<'p> {
     }
 
     pub(super) fn check(&mut self, parsed: &IdedExpr) -> Option<Checked> {
-        match &parsed.expr {
+        let checked = match &parsed.expr {
             Parsed::Literal(literal) => Some(constant(literal)),
             Parsed::Ident(name) => self.name(parsed.id, name),
             Parsed::Select(select) => self.select(parsed.id, select),
@@ -146,7 +156,8 @@ impl<'p> Checker<'p> {
             Parsed::Comprehension(fold) => self.comprehension(parsed.id, fold),
             Parsed::Struct(made) => self.made(parsed.id, made),
             Parsed::Unspecified => self.fail(parsed.id, "unsupported expression"),
-        }
+        }?;
+        Some(Checked { ty: self.looked_up(parsed, checked.ty), ..checked })
     }
 
     /// Like `check`, but yields the error type on failure so that checking continues.
@@ -251,7 +262,9 @@ impl<'p> Checker<'p> {
             Access::Get if was_optional => Type::Optional(found.into()),
             Access::Get => found,
         };
-        let is_free = access == Access::Has || (was_optional && access == Access::Get);
+        let is_uncounted =
+            (was_optional || of.is_open()) && !self.release.has(Change::CelRevisedEstimates);
+        let is_free = access == Access::Has || (is_uncounted && access == Access::Get);
         let cost = operand.cost.saturating_add(u64::from(!is_free));
         let name = match &of {
             Type::Object(object) => field_name(object, field),
@@ -359,7 +372,7 @@ impl<'p> Checker<'p> {
     }
 
     pub(super) fn undeclared<T>(&mut self, id: u64, name: &str) -> Option<T> {
-        self.fail(id, format!("undeclared reference to '{name}' (in container '')"))
+        self.fail(id, undeclared(name, self.release))
     }
 
     /// The function name and the receiver of a call. `ip.isCanonical` is a name without receiver.
@@ -408,9 +421,11 @@ impl<'p> Checker<'p> {
         let model = first.model;
         let own = matching
             .iter()
-            .map(|(overload, _)| self.estimate(name, is_member, overload.model, &args))
+            .map(|(overload, _)| self.estimate(name, call, overload.model, &args))
             .max();
-        let (native, ty) = (first.native, self.resized(name, sized(ty, model, name, &args), &args));
+        self.note_url_length(id, call, &args);
+        let (native, ty) =
+            (first.native, self.resized(name, call, sized(ty, model, name, &args), &args));
         let cost = args.iter().fold(own.unwrap_or(1), |sum, arg| sum.saturating_add(arg.cost));
         match (name, args.len()) {
             (operators::LOGICAL_AND, 2) => Some(both(args, Expr::And)),
@@ -418,12 +433,22 @@ impl<'p> Checker<'p> {
             (operators::CONDITIONAL, 3) => conditional(args, ty),
             _ => {
                 let args: Vec<Expr> = args.into_iter().map(|arg| arg.expr).collect();
+                let is_strict =
+                    name == "lists.range" && self.release.has(Change::CelArgumentRanges);
+                let native = if is_strict { strict_range } else { native };
                 self.look_at_literals(id, name, call);
                 let expr = self.called(name, native, model, args);
                 Some(Checked { expr, ty, cost })
             }
         }
     }
+}
+
+pub(super) fn undeclared(name: &str, release: Release) -> String {
+    // The version of CEL that revised the estimates also omits an empty container.
+    let container =
+        if release.has(Change::CelRevisedEstimates) { "" } else { " (in container '')" };
+    format!("undeclared reference to '{name}'{container}")
 }
 
 /// The declared name of a field. Reserved words may be written unescaped.

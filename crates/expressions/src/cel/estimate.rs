@@ -1,31 +1,27 @@
 //! Where kube-apiserver's estimate of a call departs from the formulas of the actual cost.
-//!
-//! For CRD rules it looks sizes up in the schema by the path of an expression. That gives numbers,
-//! booleans and objects the size 0, and the items of a computed list the size of `self`.
 
-use ::cel::common::ast::operators;
+use ::cel::IdedExpr;
+use ::cel::common::ast::{CallExpr, operators};
+use features::Change;
 
 use super::check::Checker;
-use super::cost::{self, Model};
-use super::expr::{Access, Checked, Expr};
-use super::sizes::sizes_of;
-use super::types::Type;
-use super::value::Value;
+use super::cost::{self, Model, UNKNOWN};
+use super::expr::Checked;
+use super::sizes::{sizes_of, with_size};
+use super::types::{self, Type};
 
-/// The first variable of a CRD rule, and of no other expression.
-const SCHEMA_ROOT: &str = "self";
-/// The longest timestamp or duration in JSON.
-const TIME_BYTES_MAX: u64 = 32;
 /// The cost of comparing two IPv6 addresses, and of masking one first.
 const ADDRESSES: u64 = 4;
 const MASKING: u64 = 3;
+/// The size of a named format in a comparison.
+const FORMAT_BYTES: u64 = 64;
 
 impl Checker<'_> {
     /// The estimated cost of a call without that of its arguments.
     pub(super) fn estimate(
         &self,
         name: &str,
-        is_member: bool,
+        call: &CallExpr,
         model: Model,
         args: &[Checked],
     ) -> u64 {
@@ -35,77 +31,84 @@ impl Checker<'_> {
             }
             _ => 0,
         };
-        match name {
-            "matches" if !is_member => 1,
-            "charAt" => 1,
-            "containsIP" => parsing().saturating_add(ADDRESSES),
-            "containsCIDR" => parsing().saturating_add(ADDRESSES + MASKING),
-            operators::EQUALS | operators::NOT_EQUALS => {
-                cost::of_call(model, &Vec::from_iter(args.iter().map(|arg| self.compared(arg))))
+        match (name, args.first().map(|first| &first.ty)) {
+            ("matches", _)
+                if call.target.is_none() && !self.release.has(Change::CelMatchesCost) =>
+            {
+                1
+            }
+            ("charAt" | "optional.unwrap" | "unwrapOpt", _)
+            | ("string", Some(Type::Text(_)))
+            | ("bytes", Some(Type::Bytes(_))) => 1,
+            ("containsIP", _) => parsing().saturating_add(ADDRESSES),
+            ("containsCIDR", _) => parsing().saturating_add(ADDRESSES + MASKING),
+            ("includes", Some(Type::Map(map))) => {
+                cost::of_call(model, &[map.max, map.value.size_max()])
+            }
+            ("includes", Some(Type::Bool | Type::Int | Type::Double | Type::Object(_))) => {
+                call.target.as_deref().and_then(|target| self.declared_size(target)).unwrap_or(1)
+            }
+            // The libraries estimate `==` for their types, but not `!=`.
+            (operators::EQUALS, Some(Type::Opaque(name))) => {
+                let size = match *name {
+                    types::FORMAT => Some(FORMAT_BYTES),
+                    _ => call.args.last().and_then(|right| self.url_length(right)),
+                };
+                cost::of_call(Model::Read, &[size.unwrap_or(1)])
+            }
+            (operators::EQUALS | operators::NOT_EQUALS, _) => {
+                let sizes =
+                    call.args.iter().zip(args).map(|(parsed, arg)| self.compared(parsed, &arg.ty));
+                cost::of_call(model, &Vec::from_iter(sizes))
             }
             _ => cost::of_call(model, &sizes_of(model, args)),
         }
     }
 
-    fn compared(&self, arg: &Checked) -> u64 {
-        match &arg.ty {
-            ty if self.is_in_schema(&arg.expr) => declared_size(ty),
+    fn compared(&self, parsed: &IdedExpr, ty: &Type) -> u64 {
+        let is_rule = self.schema_root().is_some();
+        self.declared_size(parsed).or_else(|| self.url_length(parsed)).unwrap_or_else(|| match ty {
             Type::Optional(inner) if is_scalar(inner) => 1,
-            // The name of a type is looked up like a variable.
-            _ if matches!(arg.expr, Expr::Constant(Value::Type(_))) => {
-                self.schema_root().map_or(1, declared_size).min(1)
-            }
+            Type::Type(_) if is_rule && !self.release.has(Change::CelRevisedEstimates) => UNKNOWN,
+            Type::Opaque(_) if is_rule => UNKNOWN,
+            Type::Object(_) if is_rule => 0,
             ty => ty.size_max(),
-        }
+        })
     }
 
-    fn schema_root(&self) -> Option<&Type> {
-        self.scope.first().filter(|(name, _)| name == SCHEMA_ROOT).map(|(_, ty)| ty)
+    fn url_length(&self, parsed: &IdedExpr) -> Option<u64> {
+        self.url_lengths.get(&parsed.id).copied()
     }
 
-    /// Whether the expression has a path in the schema of a CRD.
-    fn is_in_schema(&self, expr: &Expr) -> bool {
-        match expr {
-            Expr::Variable(index) => self.schema_root().is_some() && !self.computed.contains(index),
-            Expr::Field(operand, _, Access::Get) => self.is_in_schema(operand),
-            _ => false,
-        }
+    /// Notes the length of a call's result if that is a URL, whose type has no size.
+    pub(super) fn note_url_length(&mut self, id: u64, call: &CallExpr, args: &[Checked]) {
+        let length = match (call.func_name.as_str(), call.args.as_slice()) {
+            ("url", _) => args.first().map(|text| text.ty.size_max()),
+            (operators::CONDITIONAL, [_, then, otherwise]) => {
+                self.url_length(then).zip(self.url_length(otherwise)).map(|(a, b)| a.max(b))
+            }
+            _ => None,
+        };
+        self.url_lengths.extend(length.map(|length| (id, length)));
     }
 
     /// The result type of a call, with the size that kube-apiserver takes it to have.
-    pub(super) fn resized(&self, name: &str, ty: Type, args: &[Checked]) -> Type {
+    pub(super) fn resized(&self, name: &str, call: &CallExpr, ty: Type, args: &[Checked]) -> Type {
         let Some(first) = args.first() else { return ty };
         match (name, &first.ty) {
-            ("value" | "orValue", _) | ("string", Type::Text(_)) => unwrapped(ty),
+            ("value" | "orValue" | "charAt", _) | ("string", Type::Text(_)) => unwrapped(ty),
             ("string", Type::Dyn(size)) => Type::Text(*size),
-            (operators::INDEX, Type::List(list)) if !list.declared => self.of_computed_item(ty),
+            ("bytes", Type::Text(size)) => Type::Bytes(size.saturating_mul(4)),
+            ("dyn", given) => Type::Dyn(given.size_max()),
+            (_, Type::Opaque(types::URL)) if self.release.has(Change::CelRevisedEstimates) => {
+                let url = call.target.as_deref();
+                let length =
+                    url.and_then(|url| self.url_length(url).or_else(|| self.declared_size(url)));
+                let growth = if name == "getEscapedPath" { 3 } else { 1 };
+                with_size(ty, length.unwrap_or(UNKNOWN).saturating_mul(growth))
+            }
             _ => ty,
         }
-    }
-
-    fn of_computed_item(&self, ty: Type) -> Type {
-        match (ty, self.schema_root()) {
-            (Type::Text(size), Some(root)) => Type::Text(declared_size(root).min(size)),
-            (ty, _) => ty,
-        }
-    }
-
-    /// Declares a loop variable over a range.
-    pub(super) fn bind_item(&mut self, name: &str, ty: Type, range: &Expr) {
-        let is_declared = self.is_in_schema(range);
-        let ty = if is_declared { ty } else { self.of_computed_item(ty) };
-        self.bind(name, ty, is_declared);
-    }
-
-    /// Declares a variable of a macro.
-    pub(super) fn bind(&mut self, name: &str, ty: Type, is_in_schema: bool) {
-        let index = self.scope.len();
-        if is_in_schema {
-            self.computed.remove(&index);
-        } else {
-            self.computed.insert(index);
-        }
-        self.scope.push((name.to_owned(), ty));
     }
 }
 
@@ -116,20 +119,10 @@ fn is_scalar(ty: &Type) -> bool {
     )
 }
 
-fn declared_size(ty: &Type) -> u64 {
-    match ty {
-        Type::Duration | Type::Timestamp => TIME_BYTES_MAX,
-        Type::Bool | Type::Int | Type::Double | Type::Object(_) => 0,
-        Type::Optional(inner) => declared_size(inner),
-        other => other.size_max(),
-    }
-}
-
-/// The type of what is taken out of an optional: the length of a string or list is lost.
+/// The type of what is taken out of an optional: its size is lost.
 pub(super) fn unwrapped(ty: Type) -> Type {
     match ty {
-        Type::Text(_) => Type::Text(cost::UNKNOWN),
-        Type::List(list) => Type::list(list.item.clone(), cost::UNKNOWN),
-        other => other,
+        Type::List(list) => Type::list(list.item.clone(), UNKNOWN),
+        other => with_size(other, UNKNOWN),
     }
 }

@@ -109,7 +109,7 @@ pub(super) fn constant(literal: &LiteralValue) -> Checked {
         LiteralValue::UInt(number) => (Value::Uint(*number.inner()), Type::Uint),
         LiteralValue::Double(number) => (Value::Double(*number.inner()), Type::Double),
         LiteralValue::String(text) => {
-            (Value::text(text.inner()), Type::Text(size(text.inner().len())))
+            (Value::text(text.inner()), Type::Text(size(text.inner().chars().count())))
         }
         LiteralValue::Bytes(bytes) => {
             (Value::Bytes(bytes.inner().into()), Type::Bytes(size(bytes.inner().len())))

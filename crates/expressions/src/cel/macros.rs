@@ -6,9 +6,10 @@
 use ::cel::IdedExpr;
 use ::cel::common::ast::{CallExpr, ComprehensionExpr, Expr as Parsed, LiteralValue, operators};
 
-use super::check::{Checker, Stage};
+use super::check::{Checker, Stage, undeclared};
 use super::cost::{self, Model, UNKNOWN};
 use super::expr::{Checked, Expr, Fold, Quantifier};
+use super::origin::{Origin, Step};
 use super::sizes;
 use super::types::Type;
 
@@ -83,7 +84,7 @@ impl Checker<'_> {
         self.or_error(&fold.iter_range);
         let name = &fold.iter_var;
         if !self.scope.iter().any(|(known, _)| known == name) {
-            let problem = format!("undeclared reference to '{name}' (in container '')");
+            let problem = undeclared(name, self.release);
             self.note_first::<()>(Stage::Types, id, problem);
         }
         self.or_error(body);
@@ -178,16 +179,13 @@ impl Checker<'_> {
             }
         };
         let size = range.ty.size_max();
-        match each.names.as_slice() {
-            [one] => {
-                let is_list = matches!(range.ty, Type::List(_));
-                self.bind_item(one, if is_list { second } else { first }, &range.expr);
-            }
-            names => {
-                for (name, ty) in names.iter().zip([first, second]) {
-                    self.bind_item(name, ty, &range.expr);
-                }
-            }
+        let variables = [(first, Step::Key), (second, Step::Item)]
+            .map(|(ty, step)| (ty, self.below(each.range, step)));
+        let skips_index = each.names.len() == 1 && matches!(range.ty, Type::List(_));
+        for (name, (ty, origin)) in
+            each.names.iter().zip(variables.into_iter().skip(skips_index.into()))
+        {
+            self.bind(name, ty, origin);
         }
         (range, size)
     }
@@ -270,7 +268,7 @@ impl Checker<'_> {
             self.passing(id, each, filter, body, made);
         let ty = match (whole, &item.ty) {
             (false, _) => Type::map(first, item.ty, size),
-            (true, Type::Map(_) | Type::Dyn(_)) => item.ty,
+            (true, Type::Map(_) | Type::Dyn(_)) => sizes::with_size(item.ty, size),
             (true, Type::Error) => Type::anything(),
             (true, other) => {
                 let problem = format!(
@@ -373,7 +371,7 @@ impl Checker<'_> {
             }
         };
         let is_known = !matches!(inner, Type::Error);
-        self.bind(name, super::estimate::unwrapped(inner), false);
+        self.bind(name, super::estimate::unwrapped(inner), Origin::Computed);
         let checked = self.or_error(body);
         self.scope.pop();
         let ty = match (&checked.ty, flat) {

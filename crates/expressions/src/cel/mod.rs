@@ -7,6 +7,7 @@
 //! This module knows nothing of schemas or CRDs: variables are declared with a [`Type`].
 
 mod authorization;
+pub(crate) mod bytes;
 mod check;
 mod compare;
 #[doc(hidden)]
@@ -25,6 +26,7 @@ mod macros;
 mod made;
 mod moment;
 mod names;
+mod origin;
 mod release;
 mod signature;
 mod sizes;
@@ -37,6 +39,8 @@ mod value;
 mod wording;
 
 use std::collections::BTreeSet;
+
+use features::Release;
 
 pub use authorization::{Access, Authority, Principal, ResourceAccess, Verdict};
 pub(crate) use authorization::{Asked, Question};
@@ -102,6 +106,15 @@ impl Program {
         variables: &[Variable],
         dialect: Dialect,
     ) -> Result<Self, CompileError> {
+        Self::compile_as(text, variables, dialect, Release::default())
+    }
+
+    pub(crate) fn compile_as(
+        text: &str,
+        variables: &[Variable],
+        dialect: Dialect,
+        release: Release,
+    ) -> Result<Self, CompileError> {
         let characters = text.chars().count();
         if characters > CHARACTERS_MAX {
             let problem = format!(
@@ -113,20 +126,23 @@ impl Program {
                 source::located(text, 0, &problem)
             )));
         }
-        source::apart(|| Self::compile_here(text, variables, dialect)).unwrap_or_else(|| {
-            let problem = source::located(text, 0, "Syntax error: unreadable expression");
-            Err(CompileError(format!("compilation failed: {problem}")))
-        })
+        source::apart(|| Self::compile_here(text, variables, dialect, release)).unwrap_or_else(
+            || {
+                let problem = source::located(text, 0, "Syntax error: unreadable expression");
+                Err(CompileError(format!("compilation failed: {problem}")))
+            },
+        )
     }
 
     fn compile_here(
         text: &str,
         variables: &[Variable],
         dialect: Dialect,
+        release: Release,
     ) -> Result<Self, CompileError> {
         let (parsed, places) = source::parse(text)
             .map_err(|problems| CompileError(format!("compilation failed: {problems}")))?;
-        let mut checker = Checker::new(text, &places, variables, dialect);
+        let mut checker = Checker::new(text, &places, variables, dialect, release);
         let checked = checker.check(&parsed);
         let problems = checker.problems().map(|problems| format!("compilation failed: {problems}"));
         let broken =

@@ -61,6 +61,19 @@ pub(super) fn sized(ty: Type, model: Model, name: &str, args: &[Checked]) -> Typ
     }
 }
 
+/// The same type with another size, if it has one.
+pub(super) fn with_size(ty: Type, size: u64) -> Type {
+    match ty {
+        _ if ty.size_max() == size => ty,
+        Type::Dyn(_) => Type::Dyn(size),
+        Type::Text(_) => Type::Text(size),
+        Type::Bytes(_) => Type::Bytes(size),
+        Type::List(list) => Type::list(list.item.clone(), size),
+        Type::Map(map) => Type::map(map.key.clone(), map.value.clone(), size),
+        other => other,
+    }
+}
+
 /// The type of a sorted list. kube-apiserver estimates its length as the number of comparisons.
 pub(super) fn of_sorted(item: &Type, size: u64) -> Type {
     Type::list(item.clone(), size.saturating_mul(size))

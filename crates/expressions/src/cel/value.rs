@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use api::quantity::Quantity;
 use api::time::UtcTime;
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use jiff::civil::Date;
 use serde_json::{Map, Value as Json};
 
 use super::authorization::Question;
+use super::bytes;
 use super::effort;
 use super::eval::EvalError;
 use super::functions::Semver;
@@ -140,12 +139,9 @@ impl<'v> Value<'v> {
             },
             (Type::Double, Json::Number(number)) => Self::Double(number.as_f64().unwrap_or(0.0)),
             (Type::Text(_), Json::String(text)) => Self::text(text),
-            (Type::Bytes(_), Json::String(text)) => {
-                effort::copy(text.len())?;
-                let bytes = STANDARD.decode(text).map_err(|_| {
-                    EvalError::message(format!("Invalid byte formatted string {text}"))
-                })?;
-                Self::Bytes(bytes.into())
+            (Type::Bytes(_), Json::String(text)) => bytes::decode(text, &bytes::STANDARD)?,
+            (Type::Opaque(bytes::IN_URL_ALPHABET), Json::String(text)) => {
+                bytes::decode(text, &bytes::URL)?
             }
             (Type::Duration, Json::String(text)) => {
                 let unreadable = || {

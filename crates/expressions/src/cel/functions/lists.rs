@@ -13,8 +13,17 @@ fn items<'v>(args: &[Value<'v>]) -> Result<Vec<Value<'v>>, EvalError> {
     }
 }
 
+/// The items for a function whose overload is chosen by the first, which fails if that is null.
+fn typed_items<'v>(args: &[Value<'v>], call: &'static str) -> Result<Vec<Value<'v>>, EvalError> {
+    let items = items(args)?;
+    match items.first() {
+        Some(Value::Null) => Err(EvalError::NotApplicable(call)),
+        _ => Ok(items),
+    }
+}
+
 pub(super) fn is_sorted<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    for pair in items(args)?.windows(2) {
+    for pair in typed_items(args, "isSorted(list)")?.windows(2) {
         match pair[0].order(&pair[1]) {
             Some(Ordering::Greater) => return Ok(Value::Bool(false)),
             Some(_) => {}
@@ -25,13 +34,12 @@ pub(super) fn is_sorted<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
 }
 
 pub(super) fn sum<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    let items = items(args)?;
+    let items = typed_items(args, "sum(list)")?;
     let Some((first, rest)) = items.split_first() else { return Ok(Value::Int(0)) };
     rest.iter().try_fold(first.clone(), |sum, item| operators::add(&[sum, item.clone()]))
 }
 
-fn extreme<'v>(args: &[Value<'v>], name: &str, wanted: Ordering) -> Evaluated<'v> {
-    let items = items(args)?;
+fn extreme<'v>(items: &[Value<'v>], name: &str, wanted: Ordering) -> Evaluated<'v> {
     let Some((first, rest)) = items.split_first() else {
         return Err(EvalError::message(format!("{name} called on empty list")));
     };
@@ -47,11 +55,11 @@ fn extreme<'v>(args: &[Value<'v>], name: &str, wanted: Ordering) -> Evaluated<'v
 }
 
 pub(super) fn min<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    extreme(args, "min", Ordering::Less)
+    extreme(&typed_items(args, "min(list)")?, "min", Ordering::Less)
 }
 
 pub(super) fn max<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
-    extreme(args, "max", Ordering::Greater)
+    extreme(&typed_items(args, "max(list)")?, "max", Ordering::Greater)
 }
 
 fn position(found: Option<usize>) -> Value<'static> {
@@ -80,6 +88,15 @@ fn both<'v>(args: &[Value<'v>]) -> Result<[Vec<Value<'v>>; 2], EvalError> {
 
 fn has(list: &[Value<'_>], item: &Value<'_>) -> bool {
     list.iter().any(|each| each.equals(item))
+}
+
+/// Whether a list has the item, or any other value is it.
+pub(super) fn includes<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    match args {
+        [Value::List(_) | Value::JsonList(..), item] => Ok(Value::Bool(has(&items(args)?, item))),
+        [value, item] => Ok(Value::Bool(value.equals(item))),
+        _ => mismatch(),
+    }
 }
 
 pub(super) fn contains<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
@@ -185,4 +202,14 @@ pub(super) fn range<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Int(count)] = args else { return mismatch() };
     bounded(usize::try_from(*count).unwrap_or(0))?;
     Ok(Value::list((0..*count).map(Value::Int).collect()))
+}
+
+/// Like [`range`], but a negative count is an error.
+pub(in crate::cel) fn strict_range<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
+    match args {
+        [Value::Int(count)] if *count < 0 => {
+            Err(EvalError::message(format!("lists.range: size must be non-negative, got {count}")))
+        }
+        _ => range(args),
+    }
 }

@@ -24,6 +24,7 @@ use super::signature::Native;
 use super::value::Value;
 
 pub(super) use self::regex::forget_patterns;
+pub(super) use lists::strict_range;
 pub(super) use semver::Semver;
 pub(super) use time::{duration, timestamp};
 
@@ -289,6 +290,7 @@ pub(super) const TABLE: &[(&str, Native, Model)] = &[
         lists::max,
         Model::Items,
     ),
+    ("dyn.includes(dyn) bool", lists::includes, Model::Items),
     ("list<A>.indexOf(A) int", lists::index_of, Model::Items),
     ("list<A>.lastIndexOf(A) int", lists::last_index_of, Model::Items),
     ("list<A>.reverse() list<A>", lists::reverse, Model::Make),

@@ -218,6 +218,12 @@ fn position(index: &Value<'_>) -> Option<i64> {
 }
 
 fn found<'v>(range: &Value<'v>, index: &Value<'v>) -> Result<Option<Value<'v>>, EvalError> {
+    // Only a computed list takes other numbers.
+    if let (Value::JsonList(..), Value::Uint(_) | Value::Double(_), Some(at)) =
+        (range, index, position(index))
+    {
+        return Err(EvalError::message(format!("unsupported index: {at}")));
+    }
     match range {
         Value::List(_) | Value::JsonList(..) => {
             list::item(range, position(index).ok_or(EvalError::NoSuchOverload)?)

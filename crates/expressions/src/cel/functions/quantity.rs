@@ -10,12 +10,9 @@ use crate::cel::value::Value;
 
 pub(super) fn quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     let [Value::Text(text)] = args else { return mismatch() };
-    text.parse().map(Value::Quantity).map_err(|_| {
-        EvalError::message(
-            "quantities must match the regular expression \
-             '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'",
-        )
-    })
+    text.parse::<Quantity>()
+        .map(Value::Quantity)
+        .map_err(|error| EvalError::message(error.to_string()))
 }
 
 pub(super) fn is_quantity<'v>(args: &[Value<'v>]) -> Evaluated<'v> {

@@ -66,6 +66,10 @@ pub(super) fn last_index_of<'v>(args: &[Value<'v>]) -> Evaluated<'v> {
     match args {
         [Value::Text(text), Value::Text(part)] => Ok(Value::Int(index(text, text.rfind(&**part)))),
         [Value::Text(text), Value::Text(part), Value::Int(to)] => {
+            let length = i64::try_from(text.chars().count()).unwrap_or(i64::MAX);
+            if *to >= length {
+                return Ok(Value::Int(if part.is_empty() { length } else { -1 }));
+            }
             let to = offset(text, *to)?.saturating_add(part.len()).min(text.len());
             let to = (to..=text.len()).find(|to| text.is_char_boundary(*to)).unwrap_or(text.len());
             let found = text.get(..to).and_then(|start| start.rfind(&**part));

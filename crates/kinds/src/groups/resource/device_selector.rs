@@ -41,7 +41,9 @@ pub(super) fn validate(errors: &mut Errors, parent: &Value, path: &Path) {
         |errors, selector, path| {
             if selector.has("cel") {
                 let path = path.child("cel").child("expression");
-                errors.extend(problem(selector.member("cel").text("expression"), &path));
+                let text = selector.member("cel").text("expression");
+                let problem = problem(text, &path, errors.features.release());
+                errors.extend(problem);
             } else {
                 errors.push(Error::required(&path.child("cel"), ""));
             }
@@ -49,13 +51,19 @@ pub(super) fn validate(errors: &mut Errors, parent: &Value, path: &Path) {
     );
 }
 
-fn problem(text: &str, path: &Path) -> Option<Error> {
+fn problem(text: &str, path: &Path, release: features::Release) -> Option<Error> {
     if text.len() > EXPRESSION_BYTES_MAX {
         return Some(Error::too_long(path, EXPRESSION_BYTES_MAX));
     }
     // Selectors may use `cel.bind`, which our compiler lacks, so those are accepted unchecked.
     if text.contains("cel.bind(") {
         return None;
+    }
+    // Selectors got other functions earlier than the remaining expressions did.
+    if text.contains("includes")
+        && let Err(error) = expressions::cel::check_release(text, release)
+    {
+        return Some(Error::invalid(path, text, error.to_string()));
     }
     let program = match Program::compile(text, std::slice::from_ref(&DEVICE)) {
         Ok(program) => program,

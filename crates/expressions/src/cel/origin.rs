@@ -1,0 +1,137 @@
+//! Where in a CRD's schema kube-apiserver looks up the size of an expression.
+//!
+//! It follows fields and indexes, and takes the first step of that path for `self` without looking
+//! at it. So an item of a computed list has the size of `self`, and its fields those of `self`'s.
+
+use ::cel::IdedExpr;
+use ::cel::common::ast::{Expr as Parsed, operators};
+use features::Change;
+
+use super::check::Checker;
+use super::cost::UNKNOWN;
+use super::sizes::with_size;
+use super::types::Type;
+
+/// The first variable of a CRD rule, and of no other expression.
+const SCHEMA_ROOT: &str = "self";
+/// The longest timestamp or duration in JSON.
+const TIME_BYTES_MAX: u64 = 32;
+
+#[derive(Clone)]
+pub(super) enum Origin {
+    /// The expression has no path.
+    Computed,
+    /// Its path leads to a schema of this type.
+    Schema(Type),
+    /// Its path leaves the schema.
+    Outside,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Step<'s> {
+    Field(&'s str),
+    /// An item of a list, or a value of a map.
+    Item,
+    /// An index of a list, or a key of a map.
+    Key,
+}
+
+impl Origin {
+    pub(super) fn size(&self) -> Option<u64> {
+        match self {
+            Self::Computed | Self::Outside => None,
+            Self::Schema(Type::Duration | Type::Timestamp) => Some(TIME_BYTES_MAX),
+            Self::Schema(Type::Bool | Type::Int | Type::Double | Type::Object(_)) => Some(0),
+            Self::Schema(other) => Some(other.size_max()),
+        }
+    }
+}
+
+impl Checker<'_> {
+    pub(super) fn schema_root(&self) -> Option<&Type> {
+        self.scope.first().filter(|(name, _)| name == SCHEMA_ROOT).map(|(_, ty)| ty)
+    }
+
+    fn root(&self) -> Origin {
+        self.schema_root().cloned().map_or(Origin::Outside, Origin::Schema)
+    }
+
+    pub(super) fn origin(&self, parsed: &IdedExpr) -> Origin {
+        match &parsed.expr {
+            Parsed::Ident(name) => {
+                let index = self.scope.iter().rposition(|(known, _)| known == name);
+                let bound = index.and_then(|index| self.origins.get(&index));
+                // The name of a type is looked up like `self`.
+                bound.cloned().unwrap_or_else(|| self.root())
+            }
+            _ => last_step(parsed).map_or(Origin::Computed, |(of, step)| self.below(of, step)),
+        }
+    }
+
+    pub(super) fn below(&self, parent: &IdedExpr, step: Step<'_>) -> Origin {
+        let found = match (self.origin(parent), step) {
+            (Origin::Computed, Step::Field(_)) if self.release.has(Change::CelRevisedEstimates) => {
+                return Origin::Computed;
+            }
+            (Origin::Computed, _) => return self.root(),
+            (Origin::Schema(Type::Object(object)), Step::Field(name)) => {
+                object.fields.get(name).map(|field| field.value_type.clone())
+            }
+            (Origin::Schema(Type::List(list)), Step::Item) => Some(list.item.clone()),
+            (Origin::Schema(Type::Map(map)), Step::Item) => Some(map.value.clone()),
+            (Origin::Schema(Type::Map(map)), Step::Key) => Some(map.key.clone()),
+            _ => None,
+        };
+        found.map_or(Origin::Outside, Origin::Schema)
+    }
+
+    /// The size that the schema gives an expression, unless the expression itself shows one.
+    pub(super) fn declared_size(&self, parsed: &IdedExpr) -> Option<u64> {
+        self.origin(parsed).size().filter(|_| !is_spelled_item(parsed))
+    }
+
+    /// The type of an expression, with the size that is found at its path.
+    pub(super) fn looked_up(&self, parsed: &IdedExpr, ty: Type) -> Type {
+        let has_path = matches!(parsed.expr, Parsed::Ident(_)) || last_step(parsed).is_some();
+        if self.schema_root().is_none() || !has_path || is_spelled_item(parsed) {
+            return ty;
+        }
+        with_size(ty, self.origin(parsed).size().unwrap_or(UNKNOWN))
+    }
+
+    /// Declares a variable of a macro.
+    pub(super) fn bind(&mut self, name: &str, ty: Type, origin: Origin) {
+        self.origins.insert(self.scope.len(), origin);
+        self.scope.push((name.to_owned(), ty));
+    }
+}
+
+fn last_step(parsed: &IdedExpr) -> Option<(&IdedExpr, Step<'_>)> {
+    match &parsed.expr {
+        Parsed::Select(select) if !select.test => {
+            Some((&select.operand, Step::Field(&select.field)))
+        }
+        Parsed::Call(call) if call.func_name == operators::INDEX => {
+            Some((call.args.first()?, Step::Item))
+        }
+        _ => None,
+    }
+}
+
+fn is_spelled_item(parsed: &IdedExpr) -> bool {
+    matches!(last_step(parsed), Some((list, Step::Item)) if spells_items(list))
+}
+
+/// Whether each item of a list or map has an expression, whose size is then the item's.
+fn spells_items(parsed: &IdedExpr) -> bool {
+    match &parsed.expr {
+        Parsed::List(_) | Parsed::Map(_) | Parsed::Comprehension(_) => true,
+        Parsed::Call(call) => match (call.func_name.as_str(), call.args.as_slice()) {
+            (operators::ADD, parts) | (operators::CONDITIONAL, [_, parts @ ..]) => {
+                parts.iter().all(spells_items)
+            }
+            (name, _) => name == "transformList",
+        },
+        _ => false,
+    }
+}
