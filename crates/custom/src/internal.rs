@@ -1,3 +1,4 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+pub use crate::definition::set_items::composite_set_items;
 pub use crate::rules::timing::{RuleWork, time_rules_with};

@@ -181,6 +181,13 @@ impl Subresource {
     /// The fields that managedFields ignore in a write to this subresource.
     pub(crate) fn reset_fields(self, resource: &Resource, features: &Features) -> FieldSet {
         match resource.strategy.unnoted_members(self.name).map_or(self.reset, Reset::Fields) {
+            Reset::Fields(_)
+                if resource.kind.group == "apiextensions.k8s.io"
+                    && self.name == "status"
+                    && features.has(Change::CrdStatusOwnsMetadata) =>
+            {
+                field_set(&["spec"])
+            }
             Reset::Fields(paths) => field_set(paths),
             Reset::ProtectedStatus if resource.protects_status() => patch::managed::reset_on_main(),
             Reset::ProtectedStatus => FieldSet::default(),

@@ -57,6 +57,9 @@ fn validate_client(errors: &mut ErrorList, client: &Value, path: &Path) {
 
 fn validate_url(errors: &mut ErrorList, url: &str, path: &Path) {
     let form = "; desired format: https://host[/path]";
+    if let Some(why) = expressions::url_problem(url) {
+        return errors.push(Error::required(path, format!("url must be a valid URL: {why}{form}")));
+    }
     let mut fail = |part: &str, detail: String| errors.push(Error::invalid(path, part, detail));
     let (scheme, rest) = url.split_once("://").unwrap_or_default();
     let (before_fragment, fragment) = rest.split_once('#').unwrap_or((rest, ""));

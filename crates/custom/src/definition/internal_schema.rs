@@ -80,6 +80,57 @@ pub(super) fn schema(value: &Value) -> Value {
     Value::Object(fields.collect())
 }
 
+/// The keywords of a schema whose fields do not have Go's zero value.
+pub(super) fn set_keywords(schema: &Value) -> impl Iterator<Item = &'static str> {
+    FIELDS.into_iter().filter_map(move |(_, name, form)| {
+        let value = schema.member(name);
+        (!value.is_null() && *value != render(&Value::Null, form)).then_some(name)
+    })
+}
+
+/// Converts a version to its internal form, in which the fields that all versions share are `null`.
+pub(super) fn version(version: &Value, is_shared: impl Fn(&str) -> bool) -> Value {
+    let own = |name: &str| version.get(name).filter(|value| !value.is_null() && !is_shared(name));
+    let each = |name: &str, convert: fn(&Value) -> Value| {
+        own(name).and_then(Value::as_array).map(|items| Value::from_iter(items.iter().map(convert)))
+    };
+    let validation =
+        |of: &Value| json!({"OpenAPIV3Schema": render(of.member("openAPIV3Schema"), Form::Schema)});
+    json!({
+        "Name": version.text("name"),
+        "Served": version.flag("served"),
+        "Storage": version.flag("storage"),
+        "Deprecated": version.flag("deprecated"),
+        "DeprecationWarning": version.member("deprecationWarning"),
+        "Schema": own("schema").map(validation),
+        "Subresources": own("subresources").map(subresources),
+        "AdditionalPrinterColumns": each("additionalPrinterColumns", column),
+        "SelectableFields": each("selectableFields", |it| json!({"JSONPath": it.text("jsonPath")})),
+    })
+}
+
+fn subresources(subresources: &Value) -> Value {
+    let scale = subresources.get("scale").filter(|scale| scale.is_object()).map(|scale| {
+        json!({
+            "SpecReplicasPath": scale.text("specReplicasPath"),
+            "StatusReplicasPath": scale.text("statusReplicasPath"),
+            "LabelSelectorPath": scale.member("labelSelectorPath"),
+        })
+    });
+    json!({"Status": subresources.member("status"), "Scale": scale})
+}
+
+fn column(column: &Value) -> Value {
+    json!({
+        "Name": column.text("name"),
+        "Type": column.text("type"),
+        "Format": column.text("format"),
+        "Description": column.text("description"),
+        "Priority": column.member("priority").as_i64().unwrap_or(0),
+        "JSONPath": column.text("jsonPath"),
+    })
+}
+
 fn render(value: &Value, form: Form) -> Value {
     match (form, value) {
         (Form::String, Value::Null) => "".into(),

@@ -13,6 +13,7 @@ mod names;
 mod nested;
 mod parse;
 mod schema_validation;
+pub(crate) mod set_items;
 mod structural;
 #[cfg(test)]
 mod tests;

@@ -35,6 +35,27 @@ pub fn nested_schemas_need_pruning(crd: &Value, props: &TypeDef) -> bool {
     versions.any(|version| needs_pruning(&version["schema"]["openAPIV3Schema"], props))
 }
 
+/// Every schema in a CRD's `spec`, at any depth.
+pub(super) fn all_schemas(spec: &Value) -> impl Iterator<Item = &Value> {
+    let versions = spec.items("versions").iter();
+    let mut pending: Vec<_> =
+        versions.map(|version| &version["schema"]["openAPIV3Schema"]).collect();
+    std::iter::from_fn(move || {
+        let schema = pending.pop()?;
+        for (keyword, value) in schema.as_object().into_iter().flatten() {
+            match value {
+                Value::Object(schemas) if MAPS.contains(&&**keyword) => {
+                    pending.extend(schemas.values());
+                }
+                _ if !UNTYPED.contains(&&**keyword) && !JUNCTORS.contains(&&**keyword) => {}
+                Value::Array(schemas) => pending.extend(schemas),
+                nested => pending.push(nested),
+            }
+        }
+        Some(schema)
+    })
+}
+
 fn roots(crd: &mut Value) -> impl Iterator<Item = &mut Value> {
     let versions = crd.pointer_mut("/spec/versions").and_then(Value::as_array_mut);
     versions
@@ -73,7 +94,15 @@ fn walk(schema: &mut Value, props: &TypeDef, is_decoded: bool) -> Result<(), Str
     if !is_decoded {
         decode_keywords(keywords, props)?;
     }
+    if keywords.get("items").is_some_and(|items| !items.is_object() && !items.is_array()) {
+        keywords.shift_remove("items");
+    }
     for (keyword, value) in keywords {
+        if matches!(&**keyword, "additionalProperties" | "additionalItems")
+            && !matches!(value, Value::Null | Value::Bool(_) | Value::Object(_))
+        {
+            return Err("boolean or JSON schema expected".to_owned());
+        }
         let is_decoded = is_decoded && !UNTYPED.contains(&&**keyword);
         for nested in subschemas(keyword, value) {
             walk(nested, props, is_decoded)?;

@@ -168,6 +168,12 @@ impl Walker {
         }
         for (name, property) in properties {
             let mut below = scope.below(scope.node.and_then(|node| node.property(name)));
+            if !matches!(
+                schema["x-kubernetes-map-type"].as_str(),
+                None | Some("atomic" | "granular")
+            ) {
+                below = below.uncorrelated(path);
+            }
             let has_meta = scope.is_root || schema.flag("x-kubernetes-embedded-resource");
             if has_meta && META.contains(&name.as_str()) {
                 below.in_meta = true;
@@ -294,7 +300,9 @@ fn unsupported(errors: &mut ErrorList, schema: &Value, path: &Path, scope: &Scop
         let is_set = match schema.member(name) {
             Value::Null => false,
             Value::String(text) => !text.is_empty() || name == "$ref",
-            Value::Object(fields) => !fields.is_empty() || name == "dependencies",
+            Value::Object(fields) => {
+                !fields.is_empty() || matches!(name, "additionalItems" | "dependencies")
+            }
             _ => true,
         };
         if is_set {

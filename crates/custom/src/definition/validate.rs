@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 
 use api::json::Fields;
 use features::Release;
-use serde_json::{Value, json};
+use serde_json::Value;
 use validation::field::{Error, ErrorList, Path, Shown};
 use validation::format::{self, Unit};
 use validation::text::is_printable;
 
+use super::nested::all_schemas;
 use super::{
     columns, conversion, defaults, internal_schema, metadata, names, schema_validation, structural,
 };
@@ -133,6 +134,11 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, release: Rel
     } else if !SCOPES.contains(&scope) {
         errors.push(Error::not_supported(&scope_path, scope, &SCOPES));
     }
+    let preserves = spec.flag("preserveUnknownFields");
+    if preserves && all_schemas(spec).any(|schema| schema.has("default")) {
+        let detail = "must be false in order to use defaults in the schema";
+        errors.push(Error::invalid(&path.child("preserveUnknownFields"), true, detail));
+    }
     validate_versions(errors, spec, &path.child("versions"), release);
     // kube-apiserver validates the first version's name again as the legacy `spec.version`.
     if let Some(first) =
@@ -144,6 +150,11 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, release: Rel
     names::require(errors, names, &path.child("names"));
     names::validate(errors, names, &path.child("names"));
     validate_shared(errors, spec.items("versions"), path, release);
+    let strategy = spec.member("conversion").text("strategy");
+    if preserves && spec.has("conversion") && strategy != "None" {
+        let detail = "must be None if spec.preserveUnknownFields is true";
+        errors.push(Error::invalid(&path.child("conversion").child("strategy"), strategy, detail));
+    }
     conversion::validate(errors, spec.member("conversion"), &path.child("conversion"));
 }
 
@@ -187,7 +198,9 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, release:
         validate_unshared(errors, version, &shared, &path);
     }
     let bad_value = || {
-        let bad_value = versions.iter().map(internal_version).collect::<Vec<_>>();
+        let internal =
+            |version| internal_schema::version(version, |name| shared.get(name).is_some());
+        let bad_value = versions.iter().map(internal).collect::<Vec<_>>();
         if spec.member("versions").is_null() { Shown::null() } else { Shown::json(&bad_value) }
     };
     if !unique {
@@ -212,7 +225,7 @@ fn validate_unshared(errors: &mut ErrorList, version: &Value, shared: &Shared<'_
     let fields = version.items("selectableFields");
     if shared.get("selectableFields").is_none() && !fields.is_empty() {
         let path = path.child("selectableFields");
-        if shared.get("schema").is_some() {
+        if shared.get("schema").is_some() || openapi_schema(version).is_null() {
             // kube-apiserver looks only for a per-version schema here, not for the shared one.
             let detail = "may only be set when `version.schema.openAPIV3Schema` is not included";
             errors.push(Error::invalid(&path, "", detail));
@@ -241,7 +254,15 @@ fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, rele
         (shared.get("selectableFields"), versions.first())
     {
         let path = path.child("selectableFields");
-        columns::selectable(errors, fields, openapi_schema(first), &path);
+        if shared.get("schema").is_some_and(|schema| !schema.is_null()) {
+            columns::selectable(errors, fields, openapi_schema(first), &path);
+        } else if !fields.is_empty() {
+            errors.push(Error::invalid(
+                &path,
+                "",
+                "may only be set when validations.schema is included",
+            ));
+        }
     }
 }
 
@@ -316,13 +337,7 @@ fn validate_root(errors: &mut ErrorList, schema: &Value, path: &Path) {
         errors.push(Error::invalid(&path.child("openAPIV3Schema.type"), kind, detail));
         return;
     }
-    let is_set = |value: &Value| match value {
-        Value::Null | Value::Bool(false) => false,
-        Value::String(text) => !text.is_empty(),
-        _ => true,
-    };
-    let fields = schema.as_object().into_iter().flatten();
-    let mut set = fields.filter(|(_, value)| is_set(value)).map(|(name, _)| name.as_str());
+    let mut set = internal_schema::set_keywords(schema);
     if set.any(|name| !ALLOWED_AT_ROOT.iter().any(|(allowed, _)| *allowed == name)) {
         let allowed: Vec<&str> = ALLOWED_AT_ROOT.iter().map(|(_, go_name)| *go_name).collect();
         let detail = format!(
@@ -333,22 +348,6 @@ fn validate_root(errors: &mut ErrorList, schema: &Value, path: &Path) {
         let bad_value = Shown::json(&internal_schema::schema(schema));
         errors.push(Error::invalid(&path.child("openAPIV3Schema"), bad_value, detail));
     }
-}
-
-/// A version as the bad value of an error, with the field names of kube-apiserver's internal Go
-/// type. The fields that versions can share are `null`.
-fn internal_version(version: &Value) -> Value {
-    json!({
-        "Name": version.text("name"),
-        "Served": version.flag("served"),
-        "Storage": version.flag("storage"),
-        "Deprecated": version.flag("deprecated"),
-        "DeprecationWarning": version.member("deprecationWarning"),
-        "Schema": null,
-        "Subresources": null,
-        "AdditionalPrinterColumns": null,
-        "SelectableFields": null,
-    })
 }
 
 /// Validates a CRD status update, like Kubernetes' `ValidateUpdateCustomResourceDefinitionStatus`.
@@ -369,9 +368,11 @@ fn validate_status(errors: &mut ErrorList, definition: &Value) {
         return;
     }
     let versions = definition.member("spec").items("versions");
-    for version in versions.iter().filter(|version| version.flag("storage")) {
+    // Each stored version accounts for one version of its name.
+    let mut unmatched: BTreeSet<_> = stored.iter().map(String::as_str).collect();
+    for version in versions {
         let name = version.text("name");
-        if !stored.iter().any(|stored| stored == name) {
+        if !unmatched.remove(name) && version.flag("storage") {
             let detail = format!("must have the storage version {name}");
             errors.push(Error::invalid(&path, Shown::json(&stored), detail));
         }

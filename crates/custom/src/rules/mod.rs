@@ -9,6 +9,8 @@ mod types;
 use std::collections::BTreeMap;
 
 use expressions::cel::{Program, Type, Variable, check_release};
+use expressions::internal::{compile_as, with_url_alphabet};
+use features::{Change, Release};
 
 use self::timing::RuleWork;
 use crate::schema::{Node, RuleSpec, SchemaError};
@@ -64,8 +66,8 @@ fn variables(value_type: &Type, optional_old_self: bool) -> [Variable; 2] {
     [variable("self", value_type.clone()), variable("oldSelf", old)]
 }
 
-fn compile_rule(spec: &RuleSpec, value_type: &Type) -> Result<Program, String> {
-    let program = Program::compile(&spec.rule, &variables(value_type, spec.optional_old_self))
+fn compile_rule(spec: &RuleSpec, value_type: &Type, release: Release) -> Result<Program, String> {
+    let program = compile_as(&spec.rule, &variables(value_type, spec.optional_old_self), release)
         .map_err(|error| error.to_string())?;
     match program.result_type {
         Type::Bool => Ok(program),
@@ -73,12 +75,19 @@ fn compile_rule(spec: &RuleSpec, value_type: &Type) -> Result<Program, String> {
     }
 }
 
-fn compile_message(spec: &RuleSpec, value_type: &Type) -> Option<Result<Program, String>> {
+fn compile_message(
+    spec: &RuleSpec,
+    value_type: &Type,
+    release: Release,
+) -> Option<Result<Program, String>> {
     if spec.message_expression.trim().is_empty() {
         return None;
     }
-    let program =
-        Program::compile(&spec.message_expression, &variables(value_type, spec.optional_old_self));
+    let program = compile_as(
+        &spec.message_expression,
+        &variables(value_type, spec.optional_old_self),
+        release,
+    );
     let program = program.map_err(|error| format!("messageExpression {error}"));
     Some(program.and_then(|program| match program.result_type {
         Type::Text(_) => Ok(program),
@@ -99,14 +108,14 @@ pub(crate) fn check(node: &Node, is_resource: bool) -> Result<Vec<Checked>, Stri
     let available =
         |text: &str| check_release(text, node.release).map_err(|error| error.to_string());
     let checked = |spec: &RuleSpec| match available(&spec.rule)
-        .and_then(|()| compile_rule(spec, &value_type))
+        .and_then(|()| compile_rule(spec, &value_type, node.release))
     {
         Ok(program) => Checked {
             cost: program.cost_max,
             cardinality_max,
             uses_old_self: program.uses(OLD_SELF),
             problem: None,
-            message: compile_message(spec, &value_type).map(|program| {
+            message: compile_message(spec, &value_type, node.release).map(|program| {
                 available(&spec.message_expression)
                     .map_err(|error| format!("messageExpression {error}"))?;
                 program.map(|program| program.cost_max)
@@ -148,9 +157,12 @@ impl RuleNode {
         }
         let timer = value_type.as_ref().and_then(|_| timing::start(RuleWork::Compilation));
         let rules = node.rules.iter().filter(|spec| !spec.rule.trim().is_empty());
-        let rules = rules.filter_map(|spec| Some(Rule::compile(spec, value_type.as_ref()?)));
+        let rules =
+            rules.filter_map(|spec| Some(Rule::compile(spec, value_type.as_ref()?, node.release)));
         let rules = rules.collect::<Result<_, _>>()?;
         drop(timer);
+        let older = value_type.as_ref().filter(|_| !node.release.has(Change::CelStandardBase64));
+        let value_type = older.and_then(with_url_alphabet).or(value_type);
         Ok(Some(Self {
             rules,
             items: boxed(node.items.as_deref())?,
@@ -162,12 +174,12 @@ impl RuleNode {
 }
 
 impl Rule {
-    fn compile(spec: &RuleSpec, value_type: &Type) -> Result<Self, SchemaError> {
+    fn compile(spec: &RuleSpec, value_type: &Type, release: Release) -> Result<Self, SchemaError> {
         let failed = |reason| SchemaError::Rule { rule: spec.rule.clone(), reason };
         Ok(Self {
-            program: compile_rule(spec, value_type).map_err(failed)?,
+            program: compile_rule(spec, value_type, release).map_err(failed)?,
             // If `messageExpression` does not compile, the rule falls back to its static message.
-            message: compile_message(spec, value_type).and_then(Result::ok),
+            message: compile_message(spec, value_type, release).and_then(Result::ok),
             spec: spec.clone(),
         })
     }

@@ -18,7 +18,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use api::schema::TypeDef;
-use features::Release;
+use features::{Change, Release};
 use serde_json::Value;
 use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
 
@@ -296,7 +296,7 @@ impl Schema {
     /// Like [`Self::openapi_v2`], but not cached.
     #[must_use]
     pub fn to_openapi_v2(&self) -> Value {
-        openapi::v2(self.kind(), self.source.value())
+        openapi::v2(self.kind(), self.publishable())
     }
 
     /// The schema for the OpenAPI v3 document, with `x-kubernetes-group-version-kind`. `metadata`
@@ -309,7 +309,15 @@ impl Schema {
     /// Like [`Self::openapi_v3`], but not cached.
     #[must_use]
     pub fn to_openapi_v3(&self) -> Value {
-        openapi::v3(self.kind(), self.source.value())
+        openapi::v3(self.kind(), self.publishable())
+    }
+
+    fn publishable(&self) -> Value {
+        let mut schema = self.source.value();
+        if !self.release().has(Change::PublishedExamples) {
+            openapi::drop_unpublished(&mut schema);
+        }
+        schema
     }
 }
 

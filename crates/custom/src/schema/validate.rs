@@ -3,6 +3,7 @@
 mod numbers;
 mod result;
 
+use features::{Change, Release};
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown, clipped};
 use validation::text::go_quote;
@@ -70,6 +71,13 @@ impl ValuePath {
         Error::invalid(&self.field(), value, format!("{} in body {what}", self.path))
     }
 
+    fn too_few(&self, size: usize, min: i64, unit: &str, release: Release) -> Error {
+        if release.has(Change::TooFew) {
+            return Error::too_few(&self.field(), size, usize::try_from(min).unwrap_or(0));
+        }
+        self.invalid(size.into(), &format!("should have at least {min} {unit}"))
+    }
+
     fn wrong_type(&self, expected: &str, found: &str) -> Error {
         let detail =
             format!("{} in body must be of type {expected}: {}", self.path, go_quote(found));
@@ -135,10 +143,11 @@ fn type_name(value: &Value) -> &'static str {
     }
 }
 
-fn has_type(kind: Kind, value: &Value) -> bool {
+fn has_type(kind: Kind, value: &Value, release: Release) -> bool {
     match (kind, value) {
         (Kind::Integer, Value::Number(number)) => {
-            number.is_i64() || number.as_f64().is_some_and(numbers::is_integer)
+            number.is_i64()
+                || number.as_f64().is_some_and(|float| numbers::is_integer(float, release))
         }
         (Kind::Number, Value::Number(_)) => true,
         (kind, value) => kind.name() == type_name(value),
@@ -156,9 +165,9 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath) -> Option<Error> {
         return is_invalid.then(|| at.wrong_type(expected, "null"));
     }
     let fits = if node.int_or_string {
-        has_type(Kind::Integer, value) || value.is_string()
+        has_type(Kind::Integer, value, node.release) || value.is_string()
     } else {
-        node.kind.is_some_and(|kind| has_type(kind, value))
+        node.kind.is_some_and(|kind| has_type(kind, value, node.release))
     };
     if let Some(format) = &node.format {
         // With a format, kube-openapi lets any string or list pass unless the type is numeric.
@@ -201,6 +210,9 @@ fn check_string(node: &Node, text: &str, at: &ValuePath) -> Option<Error> {
         return Some(Error::too_long(&at.field(), usize::try_from(max).unwrap_or(0)));
     }
     if let Some(min) = constraints.min_length.filter(|min| length(text) < *min) {
+        if node.release.has(Change::TooFew) {
+            return Some(Error::too_short(&at.field(), usize::try_from(min).unwrap_or(0)));
+        }
         return Some(at.invalid(text.into(), &format!("should be at least {min} chars long")));
     }
     let pattern = constraints.pattern.as_ref().filter(|pattern| !pattern.is_match(text))?;
@@ -229,8 +241,7 @@ fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath) -> Ou
     }
     let size = items.len();
     if let Some(min) = node.constraints.min_items.filter(|min| count(size) < *min) {
-        let what = format!("should have at least {min} items");
-        outcome.extend(Some(at.invalid(size.into(), &what)));
+        outcome.extend(Some(at.too_few(size, min, "items", node.release)));
     }
     if let Some(max) = node.constraints.max_items.filter(|max| count(size) > *max) {
         let max = usize::try_from(max).unwrap_or(0);
@@ -249,8 +260,7 @@ fn check_properties(
     let mut outcome = Outcome::default();
     let size = fields.len();
     if let Some(min) = node.constraints.min_properties.filter(|min| count(size) < *min) {
-        let what = format!("should have at least {min} properties");
-        outcome.extend(Some(at.invalid(size.into(), &what)));
+        outcome.extend(Some(at.too_few(size, min, "properties", node.release)));
     }
     if let Some(max) = node.constraints.max_properties.filter(|max| count(size) > *max) {
         let max = usize::try_from(max).unwrap_or(0);

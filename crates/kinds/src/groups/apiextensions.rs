@@ -2,6 +2,7 @@
 
 use api::json::Fields;
 use custom::definition::{unrecognized_formats_in, validate_create_in, validate_update_in};
+use custom::internal::composite_set_items;
 use features::Change;
 use serde_json::{Value, json};
 use validation::text::go_quote;
@@ -30,7 +31,7 @@ pub(super) const KINDS: &[Kind] =
         .on_update(prepare_update)
         .generation(SPEC)
         .traits(Traits {
-            // A status update stores its metadata, but gets no ownership of it.
+            // A status update stores its metadata, but before 1.36 gets no ownership of it.
             metadata_with_status: STATUS_METADATA,
             allows_unconditional_update: false,
             finalizer: Some(CLEANUP),
@@ -83,6 +84,10 @@ fn fill(definition: &mut Value) {
         spec.ensure("conversion").set("strategy", "None");
     }
     let conversion = spec.ensure("conversion");
+    let webhook = conversion.member("webhook");
+    if !webhook.has("clientConfig") && !webhook.has("conversionReviewVersions") {
+        conversion.take_member("webhook");
+    }
     if let Some(webhook) = conversion.present_mut("webhook")
         && let Some(client) = webhook.present_mut("clientConfig")
         && let Some(service) = client.present_mut("service")
@@ -125,6 +130,15 @@ fn crd(object: &Value, old: Option<&Value>, warnings: &mut Warnings) {
     let before = old.map(|old| unrecognized_formats_in(old, release)).unwrap_or_default();
     for format in unrecognized_formats_in(object, release).difference(&before) {
         warnings.say(format!("unrecognized format {}", go_quote(format)));
+    }
+    if release.has(Change::SetItemWarnings) {
+        let before = old.map(composite_set_items).unwrap_or_default();
+        for items in composite_set_items(object).difference(&before) {
+            warnings.say(format!(
+                "x-kubernetes-list-type: set for items of type \"{items}\" is not supported by \
+                 server-side apply or CEL validation rules"
+            ));
+        }
     }
 }
 

@@ -345,7 +345,10 @@ impl Deletion<'_> {
                     &version,
                 )
             });
+            let is_lower = self.resource.kind.group == "apiextensions.k8s.io"
+                && self.registry.catalog.features().has(features::Change::CrdPreconditionWording);
             return failure.map_or(Ok(()), |why| {
+                let why = if is_lower { why.replacen('P', "p", 1) } else { why };
                 Err(Status::conflict(self.resource.group_resource(), name, &why))
             });
         }

@@ -1,6 +1,7 @@
 //! Validates numbers against their format's range, `multipleOf`, `minimum` and `maximum`.
 
 use api::quote::go_float;
+use features::{Change, Release};
 use serde_json::Number;
 use validation::field::{Error, Shown};
 
@@ -14,10 +15,14 @@ const EPSILON: f64 = 1e-9;
 const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
 
 /// Whether a float is an integer, within [`EPSILON`] and the exactly representable range.
-pub(super) fn is_integer(number: f64) -> bool {
-    let rounded = number.round();
+pub(super) fn is_integer(number: f64, release: Release) -> bool {
+    let (whole, scale) = match release.has(Change::RoundedIntegers) {
+        true => (number.round(), number.round().abs()),
+        // Only a positive number just above an integer is close enough.
+        false => (number.trunc(), number + number.trunc()),
+    };
     (-EXACT_MAX - 1.0..=EXACT_MAX).contains(&number)
-        && (number == rounded || (number - rounded).abs() < EPSILON * rounded.abs())
+        && (number == whole || (number - whole).abs() < EPSILON * scale)
 }
 
 pub(super) fn check(node: &Node, number: &Number, at: &ValuePath) -> Vec<Error> {
@@ -45,7 +50,7 @@ pub(super) fn check(node: &Node, number: &Number, at: &ValuePath) -> Vec<Error> 
             errors.extend(check(value, bound));
         };
     let Constraints { multiple_of, minimum, maximum, .. } = node.constraints;
-    bound(multiple_of, "MultipleOf", &|value, factor| multiple(value, factor, at));
+    bound(multiple_of, "MultipleOf", &|value, factor| multiple(value, factor, node.release, at));
     let exclusive = node.constraints.exclusive_minimum;
     bound(minimum, "Minimum boundary", &|value, bound| value.minimum(bound, exclusive, at));
     let exclusive = node.constraints.exclusive_maximum;
@@ -61,7 +66,8 @@ struct Range<'n> {
 
 impl<'n> Range<'n> {
     fn of(node: &'n Node) -> Self {
-        let kind = if node.int_or_string { None } else { node.kind };
+        let kind =
+            node.kind.filter(|_| !node.int_or_string && node.release.has(Change::NumberFormats));
         let format = node.format.as_ref().map_or("", |format| format.name.as_str());
         Self { kind, format }
     }
@@ -142,7 +148,7 @@ impl Value {
     }
 }
 
-fn multiple(value: Value, factor: f64, at: &ValuePath) -> Option<Error> {
+fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath) -> Option<Error> {
     let (positive, holds) = match value {
         Value::Integer(number) => {
             let factor = truncate(factor);
@@ -150,7 +156,7 @@ fn multiple(value: Value, factor: f64, at: &ValuePath) -> Option<Error> {
         }
         Value::Float(number) => {
             let quotient = if factor < 1.0 { 1.0 / factor * number } else { number / factor };
-            (factor > 0.0, is_integer(quotient))
+            (factor > 0.0, is_integer(quotient, release))
         }
     };
     if positive {
