@@ -9,7 +9,7 @@ mod full_level;
 mod lanes;
 mod lists;
 mod load;
-mod process;
+pub(crate) mod process;
 mod report;
 mod turns;
 

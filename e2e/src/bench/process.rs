@@ -10,10 +10,10 @@ use crate::error::Error;
 use crate::http::Address;
 
 /// A child process that is killed on drop.
-pub(super) struct Process(Child);
+pub(crate) struct Process(Child);
 
 impl Process {
-    fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {
+    pub(crate) fn start(program: &Path, log: &Path, flags: &[String]) -> Result<Self, Error> {
         let log = File::create(log).map_err(Error::file(log))?;
         let child = Command::new(program)
             .args(flags)
@@ -23,6 +23,10 @@ impl Process {
             .spawn()
             .map_err(Error::file(program))?;
         Ok(Self(child))
+    }
+
+    pub(crate) fn has_ended(&mut self) -> bool {
+        !matches!(self.0.try_wait(), Ok(None))
     }
 
     pub(super) fn id(&self) -> u32 {
@@ -39,14 +43,14 @@ impl Drop for Process {
 }
 
 /// A port that was free a moment ago.
-fn free_port() -> Result<u16, Error> {
+pub(crate) fn free_port() -> Result<u16, Error> {
     let failed = Error::io("looking for a free port");
     let listener = TcpListener::bind("127.0.0.1:0").map_err(&failed)?;
     Ok(listener.local_addr().map_err(&failed)?.port())
 }
 
 /// Starts a single-member etcd. Returns the process and its client URL.
-pub(super) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Error> {
+pub(crate) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Error> {
     let url = || free_port().map(|port| format!("http://127.0.0.1:{port}"));
     let (client, peer) = (url()?, url()?);
     let flags = [

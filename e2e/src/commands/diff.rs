@@ -1,11 +1,12 @@
 //! `e2e diff`
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use e2e::bench::Baseline;
 use e2e::diff::{self, KubeApiserver, Plan, sequences};
+use e2e::internal::Oracle;
 use e2e::internal::metrics::{self, Observed};
 use e2e::{Error, binary};
 
@@ -16,9 +17,12 @@ use super::print_line;
 #[derive(Debug, clap::Args)]
 pub(crate) struct Diff {
     /// The kube-apiserver to compare with.
-    #[arg(long)]
-    kube_apiserver: PathBuf,
-    /// The etcd binary for kube-apiserver.
+    #[arg(long, required_unless_present = "oracle")]
+    kube_apiserver: Option<PathBuf>,
+    /// Compare only CRDs and custom resources, with this program from e2e/oracle/build.
+    #[arg(long, requires = "emulated_version", conflicts_with_all = ["kube_apiserver", "metrics"])]
+    oracle: Option<PathBuf>,
+    /// The etcd binary for kube-apiserver or the oracle.
     #[arg(long)]
     etcd: PathBuf,
     /// The server binary; built with cargo if omitted.
@@ -60,8 +64,22 @@ pub(crate) struct Diff {
 }
 
 impl Diff {
+    fn start_kube_apiserver(&self, folder: &Path, gates: &str) -> Result<KubeApiserver, Error> {
+        let apiserver = self.kube_apiserver.clone().unwrap_or_default();
+        let programs = Baseline { apiserver, etcd: self.etcd.clone() };
+        if self.emulated_version.is_none() {
+            KubeApiserver::start(programs, folder)
+        } else if self.sequences || self.metrics {
+            let shared = if self.metrics { &metrics::FLAGS[..] } else { &sequences::FLAGS };
+            let flag = format!("--feature-gates={gates}");
+            KubeApiserver::start_with_flags(programs, folder, &[shared, &[&flag]].concat())
+        } else {
+            KubeApiserver::start_with_gates(programs, folder, gates)
+        }
+    }
+
     pub(crate) fn run(self) -> Result<ExitCode, Error> {
-        let binary = self.server_binary.map_or_else(binary::server, Ok)?;
+        let binary = self.server_binary.clone().map_or_else(binary::server, Ok)?;
         let folder = tempfile::tempdir()
             .map_err(|source| Error::Io { doing: "creating a folder", source })?;
         let launch = match (self.sequences, self.metrics) {
@@ -70,24 +88,23 @@ impl Diff {
             _ => diff::launch,
         };
         let mut launch = launch(&binary, folder.path());
-        let programs = Baseline { apiserver: self.kube_apiserver, etcd: self.etcd };
-        let reference = match &self.emulated_version {
-            None => KubeApiserver::start(programs, folder.path())?,
-            Some(version) => {
-                let gates = self.feature_gates.unwrap_or_default();
-                let flag = format!("--feature-gates={gates}");
-                launch = launch.flag(format!("--emulated-version={version}")).flag(&flag);
-                if self.sequences || self.metrics {
-                    let shared = if self.metrics { &metrics::FLAGS[..] } else { &sequences::FLAGS };
-                    let flags = [shared, &[&flag]].concat();
-                    KubeApiserver::start_with_flags(programs, folder.path(), &flags)?
-                } else {
-                    KubeApiserver::start_with_gates(programs, folder.path(), &gates)?
-                }
-            }
-        };
+        let gates = self.feature_gates.as_deref().unwrap_or_default();
+        if let Some(version) = &self.emulated_version {
+            launch = launch
+                .flag(format!("--emulated-version={version}"))
+                .flag(format!("--feature-gates={gates}"));
+        }
+        let (oracle, kube_apiserver);
+        let reference =
+            if let (Some(binary), Some(release)) = (&self.oracle, &self.emulated_version) {
+                oracle = Oracle::start(binary, &self.etcd, folder.path(), release, gates)?;
+                oracle.target()
+            } else {
+                kube_apiserver = self.start_kube_apiserver(folder.path(), gates)?;
+                kube_apiserver.target()
+            };
         let candidate = launch.start()?;
-        let plan = Plan {
+        let mut plan = Plan {
             seed: self.seed,
             manifests: self.manifests,
             kinds: self.kinds,
@@ -95,8 +112,10 @@ impl Diff {
             time_limit: self.seconds.map(|seconds| Duration::from_secs(seconds.into())),
             shrink_steps: self.shrink_steps,
         };
-        let (reference, candidate, save) =
-            (reference.target(), candidate.target(), self.save.as_deref());
+        if self.oracle.is_some() {
+            Oracle::complete(&mut plan, self.sequences);
+        }
+        let (candidate, save) = (candidate.target(), self.save.as_deref());
         let (text, saved, is_clean) = if self.metrics {
             let expected = Observed::of(reference)?;
             let report = expected.compare(&Observed::of(candidate)?);

@@ -63,11 +63,16 @@ impl Resource {
 
 /// Discovers the creatable resources of all group versions.
 pub(super) fn resources(pair: &mut Pair, side: Side) -> Result<Vec<Resource>, Error> {
-    let groups = pair.get(side, "/apis")?.body;
+    // The oracle lists no groups. Only those that it serves are then of interest on either side.
+    let is_oracle = pair.get(Side::Reference, "/api/v1")?.code == 404;
+    let groups = pair.get(if is_oracle { Side::Candidate } else { side }, "/apis")?.body;
     let versions = items(&groups["groups"]).iter().flat_map(|group| items(&group["versions"]));
     let versions = versions.filter_map(|version| version["groupVersion"].as_str());
     let mut resources = Vec::new();
     for api_version in std::iter::once("v1").chain(versions) {
+        if is_oracle && !pair.get(Side::Reference, &prefix(api_version))?.is_accepted() {
+            continue;
+        }
         let list = pair.get(side, &prefix(api_version))?.body;
         let all = items(&list["resources"]);
         for entry in all {

@@ -11,6 +11,7 @@ mod known;
 mod manifests;
 pub(crate) mod metrics;
 mod mutate;
+pub(crate) mod oracle;
 mod pair;
 mod record;
 mod report;

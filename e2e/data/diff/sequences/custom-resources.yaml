@@ -104,3 +104,56 @@
       - {op: add, path: /spec/tags, value: {any: [[b, a], [a, a], []]}}
       - {op: add, path: /spec/watts, value: {any: [null, 40, 40.0]}}
   - MERGE $object(|/status|/scale): {any: [{status: {size: 1}}, {status: null}, {spec: {replicas: 4}}, {metadata: {labels: {a: b}}}]}
+
+- name: crd-ratcheting
+  collection: /apis/$ns.example.com/v1/namespaces/$ns/lamps
+  seed:
+    {apiVersion: $ns.example.com/v1, kind: Lamp, metadata: {name: a},
+     spec: &lax {word: a, size: 5000000000, tags: [a, a], bulbs: [{name: a, watts: 0}, {name: b}], notes: {a: b}}, status: *lax}
+  onlyOwnSteps: true
+  setup:
+  - POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions settle:
+      metadata: {name: lamps.$ns.example.com}
+      spec: {<<: *lamps, versions: [{<<: *v1, subresources: {}, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}
+  - APPLY $object?fieldManager=a seed: {}
+  - MERGE /apis/apiextensions.k8s.io/v1/customresourcedefinitions/lamps.$ns.example.com settle:
+      spec:
+        versions:
+        - <<: *v1
+          schema:
+            openAPIV3Schema:
+              type: object
+              properties:
+                spec: &strict
+                  type: object
+                  required: {any: [absent, absent, absent, [colour]]}
+                  properties:
+                    colour: *text
+                    word: {any: [{type: string, minLength: 2}, {type: string, enum: [abc]}, {type: string, allOf: [{pattern: bc}]}]}
+                    size:
+                      type: integer
+                      format: {any: [absent, int32]}
+                      x-kubernetes-validations: [{any: [{rule: self < 9}, {rule: self <= oldSelf}, {rule: "oldSelf.hasValue() || self < 9", optionalOldSelf: true}]}]
+                    tags: {type: array, items: *text, minItems: {any: [absent, 3]}, x-kubernetes-list-type: {any: [atomic, set]}}
+                    notes: {type: object, minProperties: {any: [absent, 2]}, additionalProperties: {type: string, minLength: 2}}
+                    bulbs:
+                      any:
+                      - type: array
+                        items: &bulb
+                          type: object
+                          required: [name]
+                          properties: {name: *text, watts: {any: [{type: integer, minimum: 1}, {type: integer, x-kubernetes-validations: [{rule: self > 0}]}]}}
+                      - {type: array, items: *bulb, x-kubernetes-list-type: map, x-kubernetes-list-map-keys: [name]}
+                status: *strict
+  steps:
+  - (MERGE|UPDATE) $object:
+      spec: &change
+        any:
+        - {colour: red}
+        - {word: {any: [null, b, abc]}}
+        - {size: {any: [null, 1, 4000000000]}}
+        - {tags: {any: [[a], [a, a, b], [a, b, c]]}}
+        - {notes: {any: [{a: c}, {b: cd}, {a: null}]}}
+        - {bulbs: {any: [[{name: b}, {name: a, watts: 0}], [{name: a, watts: 0}], [{name: c, watts: 0}]]}}
+  - MERGE $object/status: {status: *change}
+  - APPLY $object(|/status)?fieldManager=(a|b)(|&force=true) named: {spec: *change, status: *change}

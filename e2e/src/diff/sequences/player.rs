@@ -86,7 +86,8 @@ impl Player {
         let get = substituted(&Call::of("GET", "$object"), &variables);
         let create = Call::of("POST", "/api/v1/namespaces")
             .with_body(Body::Json(json!({"metadata": {"name": namespace}})));
-        let code = self.pair.both(&create)?[0].code;
+        // The candidate's code, because the oracle has no namespaces.
+        let code = self.pair.both(&create)?[1].code;
         let history = vec![Sent { request: create, code, settles: false }];
         let mut run = Run {
             stored: self.pair.both(&get)?,

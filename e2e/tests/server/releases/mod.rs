@@ -4,6 +4,7 @@ mod claims;
 mod empty_values;
 mod facts;
 mod flags;
+mod oracle;
 mod statuses;
 mod stores;
 mod switches;

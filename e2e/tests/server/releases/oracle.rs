@@ -1,0 +1,175 @@
+//! Compares CEL rules and custom resources with what the oracle of each release responded.
+//! `docs/oracle.md` describes the files in `data/oracle`.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::internal::Oracle;
+use e2e::target::Target;
+use serde_json::{Value, json};
+
+use super::{send, start};
+
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const RULES_PER_REQUEST: usize = 60;
+
+type Results = BTreeMap<String, String>;
+
+fn file(name: &str) -> PathBuf {
+    e2e::binary::home().join("data/oracle").join(name)
+}
+
+fn read(name: &str) -> String {
+    std::fs::read_to_string(file(name)).unwrap()
+}
+
+fn crd(group: &str, spec: &Value) -> Value {
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+    json!({"metadata": {"name": format!("ts.{group}")}, "spec": {
+        "group": group, "scope": "Cluster", "names": {"plural": "ts", "kind": "T"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+    }})
+}
+
+/// Repeats a request until its CRD is served. Until then its OpenAPI document may be empty.
+fn served(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
+    let attempt = || {
+        Some(send(target, method, path, body))
+            .filter(|(code, body)| *code != 404 && !body.is_null())
+    };
+    poll(Duration::from_secs(60), Duration::from_millis(20), attempt).unwrap()
+}
+
+fn create(target: &Target, group: &str, spec: &Value) -> (u16, Value) {
+    let object = json!({"apiVersion": format!("{group}/v1"), "kind": "T", "metadata": {"name": "a"}, "spec": spec});
+    served(target, "POST", &format!("/apis/{group}/v1/ts?dryRun=All"), &object)
+}
+
+/// The field and the message of each cause, sorted.
+fn causes(status: &Value) -> Vec<[&str; 2]> {
+    let causes = status["details"]["causes"].as_array().into_iter().flatten();
+    let mut causes: Vec<_> = causes
+        .map(|cause| ["field", "message"].map(|name| cause[name].as_str().unwrap_or_default()))
+        .collect();
+    causes.sort_unstable();
+    causes
+}
+
+fn between<'t>(text: &'t str, before: &str, after: &str) -> Option<&'t str> {
+    text.split_once(before)?.1.split(after).next()
+}
+
+/// Each rule's compile error, or its estimated cost and its verdict on the subject.
+fn of_rules(target: &Target) -> Results {
+    let subject: Value = serde_json::from_str(&read("subject.json")).unwrap();
+    let schema = |rules: Value| json!({"type": "object", "properties": subject["properties"], "x-kubernetes-validations": rules});
+    let (text, mut results, mut affordable) = (read("rules.txt"), Results::new(), Vec::new());
+    for rules in Vec::from_iter(text.lines()).chunks(RULES_PER_REQUEST) {
+        // The padding costs exactly the budget, so the digits of the excess are the rule's cost.
+        let padded =
+            rules.iter().map(|rule| json!({"rule": format!("{rule} || 0 in self.padding")}));
+        let list = json!({"type": "array", "maxItems": 10, "items": schema(padded.collect())});
+        let (_, status) = send(target, "POST", CRDS, &crd("costs.example.com", &list));
+        for [field, message] in causes(&status) {
+            let Some(index) = between(field, "validations[", "]") else { continue };
+            let rule = rules[index.parse::<usize>().unwrap()];
+            if let Some(factor) = between(message, "by factor of ", "x") {
+                affordable.extend(factor.starts_with("1.0").then_some(rule));
+                results.insert(rule.to_owned(), factor.to_owned());
+            } else if let Some(error) = between(message, " failed: ", "\n") {
+                results.insert(rule.to_owned(), error.to_owned());
+            }
+        }
+    }
+    assert_eq!(results.len(), text.lines().count());
+    let rules = affordable.iter().map(|rule| json!({"rule": rule, "message": format!("#{rule}#")}));
+    let (code, status) =
+        send(target, "POST", CRDS, &crd("rules.example.com", &schema(rules.collect())));
+    assert_eq!(code, 201, "{status}");
+    for [_, message] in causes(&create(target, "rules.example.com", &subject["value"]).1) {
+        let rule = between(message, "#", "#").unwrap();
+        results
+            .get_mut(rule)
+            .unwrap()
+            .extend(["; ", &message.replace(&format!("#{rule}#"), "RULE")]);
+    }
+    results
+}
+
+fn of_schemas(target: &Target) -> Results {
+    let mut results = Results::new();
+    for case in read("schemas.jsonl").lines().map(|line| line.parse::<Value>().unwrap()) {
+        let name = case["name"].as_str().unwrap();
+        let group = format!("{name}.example.com");
+        let call = Call::of("POST", CRDS).with_body(Body::Json(crd(&group, &case["schema"])));
+        let response = target.call(&call).unwrap();
+        let status: Value = serde_json::from_slice(&response.body).unwrap();
+        let warnings =
+            response.head.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
+        let warnings: Vec<_> = warnings.map(|(_, text)| text).collect();
+        results.insert(
+            name.to_owned(),
+            json!([response.head.status, causes(&status), warnings]).to_string(),
+        );
+        for spec in case["specs"].as_array().into_iter().flatten() {
+            let (code, body) = create(target, &group, spec);
+            results.insert(format!("{name} {spec}"), json!([code, causes(&body)]).to_string());
+        }
+        for request in case["requests"].as_array().into_iter().flatten() {
+            let [method, path, pointer] =
+                ["method", "path", "pointer"].map(|name| request[name].as_str().unwrap());
+            let (code, mut body) = served(target, method, path, &request["body"]);
+            body.sort_all_objects();
+            let part = body.pointer(pointer).unwrap_or(&Value::Null).to_string();
+            let part = request["contains"]
+                .as_str()
+                .map_or_else(|| part.clone(), |text| part.contains(text).to_string());
+            results.insert(format!("{name} {method} {pointer}"), format!("{code} {part}"));
+        }
+    }
+    results
+}
+
+fn results(target: &Target) -> Results {
+    of_rules(target).into_iter().chain(of_schemas(target)).collect()
+}
+
+#[test]
+fn each_release_responds_as_its_oracle() {
+    let (known, mut wrong) = (read("not-yet-passing.txt"), Vec::new());
+    for release in ["1.35", "1.36", "1.37", "1.38"] {
+        let (ours, recorded) =
+            (results(start(release, &[]).0.target()), read(&format!("{release}.txt")));
+        assert_eq!(ours.len(), recorded.lines().count(), "{release}");
+        let known = known.lines().filter_map(|line| line.split_once('\t'));
+        let known: Vec<_> = known
+            .filter(|(releases, _)| releases.contains(release))
+            .map(|(_, case)| case)
+            .collect();
+        for (case, expected) in recorded.lines().map(|line| line.split_once('\t').unwrap()) {
+            if (ours[case] == expected) == known.contains(&case) {
+                wrong.push(format!(
+                    "{release} {case}\n  oracle: {expected}\n  server: {}",
+                    ours[case]
+                ));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "these differ, or are listed and pass:\n{}", wrong.join("\n"));
+}
+
+#[test]
+#[ignore = "needs ORACLE, RELEASE and ETCD"]
+fn save_the_responses_of_an_oracle() {
+    let [binary, release, etcd] =
+        ["ORACLE", "RELEASE", "ETCD"].map(|name| std::env::var(name).unwrap());
+    let folder = tempfile::tempdir().unwrap();
+    let oracle =
+        Oracle::start(binary.as_ref(), etcd.as_ref(), folder.path(), &release, "").unwrap();
+    let lines =
+        results(oracle.target()).into_iter().map(|(case, result)| case + "\t" + &result + "\n");
+    std::fs::write(file(&format!("{release}.txt")), lines.collect::<String>()).unwrap();
+}
