@@ -177,11 +177,13 @@ fn ratcheted_failures_are_reported_separately() {
 }
 
 fn estimate(value: &Value, rule: &str) -> u64 {
+    estimate_in(features::Release::default(), value, rule)
+}
+
+fn estimate_in(release: features::Release, value: &Value, rule: &str) -> u64 {
     let mut schema = value.clone();
     schema["x-kubernetes-validations"] = json!([{ "rule": rule }]);
-    super::check(&crate::schema::Node::parse(&schema, features::Release::default()).unwrap(), false)
-        .unwrap()[0]
-        .cost
+    super::check(&crate::schema::Node::parse(&schema, release).unwrap(), false).unwrap()[0].cost
 }
 
 #[test]
@@ -189,7 +191,9 @@ fn estimates_take_sizes_from_the_schema_as_kube_apiserver_does() {
     let text = json!({"type": "string", "maxLength": 250});
     assert_eq!(estimate(&json!({"type": "integer"}), "self == 1 || self == 2"), 2);
     assert_eq!(estimate(&text, "format.dns1123Subdomain().validate(self).hasValue()"), 3_203);
-    assert_eq!(estimate(&text, "matches(url(self).getEscapedPath(), '^/a$')"), 103);
+    let path = "matches(url(self).getEscapedPath(), '^/a$')";
+    assert_eq!(estimate_in(features::Release::containing("1.36").unwrap(), &text, path), 103);
+    assert!(estimate(&text, path) > 1 << 60);
     let object = json!({"type": "object", "properties": {"a": text}});
     assert!(estimate(&object, "self.?a.optMap(x, x + 'a').hasValue()") > 1 << 60);
     assert!(estimate(&object, "self.?a.orValue('').matches('a')") > 1 << 60);
