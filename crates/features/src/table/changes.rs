@@ -77,14 +77,13 @@ changes! {
     // Found with the library that serves custom resources.
     36 CrdStatusOwnsMetadata "A CRD's status write owns the metadata that it changes.";
     36 PublishedExamples "OpenAPI documents keep `example` and `externalDocs` of a CRD's schema.";
-    37 CelArgumentRanges "CEL rejects a negative `lists.range`, and a time zone with over 59 minutes.";
+    37 CelArgumentRanges "CEL rejects a negative `lists.range`.";
     37 CelMatchesCost "CEL estimates `matches(a, b)` like `a.matches(b)`.";
     37 CrdPreconditionWording "The failed precondition of a CRD's deletion is in lower case.";
     37 RoundedIntegers "A float just below an integer counts as that integer, as for `multipleOf`.";
     37 SetItemWarnings "A CRD gets a warning for a set of objects or lists.";
     38 CelRevisedEstimates "CEL cost estimates bound types and the parts of a URL, but no field of a computed value.";
     38 CelStandardBase64 "CEL rules decode the format byte with the standard alphabet, not that of URLs.";
-    38 CelZoneHours "CEL rejects a time zone with over 23 hours.";
 
     // From the release notes.
     38 AttachRequiredPath "Errors of a CSIDriver spell attachRequired correctly.";
