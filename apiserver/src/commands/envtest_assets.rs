@@ -34,9 +34,11 @@ pub(super) fn parser() -> Command {
             "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
         )
         .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
-        .arg(release.value_parser(Release::containing).help(
-            "The Kubernetes release to serve, such as 1.34 or v1.34.x; the latest by default",
-        ))
+        .arg(
+            release
+                .value_parser(Release::containing)
+                .help("The Kubernetes release to serve, such as 1.34 or v1.34.x; 1.37 by default"),
+        )
         .arg(
             Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(
                 "Copy the program instead of linking to it, for a directory that will be moved",

@@ -60,9 +60,11 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
         let lines = releases.iter().rev().map(|it| format!("(installed)  {}\n", it.git_version()));
         return Ok(Findings { text: lines.collect(), ok: true });
     }
-    // A directory that was made for a release stays with it, if the selector allows that.
-    let own = release::beside(arguments.first())?.filter(|own| releases.contains(own));
-    let release = own.or(releases.last().copied()).unwrap_or_default();
+    // The default precedes the newest, so that adding a release changes no selector's result.
+    let preferred =
+        [release::beside(arguments.first())?, Some(Release::default()), releases.last().copied()];
+    let release =
+        preferred.into_iter().flatten().find(|it| releases.contains(it)).unwrap_or_default();
     let folder = assets(&matches, release)?;
     let text = match text("print") {
         "path" => folder.display().to_string(),

@@ -184,7 +184,7 @@ static FLAGS: &[Flag] = &[
         "emulated-version",
         Kind::List,
         "",
-        "The Kubernetes release to serve, such as 1.34; the latest by default",
+        "The Kubernetes release to serve, such as 1.34; 1.37 by default",
     ).common("The Kubernetes release, such as 1.34"),
     flag(GENERIC, "feature-gates", Kind::List, "", "Feature gates to set, as name=true|false"),
     flag(

@@ -41,7 +41,7 @@ impl TestServerBuilder {
         self
     }
 
-    /// Serves a Kubernetes release, such as `1.34`, instead of the latest.
+    /// Serves a Kubernetes release, such as `1.34`, instead of 1.37.
     #[must_use]
     pub fn kubernetes_version(self, version: &str) -> Self {
         self.flag(format!("--emulated-version={version}"))

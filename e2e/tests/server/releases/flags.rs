@@ -140,7 +140,10 @@ fn setup_envtest_prints_assets_of_the_release_that_a_makefile_asks_for() {
         ("use 1.34 --bin-dir bin -p path", "34"),
         ("--arch=amd64 use -i --bin-dir=bin --print=path ~1.35.1!", "35"),
         ("use <1.37 --bin-dir bin -p path", "36"),
-        ("use latest --bin-dir bin -p path", "38"),
+        ("use latest --bin-dir bin -p path", "37"),
+        ("use --bin-dir bin -p path", "37"),
+        ("use >=1.34 --bin-dir bin -p path", "37"),
+        ("use >1.37 --bin-dir bin -p path", "38"),
         ("use 1.37 --bin-dir bin -p path", "37"),
         ("use 1.38.x --bin-dir bin -p path", "38"),
     ] {
