@@ -513,7 +513,8 @@ pub(crate) fn validate_template_metadata(errors: &mut Errors, metadata: &Value, 
     for (name, _) in others.filter(|(name, value)| {
         !matches!(name.as_str(), "annotations" | "labels")
             // A zero time is decoded as `null`.
-&& (!value.is_null() || name.as_str() == "deletionTimestamp") && *value != ""
+            && (!value.is_null() || name.as_str() == "deletionTimestamp")
+            && *value != ""
             && (*value != 0 || name.as_str() != "generation")
     }) {
         // kube-apiserver lowercases only the first letter of the Go field name `UID`.
