@@ -21,8 +21,13 @@ const REASONS: [&str; 4] =
     ["FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired"];
 
 /// Validates a schema. CEL rules are compiled only if `root`, the parsed schema, is given.
-pub(super) fn validate(schema: &Value, root: Option<&Node>, path: &Path) -> ErrorList {
-    let mut walker = Walker::default();
+pub(super) fn validate(
+    schema: &Value,
+    root: Option<&Node>,
+    path: &Path,
+    is_stored: bool,
+) -> ErrorList {
+    let mut walker = Walker { is_stored, ..Walker::default() };
     let scope = Scope {
         is_root: true,
         no_defaults: None,
@@ -100,6 +105,9 @@ impl Errors {
 /// Walks a schema and sums the estimated cost of its CEL rules.
 #[derive(Default)]
 struct Walker {
+    /// An unchanged schema has no cost limits, because estimates differ between releases.
+    /// kube-apiserver keeps the limit on the total, which a single unbounded rule exceeds.
+    is_stored: bool,
     total: u64,
     expensive: Vec<(u64, Path)>,
 }
@@ -247,6 +255,9 @@ impl Walker {
     }
 
     fn add_cost(&mut self, errors: &mut ErrorList, cost: u64, name: &str, path: &Path) {
+        if self.is_stored {
+            return;
+        }
         if cost > RULE_COST_MAX {
             errors.push(Error::forbidden(path, over_budget(name, cost, RULE_COST_MAX)));
         }

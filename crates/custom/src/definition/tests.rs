@@ -126,6 +126,30 @@ fn scope_and_kind_are_immutable_once_established() {
 }
 
 #[test]
+fn only_an_unchanged_schema_may_exceed_the_cost_limits() {
+    let version = |name: &str, rule: &str| {
+        let spec = json!({"type": "object", "additionalProperties": {"type": "string"},
+            "x-kubernetes-validations": [{"rule": rule}]});
+        json!({"name": name, "served": true, "storage": name == "v1",
+            "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}}})
+    };
+    let (stored, other) = (version("v1", "self.a.matches('a')"), "self.a.matches('b')");
+    let old = definition(&json!({"versions": [stored]}));
+    // The rule's cost, its share of the total, and the total.
+    assert_eq!(errors_of(&old).len(), 3);
+    for (versions, count) in [
+        (json!([stored]), 0),
+        (json!([version("v2", "true"), stored]), 0),
+        (json!([version("v1", other)]), 3),
+        (json!([stored, version("v2", other)]), 3),
+    ] {
+        let mut errors = ErrorList::default();
+        validate_update(&definition(&json!({"versions": versions})), &old, &mut errors);
+        assert_eq!(errors.iter().count(), count, "{versions}");
+    }
+}
+
+#[test]
 fn an_unchanged_default_must_pass_transition_rules() {
     let of = |rule: &str| {
         of_spec(

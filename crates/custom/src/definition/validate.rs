@@ -1,6 +1,6 @@
 //! Validation of CRDs, with kube-apiserver's messages and order of errors.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
 use features::Release;
@@ -43,12 +43,25 @@ const ALLOWED_AT_ROOT: [(&str, &str); 22] = [
     ("x-kubernetes-validations", "XValidations"),
 ];
 
+/// What the validity of a schema depends on.
+struct Context<'d> {
+    release: Release,
+    /// The schemas before an update, by the name of their version.
+    stored: BTreeMap<&'d str, &'d Value>,
+}
+
+impl Context<'_> {
+    fn stores_schema_of(&self, version: &Value) -> bool {
+        self.stored.get(version.text("name")) == Some(&openapi_schema(version))
+    }
+}
+
 /// Validates a new CRD, like Kubernetes' `ValidateCustomResourceDefinition`. The caller defaults
 /// it, initializes its `status` and validates the generic metadata.
 pub fn validate_create_in(errors: &mut ErrorList, definition: &Value, release: Release) {
     let spec = definition.member("spec");
     metadata::validate_name(definition, errors);
-    validate_spec(errors, spec, &Path::new("spec"), release);
+    validate_spec(errors, spec, &Path::new("spec"), &Context { release, stored: BTreeMap::new() });
     validate_status(errors, definition);
     metadata::validate_approval(errors, definition);
     validate_preserve(errors, spec);
@@ -62,8 +75,9 @@ pub fn validate_update_in(
     old: &Value,
     release: Release,
 ) {
-    validate_spec(errors, definition.member("spec"), &Path::new("spec"), release);
     let (spec, before, path) = (definition.member("spec"), old.member("spec"), Path::new("spec"));
+    let stored = before.items("versions").iter().map(|it| (it.text("name"), openapi_schema(it)));
+    validate_spec(errors, spec, &path, &Context { release, stored: stored.collect() });
     let conditions = old.member("status").items("conditions");
     let established = conditions
         .iter()
@@ -126,7 +140,7 @@ impl<'d> Shared<'d> {
     }
 }
 
-fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, release: Release) {
+fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
     validate_group(errors, spec.text("group"), &path.child("group"));
     let (scope, scope_path) = (spec.text("scope"), path.child("scope"));
     if scope.is_empty() {
@@ -139,7 +153,7 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, release: Rel
         let detail = "must be false in order to use defaults in the schema";
         errors.push(Error::invalid(&path.child("preserveUnknownFields"), true, detail));
     }
-    validate_versions(errors, spec, &path.child("versions"), release);
+    validate_versions(errors, spec, &path.child("versions"), context);
     // kube-apiserver validates the first version's name again as the legacy `spec.version`.
     if let Some(first) =
         spec.items("versions").first().filter(|first| !first.text("name").is_empty())
@@ -149,7 +163,7 @@ fn validate_spec(errors: &mut ErrorList, spec: &Value, path: &Path, release: Rel
     let names = spec.member("names");
     names::require(errors, names, &path.child("names"));
     names::validate(errors, names, &path.child("names"));
-    validate_shared(errors, spec.items("versions"), path, release);
+    validate_shared(errors, spec.items("versions"), path, context);
     let strategy = spec.member("conversion").text("strategy");
     if preserves && spec.has("conversion") && strategy != "None" {
         let detail = "must be None if spec.preserveUnknownFields is true";
@@ -173,7 +187,7 @@ fn openapi_schema(version: &Value) -> &Value {
     version.member("schema").member("openAPIV3Schema")
 }
 
-fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, release: Release) {
+fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, context: &Context<'_>) {
     let versions = spec.items("versions");
     for (index, version) in versions.iter().enumerate() {
         if openapi_schema(version).is_null() {
@@ -193,7 +207,7 @@ fn validate_versions(errors: &mut ErrorList, spec: &Value, path: &Path, release:
         if shared.get("schema").is_none() {
             let path = path.child("schema");
             let has_status = subresources.has("status");
-            validate_schema(errors, openapi_schema(version), has_status, &path, release);
+            validate_schema(errors, version, has_status, &path, context);
         }
         validate_unshared(errors, version, &shared, &path);
     }
@@ -236,13 +250,12 @@ fn validate_unshared(errors: &mut ErrorList, version: &Value, shared: &Shared<'_
 }
 
 /// Validates the fields that are equal in all versions, under their paths in `spec`.
-fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, release: Release) {
+fn validate_shared(errors: &mut ErrorList, versions: &[Value], path: &Path, context: &Context<'_>) {
     let shared = Shared::of(versions);
-    if let Some(schema) = shared.get("schema") {
+    if let Some(first) = versions.first().filter(|_| shared.get("schema").is_some()) {
         let has_status =
             versions.iter().any(|version| version.member("subresources").has("status"));
-        let schema = schema.member("openAPIV3Schema");
-        validate_schema(errors, schema, has_status, &path.child("validation"), release);
+        validate_schema(errors, first, has_status, &path.child("validation"), context);
     }
     if let Some(subresources) = shared.get("subresources") {
         columns::subresources(errors, subresources, &path.child("subresources"));
@@ -295,11 +308,12 @@ fn validate_warning(errors: &mut ErrorList, version: &Value, path: &Path) {
 
 fn validate_schema(
     errors: &mut ErrorList,
-    schema: &Value,
+    version: &Value,
     has_status: bool,
     path: &Path,
-    release: Release,
+    context: &Context<'_>,
 ) {
+    let (schema, is_stored) = (openapi_schema(version), context.stores_schema_of(version));
     if !schema.is_object() {
         return;
     }
@@ -313,18 +327,18 @@ fn validate_schema(
     let path = path.child("openAPIV3Schema");
     if let Some(problem) = structural::unconvertible(schema) {
         // Most such keywords get a more specific error from `schema_validation`; prefer that one.
-        let found = schema_validation::validate(schema, None, &path);
+        let found = schema_validation::validate(schema, None, &path, is_stored);
         errors.extend(found.is_empty().then(|| Error::invalid(&path, "", problem)));
         errors.extend(found);
         return;
     }
     let found = structural::validate(schema, &path);
-    let node = if found.is_empty() { Node::parse(schema, release).ok() } else { None };
+    let node = if found.is_empty() { Node::parse(schema, context.release).ok() } else { None };
     errors.extend(found);
     let found = node.as_ref().map(|node| defaults::validate(node, &path)).unwrap_or_default();
     let node = node.filter(|_| found.is_empty());
     errors.extend(found);
-    errors.extend(schema_validation::validate(schema, node.as_ref(), &path));
+    errors.extend(schema_validation::validate(schema, node.as_ref(), &path, is_stored));
 }
 
 /// Checks the root of a schema that has the status subresource. A status update is validated only
