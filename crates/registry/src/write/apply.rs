@@ -4,6 +4,7 @@ use api::decode::Tree;
 use api::status::Status;
 use patch::managed::ApplyError;
 use serde_json::Value;
+use validation::field::{Error, ErrorList, Shown};
 
 use super::empty::respell_zero_deletion_times;
 use super::update::desired_state;
@@ -34,6 +35,7 @@ impl WriteContext<'_> {
                 self.check_reencoding(live)?;
             }
         } else {
+            self.replace_malformed_times(&mut object, live)?;
             // Metadata is typed even in a custom resource.
             let only = serde_json::json!({ "metadata": object["metadata"].take() });
             let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
@@ -52,5 +54,25 @@ impl WriteContext<'_> {
         let version = version.or_else(|| live.and_then(named));
         metadata::set(&mut object, "resourceVersion", version.map_or(Value::Null, Value::from));
         Ok(UpdatedObject { object, applied: true, uid: None })
+    }
+
+    /// A malformed time in a custom resource's metadata is an error only if the write would keep it.
+    fn replace_malformed_times(
+        &self,
+        object: &mut Value,
+        live: Option<&Value>,
+    ) -> Result<(), Status> {
+        for field in ["creationTimestamp", "deletionTimestamp"] {
+            let Some(time) = object["metadata"].get(field) else { continue };
+            let only = serde_json::json!({ "metadata": { field: time } });
+            let Err(why) = self.resource.decode(Tree::from(only)) else { continue };
+            let stored = live.map(|live| live["metadata"][field].clone());
+            if stored == Some(Value::Null) && self.subresource.is_none() {
+                let error = Error::invalid(&"metadata", Shown::json(&object["metadata"]), why);
+                return errors::invalid(self.resource, self.name, &ErrorList::from_iter([error]));
+            }
+            metadata::set(object, field, stored.unwrap_or_default());
+        }
+        Ok(())
     }
 }

@@ -120,3 +120,24 @@ fn a_crd_has_an_api_service_and_lists_no_writes_while_it_terminates() {
     assert_eq!(released.0, 200);
     running.until(API_SERVICE, |code, _| code == 404);
 }
+
+#[test]
+fn an_applied_malformed_time_is_rejected_only_if_it_would_be_stored() {
+    let running = Running::new();
+    running.define(&widgets());
+    for (name, field, time, on_update) in
+        [("a", "creationTimestamp", json!(1), 200), ("b", "deletionTimestamp", json!("x"), 422)]
+    {
+        let mut object = widget(name);
+        object["metadata"][field] = time.clone();
+        for expected in [201, on_update] {
+            let (code, body) = running.apply(WIDGETS, "m", &object);
+            assert_eq!(
+                (code, body.contains("parsing time")),
+                (expected, expected == 422),
+                "{body}"
+            );
+            assert_ne!(running.get(&format!("{WIDGETS}/{name}")).1["metadata"][field], time);
+        }
+    }
+}
