@@ -156,6 +156,11 @@ impl Subresource {
         if self.metadata == Metadata::None { &[] } else { traits.metadata_with_status }
     }
 
+    /// Whether validation sees the `deletionTimestamp` of a request to this subresource.
+    pub(crate) fn checks_deletion_time(self, traits: &Traits) -> bool {
+        self.metadata(traits).contains(&"ownerReferences")
+    }
+
     /// The further metadata of a request that validation sees, so that it can reject a change.
     fn checked_metadata(
         self,
@@ -172,7 +177,7 @@ impl Subresource {
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),
             ("generateName", takes_prefix),
             (GRACE, (takes_prefix || takes("finalizers")) && !sent[GRACE].is_null()),
-            ("deletionTimestamp", takes("ownerReferences") && !metadata::is_being_deleted(live)),
+            ("deletionTimestamp", self.checks_deletion_time(traits) && !metadata::is_being_deleted(live)),
         ];
         let taken = fields.into_iter().filter(|(_, is_taken)| *is_taken);
         taken.map(|(field, _)| (field, sent[field].clone())).collect()

@@ -34,14 +34,11 @@ impl WriteContext<'_> {
 
     /// Whether an update sets `deletionTimestamp` to the zero time, which is decoded as `null`.
     pub(super) fn has_zero_deletion_time(&self, object: &Value, live: &Value) -> bool {
-        let takes_metadata =
-            || self.resource.strategy.traits().metadata_with_status.contains(&"ownerReferences");
         object["metadata"].get("deletionTimestamp").is_some_and(Value::is_null)
             && self.resource.is_typed()
             && !metadata::is_being_deleted(live)
             && (self.subresource.is_none()
-                || (matches!(self.subresource.name, "status" | "approval" | "finalize")
-                    && takes_metadata()))
+                || self.subresource.checks_deletion_time(&self.resource.strategy.traits()))
     }
 
     /// Adds the errors that only the empty lists and maps of an object cause.
