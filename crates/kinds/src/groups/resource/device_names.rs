@@ -88,9 +88,11 @@ pub(super) fn set<'a>(
     }
 }
 
-/// Later releases skip the items of a list that is too long.
+/// Later releases skip the items of a list that is too long. Earlier ones check them all, but items
+/// may hold CEL, so the rejection of a huge list would take seconds.
 fn checked_items<'a>(errors: &Errors, items: &'a [Value], max: usize) -> &'a [Value] {
-    if items.len() > max && errors.features.has(Change::DeviceValidationTags) { &[] } else { items }
+    let skips = items.len() > max && errors.features.has(Change::DeviceValidationTags);
+    if skips { &[] } else { &items[..items.len().min(max.saturating_mul(2))] }
 }
 
 /// The path of an attribute or capacity. A name that is too long loses its middle.
@@ -138,6 +140,24 @@ pub(super) fn binding_conditions(errors: &mut Errors, device: &Value, path: &Pat
         if device.is_blank(list) && !device.is_blank(other) {
             let detail = format!("{list} are required to use {other}");
             errors.push(Error::invalid(&path.child(list), Shown::null(), detail));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use features::Features;
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_huge_list_is_rejected_without_checking_all_its_items() {
+        for (release, length, expected) in [("1.34", 33, 33), ("1.34", 4000, 64), ("1.37", 33, 0)] {
+            let mut errors = Errors::new(Features::from_flag(release.parse().unwrap(), []).unwrap());
+            let (parent, mut checked) = (json!({"selectors": vec![0; length]}), 0);
+            each(&mut errors, &parent, &Path::new("spec"), ("selectors", 32), |_, _, _| checked += 1);
+            assert_eq!((checked, errors.iter().count()), (expected, 1), "{release}");
         }
     }
 }
