@@ -87,7 +87,8 @@ impl Workspace {
                 }
                 _ => (text(&child.json["name"]), child),
             };
-            if name == INTERNAL && !path.contains("::") {
+            // Also where one crate re-exports another.
+            if name == INTERNAL && module.kind().1["is_crate"] == true {
                 continue;
             }
             let path = format!("{path}::{name}");
