@@ -177,7 +177,10 @@ impl Subresource {
             ("uid", traits.subresources_read_metadata && !sent["uid"].is_null()),
             ("generateName", takes_prefix),
             (GRACE, (takes_prefix || takes("finalizers")) && !sent[GRACE].is_null()),
-            ("deletionTimestamp", self.checks_deletion_time(traits) && !metadata::is_being_deleted(live)),
+            (
+                "deletionTimestamp",
+                self.checks_deletion_time(traits) && !metadata::is_being_deleted(live),
+            ),
         ];
         let taken = fields.into_iter().filter(|(_, is_taken)| *is_taken);
         taken.map(|(field, _)| (field, sent[field].clone())).collect()

@@ -154,9 +154,12 @@ mod tests {
     #[test]
     fn a_huge_list_is_rejected_without_checking_all_its_items() {
         for (release, length, expected) in [("1.34", 33, 33), ("1.34", 4000, 64), ("1.37", 33, 0)] {
-            let mut errors = Errors::new(Features::from_flag(release.parse().unwrap(), []).unwrap());
+            let mut errors =
+                Errors::new(Features::from_flag(release.parse().unwrap(), []).unwrap());
             let (parent, mut checked) = (json!({"selectors": vec![0; length]}), 0);
-            each(&mut errors, &parent, &Path::new("spec"), ("selectors", 32), |_, _, _| checked += 1);
+            each(&mut errors, &parent, &Path::new("spec"), ("selectors", 32), |_, _, _| {
+                checked += 1
+            });
             assert_eq!((checked, errors.iter().count()), (expected, 1), "{release}");
         }
     }
