@@ -4,6 +4,7 @@
 //! so no object can make an accessor fail.
 
 mod parse;
+pub(crate) mod write;
 
 use serde_json::{Map, Value};
 

@@ -11,6 +11,8 @@ extern crate self as api;
 pub mod decode;
 pub mod field_selector;
 pub mod flowcontrol;
+#[doc(hidden)]
+pub mod internal;
 pub mod json;
 pub mod meta;
 pub mod protobuf;

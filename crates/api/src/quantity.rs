@@ -129,7 +129,7 @@ impl Scale {
         let places = i64::from(exponent) + 9 - i64::try_from(fraction.len()).unwrap_or(0);
         let digits: String = [whole, fraction].concat();
         let (kept, rest) = shift(&digits, places);
-        let Some(base) = kept.parse::<i128>().ok().filter(|base| *base <= largest) else {
+        let Some(base) = kept.filter(|base| *base <= largest) else {
             return largest;
         };
         // With a binary suffix it is the fraction of the unit that is rounded up.
@@ -137,14 +137,18 @@ impl Scale {
     }
 }
 
-/// The digits with the decimal point moved, and whether something was cut off.
-fn shift(digits: &str, places: i64) -> (String, bool) {
-    let count = usize::try_from(places.unsigned_abs()).unwrap_or(usize::MAX).min(DIGITS_MAX);
+/// The digits with the decimal point moved (`None` on overflow), and whether something was cut off.
+fn shift(digits: &str, places: i64) -> (Option<i128>, bool) {
+    let count = u32::try_from(places.unsigned_abs()).unwrap_or(u32::MAX);
     if places >= 0 {
-        return (format!("0{digits}{}", "0".repeat(count)), false);
+        let shifted = || digits.parse::<i128>().ok()?.checked_mul(10_i128.checked_pow(count)?);
+        return (shifted(), false);
     }
-    let kept = digits.len().saturating_sub(count);
-    (format!("0{}", &digits[..kept]), digits[kept..].bytes().any(|digit| digit != b'0'))
+    let (kept, cut) = digits.split_at(digits.len().saturating_sub(count as usize));
+    (
+        if kept.is_empty() { Some(0) } else { kept.parse().ok() },
+        cut.bytes().any(|digit| digit != b'0'),
+    )
 }
 
 /// Whether Kubernetes returns a valid quantity as it was written, such as `+1` or `1E3`. It does if

@@ -1,8 +1,9 @@
 //! Objects of every served kind survive a round trip through every media type.
 
 use api::decode::{Decoded, decode, parse_json};
+use api::internal::{Order, decode_in_place, push_value};
 use api::schema::TypeDef;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::protobuf::generate::{Source, object};
 use super::protobuf::known;
@@ -68,4 +69,59 @@ fn yaml_loses_nothing() {
 #[test]
 fn protobuf_loses_nothing() {
     check(MediaType::Protobuf, |value| known::write(value).unwrap());
+}
+
+#[test]
+fn json_is_the_same_when_written_in_pieces() {
+    let write = |value: &Value, order| {
+        let mut text = String::new();
+        push_value(&mut text, value, order);
+        text.into_bytes()
+    };
+    let compare = |value: &Value| {
+        let mut sorted = value.clone();
+        sorted.sort_all_objects();
+        assert_eq!(write(value, Order::Sorted), json::to_vec(&sorted));
+        assert_eq!(write(value, Order::Kept), json::to_vec(value));
+    };
+    let characters: String = ('\0'..'\u{3100}').chain([char::MAX]).collect();
+    compare(&json!({ &characters: [characters, 1e21, 1e-7, -0.0, 2.0, u64::MAX, i64::MIN] }));
+    for (kind, type_def) in known::kinds() {
+        compare(&canonical(&kind, &type_def, 1));
+    }
+}
+
+/// Replaces, removes, adds or moves about one in `rarity` of the values.
+fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(|it| disturb(it, source, rarity)),
+        Value::Array(items) => items.iter_mut().for_each(|it| disturb(it, source, rarity)),
+        _ => {}
+    }
+    match (source.below(4 * rarity), value) {
+        (0, Value::Object(fields)) => fields.sort_keys(),
+        (1, Value::Object(fields)) => fields.retain(|_, _| source.below(2) == 0),
+        (2, Value::Object(fields)) => drop(fields.insert("unknown".to_owned(), json!(1))),
+        (0..3, Value::String(text)) => {
+            *text = ["", "1000m", "0001-01-01T00:00:00Z"][source.below(3)].to_owned()
+        }
+        (3, value) => *value = json!([null, null, null, 0, false, [], {}])[source.below(7)].take(),
+        _ => {}
+    }
+}
+
+#[test]
+fn decoding_in_place_gives_the_same_object_problems_and_error() {
+    let text = |decoded: Decoded| (decoded.value.to_string(), decoded.problems);
+    let (mut source, mut accepted, mut rejected) = (Source::new(1), 0, 0);
+    for (kind, type_def) in known::kinds() {
+        for rarity in [3, 5, 8, 12, 20, 50, 100, 1000] {
+            let mut value = object(&mut source, &type_def, DEPTH);
+            disturb(&mut value, &mut source, rarity);
+            let expected = decode(&type_def, value.clone().into()).map(text);
+            *(if expected.is_ok() { &mut accepted } else { &mut rejected }) += 1;
+            assert_eq!(decode_in_place(&type_def, value).map(text), expected, "{}", kind.kind);
+        }
+    }
+    assert!(accepted > 100 && rejected > 50, "{accepted} {rejected}");
 }

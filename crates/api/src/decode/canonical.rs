@@ -1,6 +1,8 @@
 //! Reading a tree by a schema: types are checked, unknown and duplicate fields are noted and
 //! dropped, and what is left is put into canonical form.
 
+pub(crate) mod in_place;
+
 use serde_json::{Map, Number, Value};
 
 use super::{Tree, bytes, go_names};
@@ -55,12 +57,9 @@ pub enum Mismatch {
 ///
 /// [`Mismatch`] where a value has the wrong type.
 pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
-    let mut reader = Reader { problems: Vec::new(), path: Vec::new(), saved: None, structs: 0 };
+    let mut reader = Reader::default();
     let value = reader.structure(type_def, tree)?;
-    match reader.saved {
-        None => Ok(Decoded { value, problems: reader.problems }),
-        Some(mismatch) => Err(mismatch),
-    }
+    reader.finish(value)
 }
 
 /// Brings a value into canonical form; what the schema does not know or does not write is dropped.
@@ -69,7 +68,7 @@ pub fn decode(type_def: &TypeDef, tree: Tree) -> Result<Decoded, Mismatch> {
 ///
 /// [`Mismatch`] where a value has the wrong type.
 pub fn decode_value(type_def: &TypeDef, value: Value) -> Result<Value, Mismatch> {
-    let mut decoded = decode(type_def, Tree::from(value))?;
+    let mut decoded = in_place::decode_in_place(type_def, value)?;
     type_def.prune(&mut decoded.value);
     Ok(decoded.value)
 }
@@ -86,6 +85,7 @@ enum Step<'s> {
 
 /// Decodes a tree. As in kube-apiserver, it continues after a wrong JSON type and reports the first
 /// at the end, but stops at once at an invalid time, quantity or int-or-string.
+#[derive(Default)]
 struct Reader<'s> {
     problems: Vec<String>,
     path: Vec<Step<'s>>,
@@ -94,6 +94,10 @@ struct Reader<'s> {
 }
 
 impl<'s> Reader<'s> {
+    fn finish(self, value: Value) -> Result<Decoded, Mismatch> {
+        self.saved.map_or(Ok(Decoded { value, problems: self.problems }), Err)
+    }
+
     fn structure(&mut self, type_def: &'s TypeDef, tree: Tree) -> Result<Value, Mismatch> {
         self.structs += 1;
         if self.structs > STRUCTS_MAX {
@@ -149,13 +153,15 @@ impl<'s> Reader<'s> {
             // Go writes a zero time as `null`, but validation counts it as set. Pruning drops it.
             members.insert(DELETION_TIME.to_owned(), Value::Null);
         }
-        members.extend(others);
+        if type_def.open {
+            members.extend(others);
+        }
         Ok(Value::Object(members))
     }
 
     /// Decodes a value. `null` is kept, since its meaning depends on the parent.
     fn value(&mut self, shape: &'s Shape, tree: Tree) -> Result<Value, Mismatch> {
-        if tree == Tree::Null {
+        if matches!(tree, Tree::Null) {
             return Ok(Value::Null);
         }
         match (shape, tree) {
@@ -353,33 +359,40 @@ fn quantity(text: &str) -> Result<Value, QuantityError> {
     Ok(if keeps_spelling(text) { text.into() } else { amount.to_string().into() })
 }
 
+/// Builds a struct from its decoded fields, which are sorted by their position.
 fn canonical_members(type_def: &TypeDef, read: Vec<(usize, String, Value)>) -> Map<String, Value> {
-    let mut members = Map::with_capacity(read.len());
-    let mut read = read.into_iter().peekable();
-    for (index, field) in type_def.fields.iter().enumerate() {
-        let found = read.next_if(|(found, ..)| *found == index);
-        let (name, value) = found.map(|(_, name, value)| (name, value)).unzip();
-        if let Some(value) = canonical_member(field, value) {
-            members.insert(name.unwrap_or_else(|| field.name.clone()), value);
+    let add_absent = |members: &mut Map<String, Value>, absent: &[Field]| {
+        for field in absent.iter().filter(|field| is_always_written(field)) {
+            let is_null = field.presence == Presence::Nullable;
+            members
+                .insert(field.name.clone(), if is_null { Value::Null } else { field.shape.zero() });
+        }
+    };
+    let (mut members, mut next) = (Map::with_capacity(read.len()), 0);
+    for (index, name, value) in read {
+        if !counts_as_absent(&type_def.fields[index], &value) {
+            add_absent(&mut members, &type_def.fields[next..index]);
+            members.insert(name, value);
+            next = index + 1;
         }
     }
+    add_absent(&mut members, &type_def.fields[next..]);
     members
 }
 
 const DELETION_TIME: &str = "deletionTimestamp";
 
-/// The canonical value of a field that was decoded as `value`; `None` if it is omitted.
-fn canonical_member(field: &Field, value: Option<Value>) -> Option<Value> {
-    let value = value.filter(|value| !value.is_null());
-    match field.presence {
-        Presence::Optional => value,
-        Presence::OmitZero => {
-            // Some rules, and managedFields, tell an empty list or map from an absent one.
-            let keeps_empty = matches!(field.shape, Shape::Map(_));
-            value.filter(|value| keeps_empty || value.is_array() || !is_empty(&field.shape, value))
-        }
-        Presence::Always => Some(value.unwrap_or_else(|| field.shape.zero())),
-        Presence::Nullable => Some(value.unwrap_or(Value::Null)),
+fn is_always_written(field: &Field) -> bool {
+    matches!(field.presence, Presence::Always | Presence::Nullable)
+}
+
+/// Whether a decoded field means the same as a missing one.
+fn counts_as_absent(field: &Field, value: &Value) -> bool {
+    match value {
+        Value::Null => true,
+        // Some rules, and managedFields, tell an empty list or map from an absent one.
+        Value::Array(_) | Value::Object(_) => false,
+        scalar => field.presence == Presence::OmitZero && is_empty(&field.shape, scalar),
     }
 }
 
@@ -388,6 +401,7 @@ pub(crate) fn is_empty(shape: &Shape, value: &Value) -> bool {
     match value {
         Value::Array(items) => items.is_empty(),
         Value::Object(members) => matches!(shape, Shape::Map(_)) && members.is_empty(),
+        Value::String(text) if matches!(shape, Shape::String(_)) => text.is_empty(),
         scalar => *scalar == shape.zero(),
     }
 }

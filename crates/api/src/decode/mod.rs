@@ -1,7 +1,7 @@
 //! Decodes JSON into canonical objects: first into a lossless tree, then by the type's schema.
 
 mod bytes;
-mod canonical;
+pub(crate) mod canonical;
 mod go_names;
 mod syntax;
 mod tree;

@@ -36,7 +36,12 @@ pub struct SyntaxError(String);
 ///
 /// [`SyntaxError`], with kube-apiserver's message.
 pub fn parse_json(text: &[u8]) -> Result<Tree, SyntaxError> {
-    let parsed = match serde_json::from_slice(text) {
+    // Checking the whole text for UTF-8 is cheaper than checking each string in it.
+    let parsed = match std::str::from_utf8(text) {
+        Ok(text) => serde_json::from_str(text),
+        Err(_) => serde_json::from_slice(text),
+    };
+    let parsed = match parsed {
         Ok(tree) => return Ok(tree),
         Err(error) => match syntax::mended(text) {
             Some(text) => serde_json::from_str(&text),

@@ -238,9 +238,11 @@ pub struct FieldCursor<'t> {
 
 impl<'t> FieldCursor<'t> {
     /// The field of that JSON name, and its position.
+    #[inline]
     pub fn find(&mut self, name: &str) -> Option<(usize, &'t Field)> {
-        let mut positions = (self.next..self.fields.len()).chain(0..self.next);
-        let position = positions.find(|position| self.fields[*position].name == name)?;
+        let among = |fields: &[Field]| fields.iter().position(|field| field.name == name);
+        let (passed, ahead) = self.fields.split_at(self.next);
+        let position = among(ahead).map(|found| self.next + found).or_else(|| among(passed))?;
         self.next = position + 1;
         Some((position, &self.fields[position]))
     }

@@ -27,7 +27,7 @@ impl TypeDef {
     pub fn apply_defaults(&self, value: &mut Value) {
         let Value::Object(object) = value else { return };
         let mut fields = self.cursor();
-        for (name, present) in object.iter_mut() {
+        for (name, present) in object.iter_mut().filter(|(_, present)| !is_set_scalar(present)) {
             if let Some((_, field)) = fields.find(name) {
                 field.apply_default(present);
             }
@@ -50,6 +50,9 @@ impl TypeDef {
         let Value::Object(object) = value else { return };
         let mut fields = self.cursor();
         object.retain(|name, present| {
+            if is_set_scalar(present) {
+                return true;
+            }
             let Some((_, field)) = fields.find(name) else { return true };
             field.shape.prune(present);
             if !field.drops(present) {
@@ -64,7 +67,8 @@ impl TypeDef {
     #[must_use]
     pub fn needs_pruning(&self, value: &Value) -> bool {
         let mut fields = self.cursor();
-        value.as_object().into_iter().flatten().any(|(name, present)| {
+        let Value::Object(object) = value else { return false };
+        object.iter().filter(|(_, present)| !is_set_scalar(present)).any(|(name, present)| {
             let field = fields.find(name);
             field.is_some_and(|(_, field)| {
                 field.drops(present) || field.shape.needs_pruning(present)
@@ -78,7 +82,7 @@ impl TypeDef {
         let (mut fields, mut last, mut in_order) = (self.cursor(), 0, true);
         for (name, member) in object.iter_mut() {
             let found = fields.find(name);
-            if let Some((_, field)) = found {
+            if let (Some((_, field)), Value::Object(_) | Value::Array(_)) = (found, &*member) {
                 field.shape.put_in_order(member);
             }
             let position = found.map_or(usize::MAX, |(position, _)| position);
@@ -93,10 +97,32 @@ impl TypeDef {
     /// Sorts the fields of one object into schema order, undeclared ones last.
     fn order(&self, object: &mut Map<String, Value>) {
         let mut fields = self.cursor();
-        let mut members: Vec<_> = std::mem::take(object).into_iter().collect();
-        members
-            .sort_by_cached_key(|(name, _)| fields.find(name).map_or(usize::MAX, |found| found.0));
-        *object = members.into_iter().collect();
+        let mut positions: Vec<_> = object
+            .keys()
+            .map(|name| fields.find(name).map_or(usize::MAX, |found| found.0))
+            .collect();
+        // An insertion sort: few fields are out of place, and a new map would hash every name.
+        for from in 1..positions.len() {
+            let to = positions[..from].partition_point(|before| *before <= positions[from]);
+            if to < from
+                && let Some((name, value)) = object.iter_mut().nth(from)
+            {
+                let (name, value) = (name.clone(), value.take());
+                object.shift_insert(to, name, value);
+                positions[to..=from].rotate_right(1);
+            }
+        }
+    }
+}
+
+/// Whether a value is a scalar and no type's zero value. Defaulting and pruning leave those alone,
+/// and need not look up their fields.
+fn is_set_scalar(value: &Value) -> bool {
+    match value {
+        Value::String(text) => !matches!(text.as_str(), "" | "0"),
+        Value::Number(number) => number.as_u64() != Some(0),
+        Value::Bool(flag) => *flag,
+        Value::Null | Value::Array(_) | Value::Object(_) => false,
     }
 }
 

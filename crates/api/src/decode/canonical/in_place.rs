@@ -1,0 +1,101 @@
+//! Decodes a value that is mostly in canonical form already, such as a patched object. Only the
+//! structs that change are built again.
+
+use serde_json::{Map, Value};
+
+use super::{
+    DELETION_TIME, Decoded, Mismatch, Reader, STRUCTS_MAX, Step, canonical_members,
+    counts_as_absent, is_always_written,
+};
+use crate::json::find;
+use crate::schema::{Shape, TypeDef};
+
+/// Gives the same result as [`super::decode`] for the tree of `value`.
+///
+/// # Errors
+///
+/// [`Mismatch`] where a value has the wrong type.
+pub fn decode_in_place(type_def: &TypeDef, mut value: Value) -> Result<Decoded, Mismatch> {
+    let mut reader = Reader::default();
+    reader.structure_in_place(type_def, &mut value)?;
+    reader.finish(value)
+}
+
+impl<'s> Reader<'s> {
+    fn value_in_place(&mut self, shape: &'s Shape, value: &mut Value) -> Result<(), Mismatch> {
+        match (shape, &mut *value) {
+            (Shape::Json(_), _) | (Shape::String(_), Value::String(_)) => {}
+            (Shape::Struct(type_def), Value::Object(_)) => {
+                self.structure_in_place(type_def, value)?
+            }
+            (Shape::List(list), Value::Array(items)) => {
+                for (index, item) in items.iter_mut().enumerate() {
+                    self.path.push(Step::Item(index));
+                    match &list.item {
+                        Shape::Struct(type_def) => self.structure_in_place(type_def, item)?,
+                        shape => *item = self.element(shape, item.take().into())?,
+                    }
+                    self.path.pop();
+                }
+            }
+            _ => *value = self.value(shape, value.take().into())?,
+        }
+        Ok(())
+    }
+
+    /// Leaves the special cases to [`Self::structure`].
+    fn structure_in_place(
+        &mut self,
+        type_def: &'s TypeDef,
+        value: &mut Value,
+    ) -> Result<(), Mismatch> {
+        match value {
+            Value::Object(members)
+                if !type_def.open
+                    && self.structs < STRUCTS_MAX
+                    && find(members, DELETION_TIME).is_none() =>
+            {
+                self.structs += 1;
+                if !self.fields_in_place(type_def, members)? {
+                    *members = rebuilt(type_def, std::mem::take(members));
+                }
+            }
+            _ => *value = self.structure(type_def, value.take().into())?,
+        }
+        Ok(())
+    }
+
+    /// Decodes each field. Returns whether the struct has the right fields, in the right order.
+    fn fields_in_place(
+        &mut self,
+        type_def: &'s TypeDef,
+        members: &mut Map<String, Value>,
+    ) -> Result<bool, Mismatch> {
+        let may_skip = |from: usize, to: usize| {
+            from <= to && !type_def.fields[from..to].iter().any(is_always_written)
+        };
+        let (mut fields, mut next, mut is_canonical) = (type_def.cursor(), 0, true);
+        for (name, member) in members {
+            let Some((index, field)) = fields.find(name) else {
+                self.note("unknown", name);
+                is_canonical = false;
+                continue;
+            };
+            self.path.push(Step::Field(type_def, &field.name));
+            self.value_in_place(&field.shape, member)?;
+            self.path.pop();
+            is_canonical &= may_skip(next, index) && !counts_as_absent(field, member);
+            next = index + 1;
+        }
+        Ok(is_canonical && may_skip(next, type_def.fields.len()))
+    }
+}
+
+fn rebuilt(type_def: &TypeDef, decoded: Map<String, Value>) -> Map<String, Value> {
+    let mut fields = type_def.cursor();
+    let known =
+        decoded.into_iter().filter_map(|(name, value)| Some((fields.find(&name)?.0, name, value)));
+    let mut known: Vec<_> = known.collect();
+    known.sort_unstable_by_key(|(index, ..)| *index);
+    canonical_members(type_def, known)
+}

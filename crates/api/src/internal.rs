@@ -1,0 +1,4 @@
+//! Items for the other crates of the workspace. They may change in any commit.
+
+pub use crate::decode::canonical::in_place::decode_in_place;
+pub use crate::json::write::{Order, push_object, push_string, push_value};
