@@ -12,6 +12,8 @@ pub mod fieldset;
 pub mod go_text;
 #[cfg(test)]
 mod growth;
+#[doc(hidden)]
+pub mod internal;
 mod json_patch;
 pub mod managed;
 mod merge_patch;

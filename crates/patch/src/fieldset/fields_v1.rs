@@ -1,8 +1,8 @@
 //! `FieldsV1`, the notation of sets in `managedFields`: `f:<field>`, `k:<key fields>`,
 //! `v:<value>`, `i:<index>`, and `.` for the node itself.
 
+use api::internal::{Order, push_object, push_string, push_value};
 use serde_json::{Map, Value};
-use validation::text;
 
 use super::{FieldSet, Literal, PathElement, Steps};
 
@@ -31,9 +31,23 @@ impl FieldSet {
             members.insert(".".to_owned(), Value::Object(Map::new()));
         }
         for (element, member, below) in self.steps() {
-            members.insert(element.encoded(), Value::Object(below.encoded(member)));
+            let below = if below.is_empty() { Map::new() } else { below.encoded(member) };
+            members.insert(element.encoded(), Value::Object(below));
         }
         members
+    }
+
+    fn push_encoded(&self, out: &mut String, is_member: bool) {
+        out.push_str(if is_member && !self.is_empty() { r#"{".":{},"# } else { "{" });
+        for (index, (element, member, below)) in self.steps().enumerate() {
+            if index > 0 {
+                out.push(',');
+            }
+            push_string(out, &element.encoded());
+            out.push(':');
+            below.push_encoded(out, member);
+        }
+        out.push('}');
     }
 
     /// Parses `FieldsV1`, skipping keys with an unknown prefix.
@@ -46,12 +60,20 @@ impl FieldSet {
     }
 }
 
+/// The JSON of [`FieldSet::to_fields_v1`], without building that value.
+#[must_use]
+pub fn fields_v1_text(set: &FieldSet) -> String {
+    let mut text = String::new();
+    set.push_encoded(&mut text, false);
+    text
+}
+
 /// The set below a node, and whether the node itself is a member.
 fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
     let mut steps = Steps::default();
     let members = match value {
-        Value::Object(members) => members,
-        Value::Null => return Ok((FieldSet::new(), true)),
+        Value::Object(members) if !members.is_empty() => members,
+        Value::Object(_) | Value::Null => return Ok((FieldSet::new(), true)),
         other => return Err(FieldsError::Node(other.to_string())),
     };
     let mut is_member = false;
@@ -71,16 +93,26 @@ fn decoded(value: &Value) -> Result<(FieldSet, bool), FieldsError> {
 
 impl PathElement {
     fn encoded(&self) -> String {
+        let mut key = String::with_capacity(32);
         match self {
-            Self::Field(name) => ["f:", name].concat(),
-            Self::Key(fields) => {
-                let fields: Map<String, Value> =
-                    fields.iter().map(|(name, value)| (name.clone(), value.0.clone())).collect();
-                format!("k:{}", text::json(&fields))
+            Self::Field(name) => {
+                key.push_str("f:");
+                key.push_str(name);
             }
-            Self::Value(value) => format!("v:{}", text::json(&value.0)),
-            Self::Index(index) => format!("i:{index}"),
+            Self::Key(fields) => {
+                key.push_str("k:");
+                let fields = fields.iter().map(|(name, value)| (name, &value.0));
+                push_object(&mut key, fields, Order::Kept, |key, _, value| {
+                    push_value(key, value, Order::Kept)
+                });
+            }
+            Self::Value(value) => {
+                key.push_str("v:");
+                push_value(&mut key, &value.0, Order::Kept);
+            }
+            Self::Index(index) => key = format!("i:{index}"),
         }
+        key
     }
 
     /// Parses a key; `None` if its prefix is unknown.
@@ -126,6 +158,7 @@ mod tests {
         });
         let set = FieldSet::from_fields_v1(&fields).unwrap();
         assert_eq!(set.to_fields_v1(), fields);
+        assert_eq!(fields_v1_text(&set), validation::text::json(&set.to_fields_v1()));
         let paths: Vec<String> = set.paths().iter().map(ToString::to_string).collect();
         assert_eq!(
             paths,

@@ -57,11 +57,15 @@ pub(crate) fn equal(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Array(left), Value::Array(right)) => all_equal(left, right),
         (Value::Object(left), Value::Object(right)) => {
-            let has = |(name, left): (&String, _)| {
-                find(right, name).is_some_and(|right| equal(left, right))
-            };
-            left.len() == right.len() && left.iter().all(has)
+            // Most objects are compared with a copy, which has each field in the same place.
+            left.len() == right.len()
+                && left.iter().zip(right).all(|((name, left), opposite)| {
+                    let right =
+                        if name == opposite.0 { Some(opposite.1) } else { find(right, name) };
+                    right.is_some_and(|right| equal(left, right))
+                })
         }
+        (Value::String(left), Value::String(right)) => left == right,
         _ => compare(left, right) == Ordering::Equal,
     }
 }

@@ -1,7 +1,7 @@
 //! Sets of fields of an object, and their notation in `managedFields`.
 
 mod element;
-mod fields_v1;
+pub(crate) mod fields_v1;
 mod literal;
 mod set;
 

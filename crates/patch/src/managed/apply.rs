@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use api::decode::decode;
+use api::internal::decode_in_place;
 use api::schema::TypeDef;
 use serde_json::Value;
 
@@ -245,7 +245,7 @@ impl Application<'_> {
         };
         restore(self.type_def, &mut object).map_err(failed)?;
         // Empty lists stay, because validation must see them.
-        let decoded = decode(self.type_def, object.into());
+        let decoded = decode_in_place(self.type_def, object);
         let mut object = decoded.map_err(|error| failed(error.to_string()))?.value;
         self.type_def.apply_defaults(&mut object);
         Ok(object)

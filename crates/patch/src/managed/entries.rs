@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api::json::Fields as _;
 use api::time::Timestamp;
 use serde_json::{Map, Value};
 
@@ -102,6 +103,10 @@ impl Entries {
 
     /// Encodes the entries: applies before updates, then oldest first.
     pub(super) fn encode(&self) -> Vec<Value> {
+        self.encode_with(FieldSet::to_fields_v1)
+    }
+
+    pub(super) fn encode_with(&self, encode_set: fn(&FieldSet) -> Value) -> Vec<Value> {
         let mut entries: Vec<(&Identity, &Owned)> = self.0.iter().collect();
         entries.sort_by(|(left, left_owned), (right, right_owned)| {
             (left.operation.cmp(&right.operation))
@@ -110,7 +115,10 @@ impl Entries {
                 .then_with(|| left_owned.group_version.cmp(&right_owned.group_version))
                 .then_with(|| left.subresource.cmp(&right.subresource))
         });
-        entries.into_iter().map(|(identity, owned)| encode_entry(identity, owned)).collect()
+        entries
+            .into_iter()
+            .map(|(identity, owned)| encode_entry(identity, owned, encode_set(&owned.fields)))
+            .collect()
     }
 
     /// Merges the oldest `Update` entries into one `bucket` entry per API version, until at most
@@ -167,7 +175,7 @@ impl Entries {
 }
 
 fn decode_entry(index: usize, entry: &Value) -> Result<(Identity, Owned), EntryError> {
-    let text = |name: &str| entry.get(name).and_then(Value::as_str).unwrap_or_default();
+    let text = |name: &str| entry.text(name);
     let operation = match text("operation") {
         "Apply" => Operation::Apply,
         "Update" => Operation::Update,
@@ -193,8 +201,8 @@ fn decode_entry(index: usize, entry: &Value) -> Result<(Identity, Owned), EntryE
     Ok((identity, Owned { fields, group_version: group_version.to_owned(), time }))
 }
 
-fn encode_entry(identity: &Identity, owned: &Owned) -> Value {
-    let mut entry = Map::new();
+fn encode_entry(identity: &Identity, owned: &Owned, fields: Value) -> Value {
+    let mut entry = Map::with_capacity(7);
     let mut insert = |name: &str, text: &str| {
         if !text.is_empty() {
             entry.insert(name.to_owned(), Value::from(text));
@@ -205,7 +213,7 @@ fn encode_entry(identity: &Identity, owned: &Owned) -> Value {
     insert("apiVersion", &owned.group_version);
     insert("time", &owned.time.map(|time| time.to_string()).unwrap_or_default());
     insert("fieldsType", FIELDS_V1);
-    entry.insert("fieldsV1".to_owned(), owned.fields.to_fields_v1());
+    entry.insert("fieldsV1".to_owned(), fields);
     if !identity.subresource.is_empty() {
         entry.insert("subresource".to_owned(), Value::from(identity.subresource.as_str()));
     }

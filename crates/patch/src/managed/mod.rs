@@ -12,7 +12,7 @@ mod metadata;
 mod ownership;
 mod scale;
 mod times;
-mod update;
+pub(crate) mod update;
 mod versions;
 
 use api::time::Timestamp;

@@ -7,6 +7,7 @@ use serde_json::Value;
 use super::metadata::{managed_fields, with_managed_fields};
 use super::ownership::{base_of_update, is_new};
 use super::{Endpoint, Writer};
+use crate::fieldset::FieldSet;
 
 /// Tracks field ownership for a create, update or patch. Returns `new` with its `managedFields`.
 ///
@@ -33,6 +34,18 @@ pub fn updated_entries(
     new: &Value,
     writer: Writer<'_>,
 ) -> Vec<Value> {
+    updated_entries_with(endpoint, live, new, writer, FieldSet::to_fields_v1)
+}
+
+/// Like [`updated_entries`], with the result of `encode` as the `fieldsV1` of each tracked entry.
+#[must_use]
+pub fn updated_entries_with(
+    endpoint: &Endpoint<'_>,
+    live: Option<&Value>,
+    new: &Value,
+    writer: Writer<'_>,
+    encode: fn(&FieldSet) -> Value,
+) -> Vec<Value> {
     let Some(type_def) = endpoint.versions.type_def(endpoint.group_version) else {
         return Vec::new();
     };
@@ -43,5 +56,5 @@ pub fn updated_entries(
         let keeps = endpoint.versions.keeps_entries_on_failure();
         return if keeps { managed_fields(&live).to_vec() } else { Vec::new() };
     }
-    entries.encode()
+    entries.encode_with(encode)
 }

@@ -95,10 +95,13 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
     match (old, new) {
         (None, None) => Difference::default(),
         (None, Some(new)) => {
-            Difference { added: true, ..walk(node.resolved(new), scope, None, Some(new)) }
+            let below = Comparison { added: all_fields(node, scope, new), ..Comparison::default() };
+            Difference { added: true, below, ..Difference::default() }
         }
         (Some(old), None) => {
-            Difference { removed: true, ..walk(node.resolved(old), scope, Some(old), None) }
+            let below =
+                Comparison { removed: all_fields(node, scope, old), ..Comparison::default() };
+            Difference { removed: true, below, ..Difference::default() }
         }
         (Some(before), Some(after)) => {
             let (before, after) = (node.resolved(before), node.resolved(after));
@@ -116,7 +119,37 @@ fn value(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>)
     }
 }
 
-/// Compares the contents. The caller records whether the value itself was added or removed.
+/// The fields and items of a value that only one side has.
+fn all_fields(node: Node<'_>, scope: Scope, value: &Value) -> FieldSet {
+    let (node, mut steps) = (node.resolved(value), Steps::default());
+    match (node.form(), value) {
+        (Form::Map, Value::Object(members)) if !node.is_atomic() => {
+            for (name, member) in members {
+                let Some(scope) = scope.enter(name) else { continue };
+                let below = match member {
+                    Value::Object(_) | Value::Array(_) => {
+                        all_fields(node.member_or_untyped(name), scope, member)
+                    }
+                    _ => FieldSet::new(),
+                };
+                steps.add(|| PathElement::field(name), true, below);
+            }
+        }
+        (Form::List, Value::Array(items)) if !node.is_atomic() => {
+            for (element, items) in by_element(node, items) {
+                let below = match items.as_slice() {
+                    [item] => all_fields(node.item(), Scope::Everything, item),
+                    _ => FieldSet::new(),
+                };
+                steps.add(|| element, true, below);
+            }
+        }
+        _ => {}
+    }
+    steps.finish()
+}
+
+/// Compares the contents of a value that both sides have.
 fn walk(node: Node<'_>, scope: Scope, old: Option<&Value>, new: Option<&Value>) -> Difference {
     // Two empty values are compared as leaves, to distinguish `null` from empty.
     let nothing_inside = match node.form() {
@@ -148,7 +181,14 @@ fn of_members(
     let only_old = only_old.filter(|(name, _)| new.is_none_or(|new| find(new, name).is_none()));
     let mut parts = Parts::default();
     for (name, before, after) in in_new.chain(only_old.map(|(name, old)| (name, Some(old), None))) {
-        if let Some(scope) = scope.enter(name) {
+        // Only near the root, so that a deep change is not compared again at every level.
+        let is_same = || {
+            scope != Scope::Everything
+                && before.zip(after).is_some_and(|(old, new)| equal(old, new))
+        };
+        if let Some(scope) =
+            scope.enter(name).filter(|inner| *inner == Scope::Metadata || !is_same())
+        {
             let difference = value(node.member_or_untyped(name), scope, before, after);
             parts.add(|| PathElement::field(name), difference);
         }

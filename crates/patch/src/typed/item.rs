@@ -50,6 +50,17 @@ pub(super) fn path_element(node: Node<'_>, item: &Value) -> Result<PathElement, 
     }
 }
 
+/// The error of [`path_element`], without building the element of a usual item.
+pub(super) fn check_element(node: Node<'_>, item: &Value) -> Result<(), ItemError> {
+    if let (Node::List(list), Value::Object(members)) = (node, item)
+        && let ListType::Map(keys) = &list.list_type
+        && keys.iter().any(|key| find(members, key).is_some())
+    {
+        return Ok(());
+    }
+    path_element(node, item).map(drop)
+}
+
 /// Groups items by path element, skipping those without one.
 pub(super) fn by_element<'v>(
     node: Node<'_>,

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use api::json::find;
 use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
@@ -44,17 +45,18 @@ fn merged_members(
     live: Option<&Map<String, Value>>,
     applied: Option<&Map<String, Value>>,
 ) -> Map<String, Value> {
-    let mut names: Vec<&String> = live.into_iter().flat_map(Map::keys).collect();
-    let is_new = |name: &&String| live.is_none_or(|live| !live.contains_key(*name));
-    names.extend(applied.into_iter().flat_map(Map::keys).filter(is_new));
-    names
-        .into_iter()
-        .filter_map(|name| {
-            let [live, applied] =
-                [live, applied].map(|members| members.and_then(|all| all.get(name)));
-            Some((name.clone(), merged(node.member_or_untyped(name), live, applied)?))
-        })
-        .collect()
+    let in_live = live.into_iter().flatten();
+    let in_live =
+        in_live.map(|(name, live)| (name, Some(live), applied.and_then(|all| find(all, name))));
+    let new = applied.into_iter().flatten();
+    let new = new.filter(|(name, _)| live.is_none_or(|live| find(live, name).is_none()));
+    let mut members = Map::with_capacity(live.or(applied).map_or(0, Map::len));
+    for (name, live, applied) in in_live.chain(new.map(|(name, new)| (name, None, Some(new)))) {
+        if let Some(member) = merged(node.member_or_untyped(name), live, applied) {
+            members.insert(name.clone(), member);
+        }
+    }
+    members
 }
 
 fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value> {
@@ -65,6 +67,14 @@ fn merged_items(node: Node<'_>, live: &[Value], applied: &[Value]) -> Vec<Value>
     if live_elements.len() != live.len() || applied_elements.len() != applied.len() {
         // Unreachable for validated values. A list with unidentifiable items is replaced.
         return applied.to_vec();
+    }
+    // Most applies repeat the items of the last one, so there is nothing to interleave.
+    if live_elements == applied_elements && BTreeSet::from_iter(&live_elements).len() == live.len()
+    {
+        let pairs = live.iter().zip(applied);
+        return pairs
+            .filter_map(|(live, applied)| merged(node.item(), Some(live), Some(applied)))
+            .collect();
     }
     let mut merger = Merger {
         node: node.item(),
@@ -244,5 +254,15 @@ mod tests {
             merged_object(&live, &applied),
             status(json!([{"type": "A", "status": "y", "reason": "r"}]))
         );
+    }
+
+    #[test]
+    fn items_with_the_same_keys_are_merged_unless_they_are_duplicates() {
+        let object = |conditions| json!({"status": {"conditions": conditions}});
+        let live =
+            |second| object(json!([{"type": "a", "reason": "1"}, {"type": second, "reason": "2"}]));
+        let applied = |second| object(json!([{"type": "a"}, {"type": second}]));
+        assert_eq!(merged_object(&live("b"), &applied("b")), live("b"));
+        assert_eq!(merged_object(&live("a"), &applied("a")), applied("a"));
     }
 }

@@ -6,7 +6,7 @@ use std::fmt;
 use api::schema::TypeDef;
 use serde_json::{Map, Value};
 
-use super::item::path_element;
+use super::item::{check_element, path_element};
 use super::node::{Form, Node, Scalar, Scope};
 use crate::duplicates::PROBLEMS_MAX;
 use crate::fieldset::{Path, PathElement};
@@ -131,21 +131,20 @@ impl Validator {
     fn items(&mut self, node: Node<'_>, items: &[Value]) {
         let mut seen = BTreeSet::new();
         for (index, item) in items.iter().enumerate() {
-            let element = if node.is_atomic() {
-                PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX))
-            } else {
-                match path_element(node, item) {
-                    Ok(element) => element,
-                    Err(error) => {
-                        self.note(format!("element {index}: {error}"));
-                        return;
-                    }
-                }
+            let element = || {
+                path_element(node, item)
+                    .unwrap_or(PathElement::Index(i64::try_from(index).unwrap_or(i64::MAX)))
             };
-            if self.duplicates == Duplicates::Refused && !seen.insert(element.clone()) {
-                self.note(format!("duplicate entries for key {element}"));
+            if !node.is_atomic() {
+                if let Err(error) = check_element(node, item) {
+                    self.note(format!("element {index}: {error}"));
+                    return;
+                }
+                if self.duplicates == Duplicates::Refused && !seen.insert(element()) {
+                    self.note(format!("duplicate entries for key {}", element()));
+                }
             }
-            self.below(|| element.clone(), |this| this.value(node.item(), Scope::Everything, item));
+            self.below(element, |this| this.value(node.item(), Scope::Everything, item));
         }
     }
 
