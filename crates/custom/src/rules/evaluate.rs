@@ -1,5 +1,7 @@
 //! Evaluates CEL validation rules on custom resources.
 
+use std::cell::LazyCell;
+
 use expressions::cel::{EvalError, Type, Value};
 use features::Change;
 use serde_json::Value as Json;
@@ -7,7 +9,7 @@ use validation::field::{Error, ErrorList, Path, Shown};
 
 use super::timing::{self, RuleWork};
 use super::{OLD_SELF, Rule, RuleNode, Rules};
-use crate::schema::{Node, Old, bad_value, is_unchanged, sorted};
+use crate::schema::{Findings, Node, Old, bad_value, is_unchanged, sorted};
 
 /// The runtime cost limits for one evaluation, and for all evaluations on one object.
 const RULE_COST_MAX: u64 = 1_000_000;
@@ -17,8 +19,9 @@ const MESSAGE_BYTES_MAX: usize = 5 * 1024;
 
 impl Rules {
     /// Runs the rules on an object. With `old`, transition rules run too and errors are ratcheted.
-    pub(crate) fn validate(&self, node: &Node, object: &Json, old: Option<&Json>) -> ErrorList {
-        self.run(node, object, old.map_or(Old::Unknown, Old::Known), &Path::nil()).errors
+    pub(crate) fn validate(&self, node: &Node, object: &Json, old: Option<&Json>) -> Findings {
+        let run = self.run(node, object, old.map_or(Old::Unknown, Old::Known), &Path::nil());
+        Findings { errors: run.errors, tolerated: run.ratcheted }
     }
 
     /// Runs a subschema's rules on its default: as in a create, then as in a no-op update.
@@ -31,11 +34,6 @@ impl Rules {
         }
     }
 
-    /// Returns the rule failures of an update that are ignored because the value is unchanged.
-    pub(crate) fn ratcheted(&self, node: &Node, object: &Json, old: &Json) -> ErrorList {
-        self.run(node, object, Old::Known(old), &Path::nil()).ratcheted
-    }
-
     fn run(&self, node: &Node, object: &Json, old: Old<'_>, path: &Path) -> Evaluation {
         let _timer = timing::start(RuleWork::Evaluation);
         let mut run = Evaluation {
@@ -43,7 +41,7 @@ impl Rules {
             ratcheted: ErrorList::default(),
             budget: Some(OBJECT_COST_MAX),
         };
-        run.walk(&self.root, node, object, Before { old, unchanged: false }, path);
+        run.walk(&self.root, node, object, Before { old, unchanged: &|| false }, path);
         run
     }
 }
@@ -52,15 +50,16 @@ impl Rules {
 #[derive(Clone, Copy)]
 struct Before<'v> {
     old: Old<'v>,
-    /// Whether the nearest ancestor that has a correlated old value is unchanged.
-    unchanged: bool,
+    /// Whether the nearest ancestor that has a correlated old value is unchanged. Only a failed
+    /// rule asks.
+    unchanged: &'v dyn Fn() -> bool,
 }
 
 impl Before<'_> {
     /// Whether the value is unchanged, so that its errors are ratcheted. A value without a
     /// correlated old value inherits the result from its ancestor.
     fn is_unchanged(self, node: &Node, value: &Json) -> bool {
-        self.old.value().map_or(self.unchanged, |old| is_unchanged(node, value, old))
+        self.old.value().map_or_else(self.unchanged, |old| is_unchanged(node, value, old))
     }
 }
 
@@ -95,7 +94,8 @@ impl Evaluation {
         if !value.is_array() && !value.is_object() {
             return;
         }
-        let unchanged = before.is_unchanged(node, value);
+        let unchanged = LazyCell::new(|| before.is_unchanged(node, value));
+        let unchanged: &dyn Fn() -> bool = &|| *unchanged;
         match value {
             Json::Array(items) => {
                 let (Some(rules), Some(schema)) = (&rules.items, &node.items) else {

@@ -1,5 +1,7 @@
 use serde_json::{Value, json};
+use validation::field::ErrorList;
 
+use crate::internal::{check_object, check_status};
 use crate::schema::{KindName, Schema};
 
 fn compile(spec: &Value) -> Schema {
@@ -221,4 +223,19 @@ fn a_missing_name_skips_the_rules() {
     let schema = with_rules(&json!([{"rule": "false"}]));
     let errors = schema.validate_after([missing].into_iter().collect(), &json!({"spec": {}}), None);
     assert!(Schema::skipped_rules(&errors));
+}
+
+#[test]
+fn one_run_finds_the_errors_and_the_tolerated_failures() {
+    let list = json!({"type": "array", "items": {"type": "integer", "x-kubernetes-validations": [{"rule": "self > 0"}]}});
+    let schema = compile(&json!({"type": "object", "properties": {"changed": list, "kept": list}}));
+    let [old, new] = [1, 2].map(|last| json!({"spec": {"changed": [0, last], "kept": [1, 0]}}));
+    let fields = |errors: ErrorList| Vec::from_iter(errors.into_iter().map(|error| error.field));
+    for found in [
+        check_object(&schema, ErrorList::default(), &new, Some(&old)),
+        check_status(&schema, &new, &old),
+    ] {
+        assert_eq!(fields(found.errors), ["spec.changed[0]"]);
+        assert_eq!(fields(found.tolerated), ["spec.kept[1]"]);
+    }
 }

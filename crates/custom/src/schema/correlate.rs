@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use api::json::equal;
+use api::json::{equal, find};
 use serde_json::Value;
 
-use super::lists::canonical;
+use super::lists::{Key, item_key};
 use super::node::{ListKind, Node};
 
 /// 2^53: below this, an `f64` represents every integer exactly.
@@ -29,10 +29,8 @@ impl<'v> Old<'v> {
 
     /// The old value of a field of this object.
     pub(crate) fn field(self, name: &str) -> Self {
-        match self {
-            Self::Known(value) => value.get(name).map_or(Self::Unknown, Self::Known),
-            Self::Unknown => Self::Unknown,
-        }
+        let field = self.value().and_then(|value| find(value.as_object()?, name));
+        field.map_or(Self::Unknown, Self::Known)
     }
 
     /// Indexes the old items of a map list by key. Items of other lists cannot be correlated.
@@ -42,7 +40,7 @@ impl<'v> Old<'v> {
         };
         let mut by_key = BTreeMap::new();
         for item in items {
-            by_key.entry(key_of(item, keys)).or_insert(item);
+            by_key.entry(item_key(item, keys, key_of)).or_insert(item);
         }
         OldItems { keys, items: by_key }
     }
@@ -51,7 +49,7 @@ impl<'v> Old<'v> {
 /// The old items of a map list, indexed by their keys.
 pub(crate) struct OldItems<'k, 'v> {
     keys: &'k [String],
-    items: BTreeMap<Key, &'v Value>,
+    items: BTreeMap<Vec<Key<'v>>, &'v Value>,
 }
 
 impl<'v> OldItems<'_, 'v> {
@@ -60,24 +58,17 @@ impl<'v> OldItems<'_, 'v> {
         if self.items.is_empty() {
             return Old::Unknown;
         }
-        let found = self.items.get(&key_of(item, self.keys));
-        found.map_or(Old::Unknown, |found| Old::Known(found))
+        let found = self.items.get(&item_key(item, self.keys, key_of)).copied();
+        found.map_or(Old::Unknown, Old::Known)
     }
 }
 
-/// The serialized values of an item's key fields; `None` for a missing one.
-type Key = Vec<Option<String>>;
-
-fn key_of(item: &Value, keys: &[String]) -> Key {
-    keys.iter().map(|key| item.get(key).map(key_string)).collect()
-}
-
-/// Serializes a key value so that `2` and `2.0` are equal.
-fn key_string(value: &Value) -> String {
+/// Like [`Key::of`], but `2` and `2.0` are equal.
+fn key_of(value: &Value) -> Key<'_> {
     let float = value.as_f64().filter(|float| value.is_f64() && float.fract() == 0.0);
     match float.filter(|float| float.abs() < EXACT_MAX) {
-        Some(float) => format!("{:.0}", float + 0.0),
-        None => canonical(value),
+        Some(float) => Key::Serialized(format!("{:.0}", float + 0.0)),
+        None => Key::of(value),
     }
 }
 
@@ -102,7 +93,7 @@ pub(crate) fn is_unchanged(node: &Node, value: &Value, old: &Value) -> bool {
                 && fields.iter().all(|(name, child)| {
                     let schema = node.property(name).or_else(|| node.additional_schema());
                     schema
-                        .zip(before.get(name))
+                        .zip(find(before, name))
                         .is_some_and(|(schema, before)| is_unchanged(schema, child, before))
                 })
         }

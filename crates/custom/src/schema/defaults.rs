@@ -1,6 +1,6 @@
 //! Defaulting of custom resources.
 
-use api::json::min_size;
+use api::json::{find, min_size};
 use serde_json::{Map, Value};
 
 use super::embedded;
@@ -11,24 +11,25 @@ use super::node::Node;
 const ADDED_BYTES_MAX: usize = 8 << 20;
 
 /// Drops disallowed `null` fields, like Kubernetes' `PruneNonNullableNullsWithoutDefaults`.
-pub(super) fn drop_nulls(node: Option<&Node>, value: &mut Value) {
-    match value {
-        Value::Object(fields) => {
-            let must_drop = |name: &str, child: &Value| {
-                let node = node.and_then(|node| node.field(name));
-                child.is_null() && node.is_some_and(|node| !node.nullable && node.default.is_none())
-            };
-            fields.retain(|name, child| !must_drop(name, child));
-            for (name, child) in fields.iter_mut() {
-                drop_nulls(node.and_then(|node| node.field(name)), child);
-            }
-        }
-        Value::Array(items) => {
-            for item in items {
-                drop_nulls(node.and_then(|node| node.items.as_deref()), item);
-            }
+pub(super) fn drop_nulls(node: &Node, value: &mut Value) {
+    match (value, &node.items) {
+        (Value::Object(fields), _) => fields.retain(|name, child| {
+            let Some(schema) = schema_of(node, name, child) else { return true };
+            drop_nulls(schema, child);
+            !child.is_null() || schema.nullable || schema.default.is_some()
+        }),
+        (Value::Array(items), Some(node)) => {
+            items.iter_mut().for_each(|item| drop_nulls(node, item));
         }
         _ => {}
+    }
+}
+
+/// The schema of a field, unless its value is one that defaulting never changes.
+fn schema_of<'n>(node: &'n Node, name: &str, value: &Value) -> Option<&'n Node> {
+    match value {
+        Value::Null | Value::Array(_) | Value::Object(_) => node.field(name),
+        Value::Bool(_) | Value::Number(_) | Value::String(_) => None,
     }
 }
 
@@ -61,12 +62,14 @@ impl Defaulter {
 
     fn apply_to_fields(&mut self, node: &Node, fields: &mut Map<String, Value>) {
         for name in &node.defaulted {
-            if let Some(property) = node.property(name).filter(|_| !fields.contains_key(name)) {
+            if find(fields, name).is_none()
+                && let Some(property) = node.property(name)
+            {
                 fields.extend(self.default(name, property).map(|default| (name.clone(), default)));
             }
         }
         for (name, child) in fields.iter_mut() {
-            if let Some(schema) = node.field(name) {
+            if let Some(schema) = schema_of(node, name, child) {
                 self.apply(schema, child);
             }
         }

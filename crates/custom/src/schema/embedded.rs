@@ -23,6 +23,7 @@ pub(crate) fn read(
     is_resource: bool,
 ) -> Result<(), Error> {
     match value {
+        _ if !is_resource && !node.contains.embedded => {}
         Value::Object(fields) => {
             if is_resource {
                 read_type_meta(fields, path)?;
@@ -53,6 +54,7 @@ pub(crate) fn for_each(
     visit: fn(&mut Map<String, Value>),
 ) {
     match (value, &node.items) {
+        _ if !is_resource && !node.contains.embedded => {}
         (Value::Object(fields), _) => {
             if is_resource {
                 visit(fields);
@@ -137,6 +139,7 @@ pub(crate) fn validate(node: &Node, value: &Value, path: &Path, is_resource: boo
 
 fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path, is_resource: bool) {
     match value {
+        _ if !is_resource && !node.contains.embedded => {}
         Value::Object(fields) => {
             if is_resource {
                 check(errors, value, path);

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use api::json::find;
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown};
 
@@ -15,6 +16,7 @@ pub(super) fn validate(node: &Node, object: &Value) -> ErrorList {
 
 fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path) {
     match value {
+        _ if !node.contains.unique_list => {}
         Value::Object(fields) => {
             for (name, child) in sorted(fields) {
                 if let Some(schema) = node.property(name) {
@@ -27,10 +29,10 @@ fn walk(errors: &mut ErrorList, node: &Node, value: &Value, path: &Path) {
         Value::Array(items) => {
             match &node.list {
                 ListKind::Atomic => {}
-                ListKind::Set => unique(errors, items.iter().cloned(), path),
+                ListKind::Set => unique(errors, items, Key::of, Value::clone, path),
                 ListKind::Map(keys) => list_map(errors, keys, items, path),
             }
-            if let Some(schema) = &node.items {
+            if let Some(schema) = node.items.as_ref().filter(|schema| schema.contains.unique_list) {
                 for (index, item) in items.iter().enumerate() {
                     walk(errors, schema, item, &path.index(index));
                 }
@@ -53,29 +55,59 @@ fn list_map(errors: &mut ErrorList, keys: &[String], items: &[Value], path: &Pat
         errors.push(Error::invalid(&path.index(index), bad_value(&items[index]), detail));
         return;
     }
-    let key_of = |item: &Value| {
+    let key_fields = |item: &Value| {
         let present = keys.iter().filter_map(|key| Some((key.clone(), item.get(key)?.clone())));
         let mut fields: Vec<(String, Value)> = present.collect();
         fields.sort_by(|left, right| left.0.cmp(&right.0));
         Value::Object(fields.into_iter().collect())
     };
-    unique(errors, items.iter().map(key_of), path);
+    unique(errors, items, |item| item_key(item, keys, Key::of), key_fields, path);
 }
 
 /// Reports each duplicated item once, at the index of its second occurrence.
-fn unique(errors: &mut ErrorList, items: impl Iterator<Item = Value>, path: &Path) {
-    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
-    for (index, item) in items.enumerate() {
-        let times = seen.entry(canonical(&item)).or_default();
+fn unique<'v, K: Ord>(
+    errors: &mut ErrorList,
+    items: &'v [Value],
+    key: impl Fn(&'v Value) -> K,
+    shown: impl Fn(&Value) -> Value,
+    path: &Path,
+) {
+    let mut seen: BTreeMap<K, usize> = BTreeMap::new();
+    for (index, item) in items.iter().enumerate() {
+        let times = seen.entry(key(item)).or_default();
         *times += 1;
         if *times == 2 {
-            errors.push(Error::duplicate(&path.index(index), bad_value(&item)));
+            errors.push(Error::duplicate(&path.index(index), bad_value(&shown(item))));
         }
     }
 }
 
+/// A value that identifies an item. Most are strings, which need no copy.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Key<'v> {
+    Missing,
+    Text(&'v str),
+    Serialized(String),
+}
+
+impl<'v> Key<'v> {
+    pub(super) fn of(value: &'v Value) -> Self {
+        value.as_str().map_or_else(|| Self::Serialized(canonical(value)), Self::Text)
+    }
+}
+
+/// The values of an item's key fields.
+pub(super) fn item_key<'v>(
+    item: &'v Value,
+    keys: &[String],
+    of: fn(&'v Value) -> Key<'v>,
+) -> Vec<Key<'v>> {
+    let field = |name: &String| find(item.as_object()?, name);
+    keys.iter().map(|name| field(name).map_or(Key::Missing, of)).collect()
+}
+
 /// Serializes a value with sorted keys, so that equal values give equal strings.
-pub(super) fn canonical(value: &Value) -> String {
+fn canonical(value: &Value) -> String {
     match value {
         Value::Object(fields) => {
             let fields = sorted(fields).into_iter();

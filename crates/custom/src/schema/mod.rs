@@ -4,6 +4,7 @@ mod correlate;
 mod defaults;
 pub(crate) mod embedded;
 mod enumeration;
+pub(crate) mod findings;
 mod lists;
 mod node;
 mod openapi;
@@ -20,9 +21,10 @@ use std::sync::{Arc, OnceLock};
 use api::schema::TypeDef;
 use features::{Change, Release};
 use serde_json::Value;
-use validation::field::{Error, ErrorList, ErrorType, Path, Shown};
+use validation::field::{Error, ErrorList, Path};
 
 pub(crate) use correlate::{Old, is_unchanged};
+pub(crate) use findings::Findings;
 pub(crate) use lists::{bad_value, sorted};
 pub(crate) use node::{Kind, ListKind, Node, RuleSpec};
 pub(crate) use prune::{META, prune as prune_node};
@@ -165,7 +167,7 @@ impl Schema {
     /// Removes `null` fields that are not nullable and have no default. Conversion for a response
     /// uses it alone, because stored objects get only the defaults of their storage version.
     pub fn drop_nulls(&self, object: &mut Value) {
-        defaults::drop_nulls(Some(self.root()), object);
+        defaults::drop_nulls(self.root(), object);
     }
 
     /// Sets defaults for missing fields and non-nullable nulls. Server-side apply uses it without
@@ -216,47 +218,17 @@ impl Schema {
     #[must_use]
     pub fn validate_after(
         &self,
-        mut errors: ErrorList,
+        errors: ErrorList,
         object: &Value,
         old: Option<&Value>,
     ) -> ErrorList {
-        errors.extend(validate::validate(self.root(), object, old, ""));
-        errors.extend(embedded::validate(self.root(), object, &Path::nil(), false));
-        self.finish(errors, object, old)
+        findings::check_object(self, errors, object, old).errors
     }
 
     /// Like [`Self::validate`] for a status update: only `status` is checked against the schema.
     #[must_use]
     pub fn validate_status(&self, object: &Value, old: &Value) -> ErrorList {
-        let status = self.root().property("status").zip(object.get("status"));
-        let errors = status.map(|(node, status)| {
-            validate_subschema(node, status, old.get("status"), &Path::new("status"))
-        });
-        self.finish(errors.unwrap_or_default(), object, Some(old))
-    }
-
-    /// Appends the errors from list uniqueness and CEL rules.
-    fn finish(&self, mut errors: ErrorList, object: &Value, old: Option<&Value>) -> ErrorList {
-        let in_lists = lists::validate(self.root(), object);
-        let was_invalid = || old.is_some_and(|old| !lists::validate(self.root(), old).is_empty());
-        if !in_lists.is_empty() && !was_invalid() {
-            errors.extend(in_lists);
-        }
-        let rules = match self.source.rules() {
-            Ok(Some(rules)) => rules,
-            Ok(None) => return errors,
-            Err(error) => {
-                let detail = format!("rule compile error: {error}");
-                errors.push(Error::invalid(&Path::nil(), Shown::omitted(), detail));
-                return errors;
-            }
-        };
-        if errors.iter().any(blocks_rules) {
-            errors.push(Error::invalid(&Path::nil(), Shown::null(), RULES_SKIPPED));
-        } else {
-            errors.extend(rules.validate(self.root(), object, old));
-        }
-        errors
+        findings::check_status(self, object, old).errors
     }
 
     /// Whether the schema has `x-kubernetes-validations` at any level.
@@ -269,7 +241,9 @@ impl Schema {
     #[must_use]
     pub fn tolerated(&self, object: &Value, old: &Value) -> ErrorList {
         let rules = self.source.rules().ok().flatten();
-        rules.map(|rules| rules.ratcheted(self.root(), object, old)).unwrap_or_default()
+        rules
+            .map(|rules| rules.validate(self.root(), object, Some(old)).tolerated)
+            .unwrap_or_default()
     }
 
     /// Whether `errors` includes the one reporting that the CEL rules were skipped.
@@ -319,17 +293,4 @@ impl Schema {
         }
         schema
     }
-}
-
-/// Whether an error causes the CEL rules to be skipped, as in Kubernetes' `hasBlockingErr`. Rules
-/// assume the declared types and sizes, so they would only repeat the error less clearly.
-fn blocks_rules(error: &Error) -> bool {
-    matches!(
-        error.error_type,
-        ErrorType::NotSupported
-            | ErrorType::Required
-            | ErrorType::TooLong
-            | ErrorType::TooMany
-            | ErrorType::TypeInvalid
-    )
 }

@@ -100,6 +100,15 @@ pub(crate) struct Node {
     pub(crate) additional: Option<Additional>,
     pub(crate) constraints: Constraints,
     pub(crate) rules: Vec<RuleSpec>,
+    pub(crate) contains: Contains,
+}
+
+/// What a schema or any of its descendants has. A walk skips the values in which it has no work.
+#[derive(Debug, Default)]
+pub(crate) struct Contains {
+    pub(crate) embedded: bool,
+    /// A set or a map list.
+    pub(crate) unique_list: bool,
 }
 
 /// A schema's constraints on values other than their type; Kubernetes' `ValueValidation`.
@@ -139,7 +148,7 @@ impl Node {
             .map(|(name, schema)| Ok((name.clone(), Box::new(Self::parse(schema, release)?))));
         let properties: BTreeMap<_, _> = properties.collect::<Result<_, SchemaError>>()?;
         let defaulted = properties.iter().filter(|(_, property)| property.default.is_some());
-        Ok(Self {
+        let mut node = Self {
             release,
             kind,
             format: checked_format(schema.text("format"), kind, release),
@@ -160,7 +169,18 @@ impl Node {
             },
             constraints: Constraints::parse(schema, release)?,
             rules: RuleSpec::all(schema),
-        })
+            contains: Contains::default(),
+        };
+        node.contains = Contains {
+            embedded: node.embedded || node.children().any(|child| child.contains.embedded),
+            unique_list: node.list != ListKind::Atomic
+                || node.children().any(|child| child.contains.unique_list),
+        };
+        Ok(node)
+    }
+
+    fn children(&self) -> impl Iterator<Item = &Self> {
+        self.properties.values().chain(&self.items).map(Box::as_ref).chain(self.additional_schema())
     }
 
     /// The schema in `additionalProperties`, which applies to all undeclared fields.

@@ -3,6 +3,7 @@
 mod numbers;
 mod result;
 
+use api::json::find;
 use features::{Change, Release};
 use serde_json::{Map, Value};
 use validation::field::{Error, ErrorList, Path, Shown, clipped};
@@ -13,11 +14,16 @@ use super::lists::{bad_value, sorted};
 use super::node::{Additional, Kind, Node};
 use result::Outcome;
 
-/// Validates the value at `path`. With `old`, errors in unchanged values are ignored (ratcheting).
-pub(crate) fn validate(node: &Node, value: &Value, old: Option<&Value>, path: &str) -> ErrorList {
-    let at = ValuePath { path: path.to_owned(), is_root: path.is_empty() };
-    let old = old.map_or(Old::Unknown, Old::Known);
-    check(node, value, old, &at).errors
+/// Validates a value. With `old`, errors in unchanged values are ignored (ratcheting).
+pub(crate) fn validate(node: &Node, value: &Value, old: Option<&Value>) -> ErrorList {
+    let errors = check(node, value, Old::Unknown, &ValuePath::Root).errors;
+    // Ratcheting only removes errors, so a valid value need not be correlated with the old one.
+    match old {
+        Some(old) if !errors.is_empty() => {
+            check(node, value, Old::Known(old), &ValuePath::Root).errors
+        }
+        _ => errors,
+    }
 }
 
 /// Validates a value as if it were the root, then prefixes each error's field with `path`. Paths
@@ -35,40 +41,45 @@ pub(crate) fn validate_subschema(
         };
         error
     };
-    validate(node, value, old, "").into_iter().map(below).collect()
+    validate(node, value, old).into_iter().map(below).collect()
 }
 
 /// The path of the value being validated, in the notation of kube-openapi's messages.
-struct ValuePath {
-    path: String,
-    is_root: bool,
+/// It becomes text only for an error.
+enum ValuePath<'a> {
+    Root,
+    Field(&'a Self, &'a str),
+    Item(&'a Self, usize),
 }
 
-impl ValuePath {
-    fn non_root(path: String) -> Self {
-        Self { path, is_root: false }
+impl<'a> ValuePath<'a> {
+    fn child(&'a self, name: &'a str) -> Self {
+        Self::Field(self, name)
     }
 
-    fn child(&self, name: &str) -> Self {
-        let name = clipped(name);
-        Self::non_root(if self.path.is_empty() {
-            name.to_owned()
-        } else {
-            format!("{}.{name}", self.path)
-        })
+    fn item(&'a self, index: usize) -> Self {
+        Self::Item(self, index)
     }
 
-    fn item(&self, index: usize) -> Self {
-        Self::non_root(format!("{}[{index}]", self.path))
+    fn text(&self) -> String {
+        match self {
+            Self::Root => String::new(),
+            Self::Field(parent, name) => {
+                let parent = parent.text();
+                let dot = if parent.is_empty() { "" } else { "." };
+                parent + dot + clipped(name)
+            }
+            Self::Item(parent, index) => parent.text() + &format!("[{index}]"),
+        }
     }
 
     /// The `field` of an error; `<nil>` at the root.
-    fn field(&self) -> &str {
-        if self.path.is_empty() { "<nil>" } else { &self.path }
+    fn field(&self) -> Path {
+        Path::new(&self.text())
     }
 
     fn invalid(&self, value: Shown, what: &str) -> Error {
-        Error::invalid(&self.field(), value, format!("{} in body {what}", self.path))
+        Error::invalid(&self.field(), value, format!("{} in body {what}", self.text()))
     }
 
     fn too_few(&self, size: usize, min: i64, unit: &str, release: Release) -> Error {
@@ -80,12 +91,12 @@ impl ValuePath {
 
     fn wrong_type(&self, expected: &str, found: &str) -> Error {
         let detail =
-            format!("{} in body must be of type {expected}: {}", self.path, go_quote(found));
+            format!("{} in body must be of type {expected}: {}", self.text(), go_quote(found));
         Error::type_invalid(&self.field(), found, detail)
     }
 }
 
-fn check(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath) -> Outcome {
+fn check(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
     let outcome = check_unratcheted(node, value, old, at);
     match old {
         Old::Known(old) if !outcome.errors.is_empty() && is_unchanged(node, value, old) => {
@@ -95,7 +106,7 @@ fn check(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath) -> Outcome {
     }
 }
 
-fn check_unratcheted(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath) -> Outcome {
+fn check_unratcheted(node: &Node, value: &Value, old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     if value.is_null() {
         outcome.check(check_type(node, value, at));
@@ -154,7 +165,7 @@ fn has_type(kind: Kind, value: &Value, release: Release) -> bool {
     }
 }
 
-fn check_type(node: &Node, value: &Value, at: &ValuePath) -> Option<Error> {
+fn check_type(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
     let expected = match (node.int_or_string, node.kind) {
         (true, _) => "integer,string",
         (false, Some(kind)) => kind.name(),
@@ -189,7 +200,7 @@ fn check_type(node: &Node, value: &Value, at: &ValuePath) -> Option<Error> {
     (!fits).then(|| at.wrong_type(expected, type_name(value)))
 }
 
-fn check_enum(node: &Node, value: &Value, at: &ValuePath) -> Option<Error> {
+fn check_enum(node: &Node, value: &Value, at: &ValuePath<'_>) -> Option<Error> {
     let allowed = &node.constraints.enumerated;
     if allowed.allows(value) {
         return None;
@@ -204,7 +215,7 @@ fn length(text: &str) -> i64 {
     i64::try_from(text.chars().count()).unwrap_or(i64::MAX)
 }
 
-fn check_string(node: &Node, text: &str, at: &ValuePath) -> Option<Error> {
+fn check_string(node: &Node, text: &str, at: &ValuePath<'_>) -> Option<Error> {
     let constraints = &node.constraints;
     if let Some(max) = constraints.max_length.filter(|max| length(text) > *max) {
         return Some(Error::too_long(&at.field(), usize::try_from(max).unwrap_or(0)));
@@ -219,7 +230,7 @@ fn check_string(node: &Node, text: &str, at: &ValuePath) -> Option<Error> {
     Some(at.invalid(text.into(), &format!("should match '{}'", pattern.text)))
 }
 
-fn check_format(node: &Node, text: &str, at: &ValuePath) -> Option<Error> {
+fn check_format(node: &Node, text: &str, at: &ValuePath<'_>) -> Option<Error> {
     let format = node.format.as_ref().filter(|format| !format.holds(text))?;
     Some(at.wrong_type(&format.name, text))
 }
@@ -228,7 +239,7 @@ fn count(length: usize) -> i64 {
     i64::try_from(length).unwrap_or(i64::MAX)
 }
 
-fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath) -> Outcome {
+fn check_items(node: &Node, items: &[Value], old: Old<'_>, at: &ValuePath<'_>) -> Outcome {
     let mut outcome = Outcome::default();
     if let Some(schema) = &node.items {
         let old_items = old.items(&node.list);
@@ -255,7 +266,7 @@ fn check_properties(
     node: &Node,
     fields: &Map<String, Value>,
     old: Old<'_>,
-    at: &ValuePath,
+    at: &ValuePath<'_>,
 ) -> Outcome {
     let mut outcome = Outcome::default();
     let size = fields.len();
@@ -268,12 +279,12 @@ fn check_properties(
     }
     let in_order = sorted(fields);
     for &(name, child) in &in_order {
-        if node.is_declared(name) || outcome.is_full() {
+        if node.additional.is_none() || node.is_declared(name) || outcome.is_full() {
             continue;
         }
         match &node.additional {
             Some(Additional::Allowed(false)) => {
-                let detail = format!("{}.{name} in body is a forbidden property", at.path);
+                let detail = format!("{}.{name} in body is a forbidden property", at.text());
                 outcome.extend(Some(Error::invalid(&at.field(), name, detail)));
             }
             Some(Additional::Schema(schema)) => {
@@ -285,11 +296,12 @@ fn check_properties(
     }
     for (name, child) in in_order {
         let Some(schema) = node.property(name) else { continue };
-        let is_type = at.is_root && matches!(name.as_str(), "apiVersion" | "kind");
+        let is_type =
+            matches!(at, ValuePath::Root) && matches!(name.as_str(), "apiVersion" | "kind");
         let old = if is_type { Old::Unknown } else { old.field(name) };
         outcome.merge(check(schema, child, old, &at.child(name)));
     }
-    for name in node.constraints.required.iter().filter(|name| !fields.contains_key(*name)) {
+    for name in node.constraints.required.iter().filter(|name| find(fields, name).is_none()) {
         outcome.extend(Some(Error::required(&at.child(name).field(), "")));
     }
     outcome.matches += 1;
@@ -298,14 +310,14 @@ fn check_properties(
 
 /// Checks `anyOf`, `oneOf`, `allOf` and `not`, in this order. If all alternatives fail, the errors
 /// of the closest match are reported.
-fn check_junctors(node: &Node, value: &Value, at: &ValuePath) -> Outcome {
+fn check_junctors(node: &Node, value: &Value, at: &ValuePath<'_>) -> Outcome {
     let constraints = &node.constraints;
     let mut outcome = Outcome::default();
     let run = |nodes: &[Node]| -> Vec<Outcome> {
         nodes.iter().map(|node| check_unratcheted(node, value, Old::Unknown, at)).collect()
     };
-    let subject = go_quote(&at.path);
     let fail = |outcome: &mut Outcome, what: String| {
+        let subject = go_quote(&at.text());
         outcome.extend(Some(Error::invalid(&"<nil>", "", format!("{subject} {what}"))));
     };
     if !constraints.any_of.is_empty() {

@@ -25,7 +25,7 @@ pub(super) fn is_integer(number: f64, release: Release) -> bool {
         && (number == whole || (number - whole).abs() < EPSILON * scale)
 }
 
-pub(super) fn check(node: &Node, number: &Number, at: &ValuePath) -> Vec<Error> {
+pub(super) fn check(node: &Node, number: &Number, at: &ValuePath<'_>) -> Vec<Error> {
     let range = Range::of(node);
     let integer = number.as_i64();
     let float = number.as_f64().unwrap_or(0.0);
@@ -92,13 +92,13 @@ impl<'n> Range<'n> {
         }
     }
 
-    fn error(&self, name: &str, at: &ValuePath) -> Error {
+    fn error(&self, name: &str, at: &ValuePath<'_>) -> Error {
         let kind = self.kind.map_or("", Kind::name);
         let format = match self.format {
             "" => "(default format)".to_owned(),
             format => format!("with format {format}"),
         };
-        let detail = format!("{name} value must be of type {kind} {format} in {}", at.path);
+        let detail = format!("{name} value must be of type {kind} {format} in {}", at.text());
         Error::invalid(&"<nil>", "", detail)
     }
 }
@@ -118,7 +118,7 @@ impl Value {
         }
     }
 
-    fn error(self, what: &str, bound: f64, at: &ValuePath) -> Error {
+    fn error(self, what: &str, bound: f64, at: &ValuePath<'_>) -> Error {
         let bound = match self {
             Self::Integer(_) => truncate(bound).to_string(),
             Self::Float(_) => go_float(bound),
@@ -134,13 +134,13 @@ impl Value {
         }
     }
 
-    fn minimum(self, bound: f64, exclusive: bool, at: &ValuePath) -> Option<Error> {
+    fn minimum(self, bound: f64, exclusive: bool, at: &ValuePath<'_>) -> Option<Error> {
         let (is_less, is_equal) = self.compare(bound);
         let what = if exclusive { "greater than" } else { "greater than or equal to" };
         (is_less || (exclusive && is_equal)).then(|| self.error(what, bound, at))
     }
 
-    fn maximum(self, bound: f64, exclusive: bool, at: &ValuePath) -> Option<Error> {
+    fn maximum(self, bound: f64, exclusive: bool, at: &ValuePath<'_>) -> Option<Error> {
         let (is_less, is_equal) = self.compare(bound);
         let what = if exclusive { "less than" } else { "less than or equal to" };
         let is_greater = !is_less && !is_equal;
@@ -148,7 +148,7 @@ impl Value {
     }
 }
 
-fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath) -> Option<Error> {
+fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath<'_>) -> Option<Error> {
     let (positive, holds) = match value {
         Value::Integer(number) => {
             let factor = truncate(factor);
@@ -167,6 +167,6 @@ fn multiple(value: Value, factor: f64, release: Release, at: &ValuePath) -> Opti
         Value::Float(_) => go_float(factor),
     };
     let detail =
-        format!("factor MultipleOf declared for {} must be positive: {bad_value}", at.path);
+        format!("factor MultipleOf declared for {} must be positive: {bad_value}", at.text());
     Some(Error::invalid(&at.field(), Shown::plain(bad_value), detail))
 }
