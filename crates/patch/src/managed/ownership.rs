@@ -8,7 +8,7 @@ use super::metadata::{managed_fields, text};
 use super::versions::{Change, converted};
 use super::{ANCIENT_CHANGES, Endpoint, UPDATE_ENTRIES_MAX, Writer};
 use crate::fieldset::{FieldSet, Path};
-use crate::typed::{Comparison, validate_stored, with_whole_atomics};
+use crate::typed::{Comparison, are_valid, with_whole_atomics};
 
 use serde_json::Value;
 
@@ -105,8 +105,7 @@ impl Entries {
         let Some(type_def) = endpoint.versions.type_def(endpoint.group_version) else {
             return false;
         };
-        let is_valid = |object| validate_stored(type_def, object).is_ok();
-        if !(is_valid(old) && is_valid(new)) {
+        if !are_valid(type_def, old, new) {
             return false;
         }
         self.follow_schema(endpoint, old);

@@ -23,5 +23,5 @@ pub use named::{with_named_fields, with_whole_atomics};
 pub(crate) use node::Scope;
 pub use prune::{extract, remove};
 pub use spelling::with_sent_quantities;
-pub(crate) use validate::validate_stored;
+pub(crate) use validate::are_valid;
 pub use validate::{Duplicates, Invalid, validate};

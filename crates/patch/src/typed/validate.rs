@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use api::json::{Fields as _, is_copy};
 use api::schema::TypeDef;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::item::{check_element, path_element};
 use super::node::{Form, Node, Scalar, Scope};
@@ -60,23 +61,25 @@ impl std::error::Error for Invalid {}
 ///
 /// [`Invalid`] with the violations in document order.
 pub fn validate(type_def: &TypeDef, value: &Value, duplicates: Duplicates) -> Result<(), Invalid> {
-    check(type_def, value, Scope::Everything, duplicates)
-}
-
-/// Validates a stored object: allows duplicates and skips managedFields.
-pub(crate) fn validate_stored(type_def: &TypeDef, object: &Value) -> Result<(), Invalid> {
-    check(type_def, object, Scope::Object, Duplicates::Allowed)
-}
-
-fn check(
-    type_def: &TypeDef,
-    value: &Value,
-    scope: Scope,
-    duplicates: Duplicates,
-) -> Result<(), Invalid> {
     let mut validator = Validator { duplicates, problems: Vec::new() };
-    validator.value(Node::Struct(type_def), scope, value);
+    validator.value(Node::Struct(type_def), Scope::Everything, value);
     if validator.problems.is_empty() { Ok(()) } else { Err(Invalid(validator.problems)) }
+}
+
+/// Whether both objects of an update are valid, with duplicates allowed and managedFields skipped.
+/// A top-level field that the update has only copied is checked once.
+pub(crate) fn are_valid(type_def: &TypeDef, old: &Value, new: &Value) -> bool {
+    let root = Node::Struct(type_def);
+    let mut validator = Validator { duplicates: Duplicates::Allowed, problems: Vec::new() };
+    validator.value(root, Scope::Object, old);
+    if let Value::Object(members) = new {
+        let changed =
+            members.iter().filter(|(name, new)| new.is_null() || !is_copy(old.member(name), new));
+        validator.members(root, Scope::Object, changed);
+    } else {
+        validator.value(root, Scope::Object, new);
+    }
+    validator.problems.is_empty()
 }
 
 /// Problems are rare, so their paths are built only as the recursion unwinds.
@@ -110,7 +113,12 @@ impl Validator {
         }
     }
 
-    fn members(&mut self, node: Node<'_>, scope: Scope, members: &Map<String, Value>) {
+    fn members<'v>(
+        &mut self,
+        node: Node<'_>,
+        scope: Scope,
+        members: impl IntoIterator<Item = (&'v String, &'v Value)>,
+    ) {
         for (name, member) in members {
             let Some(scope) = scope.enter(name) else { continue };
             let declared = node.member(name);
@@ -253,5 +261,27 @@ mod tests {
         );
         let type_def = FlowSchema::type_def().unwrap();
         assert_eq!(validate(type_def, &value, Duplicates::Allowed), Ok(()));
+    }
+
+    #[test]
+    fn an_update_is_valid_only_if_both_objects_are() {
+        let type_def = FlowSchema::type_def().unwrap();
+        let is_valid = |object| validate(type_def, object, Duplicates::Allowed).is_ok();
+        let objects = [
+            json!({"spec": {}}),
+            json!({"spec": {"zoo": 1}}),
+            json!({"spec": {}, "status": 1}),
+            json!({"zoo": null}),
+            json!(1),
+        ];
+        for old in &objects {
+            for new in &objects {
+                assert_eq!(
+                    are_valid(type_def, old, new),
+                    is_valid(old) && is_valid(new),
+                    "{old} {new}"
+                );
+            }
+        }
     }
 }
