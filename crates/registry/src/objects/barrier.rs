@@ -21,6 +21,7 @@ impl ObjectStore {
             backend: Arc::clone(&self.backend),
             guard: Some((guard, AtomicBool::new(false))),
             shapes: Shapes::default(),
+            in_flight: Arc::clone(&self.in_flight),
         })
     }
 

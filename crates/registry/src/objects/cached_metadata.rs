@@ -4,10 +4,13 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::sync::OnceLock;
 
+use api::json::find;
 use api::meta::{ObjectMeta, OwnerReference};
 use api::time::Timestamp;
 use bytes::Bytes;
 use codec::json::Members;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
 
 /// The metadata fields that selectors and the garbage collector use.
 ///
@@ -37,9 +40,29 @@ pub struct CachedMetadata {
     whole: OnceLock<Box<ObjectMeta>>,
 }
 
+/// Metadata as text or as a value.
+pub(super) trait Source {
+    /// A field, decoded; the default if it is absent or of another type.
+    fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T;
+}
+
+impl Source for Members<'_> {
+    fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T {
+        self.read(name)
+    }
+}
+
+impl Source for Value {
+    fn read<T: DeserializeOwned + Default>(&self, name: &str) -> T {
+        self.as_object()
+            .and_then(|fields| T::deserialize(find(fields, name)?).ok())
+            .unwrap_or_default()
+    }
+}
+
 impl CachedMetadata {
     /// `members` must be the parsed fields of `json`.
-    pub(super) fn read(members: &Members<'_>, json: Bytes) -> Self {
+    pub(super) fn read(members: &impl Source, json: Bytes) -> Self {
         let mut owner_references: Vec<_> = members.read("ownerReferences");
         owner_references.shrink_to_fit();
         Self {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use api::json::find;
 use codec::json::Members;
 use serde_json::Value;
 
@@ -20,13 +21,29 @@ pub(super) struct FieldValues {
 impl FieldValues {
     /// Extracts the fields `names` from an object; `None` if `names` is empty.
     pub(super) fn read(names: &Arc<[String]>, object: &Members<'_>) -> Option<Self> {
+        let mut reader = Reader { object, section: (String::new(), Members::default()) };
+        Self::collect(names, |path| reader.at(path))
+    }
+
+    /// Like [`Self::read`], from a value.
+    pub(super) fn of(names: &Arc<[String]>, object: &Value) -> Option<Self> {
+        Self::collect(names, |path| {
+            let mut steps = path.split('.');
+            let field = steps
+                .by_ref()
+                .take(2)
+                .try_fold(object, |parent, name| find(parent.as_object()?, name))?;
+            steps.try_fold(field, child).cloned()
+        })
+    }
+
+    fn collect(names: &Arc<[String]>, mut at: impl FnMut(&str) -> Option<Value>) -> Option<Self> {
         if names.is_empty() {
             return None;
         }
-        let mut reader = Reader { object, section: (String::new(), Members::default()) };
         let mut text = String::new();
         let ends = names.iter().map(|name| {
-            text.push_str(&selectable_text(name, |path| reader.at(path)));
+            text.push_str(&selectable_text(name, &mut at));
             text.len()
         });
         let ends = ends.collect();
@@ -57,10 +74,14 @@ impl Reader<'_, '_> {
             }
             text = self.section.1.get(second)?;
         }
-        steps.try_fold(serde_json::from_str(text).ok()?, |value, step| match value {
-            Value::Object(mut fields) => fields.swap_remove(step),
-            Value::Array(items) => items.into_iter().nth(step.parse().ok()?),
-            _ => None,
-        })
+        let field: Value = serde_json::from_str(text).ok()?;
+        steps.try_fold(&field, child).cloned()
+    }
+}
+
+fn child<'v>(parent: &'v Value, step: &str) -> Option<&'v Value> {
+    match parent {
+        Value::Array(items) => items.get(step.parse::<usize>().ok()?),
+        _ => parent.get(step),
     }
 }

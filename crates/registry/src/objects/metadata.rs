@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use api::json::Fields as _;
 use serde_json::{Map, Value};
 
 /// The metadata fields that precede `resourceVersion`.
@@ -39,17 +40,17 @@ pub const SERVER_OWNED: [&str; 6] = [
 
 /// The metadata fields. Inserts empty metadata if there is none.
 pub fn members_mut(object: &mut Value) -> &mut Map<String, Value> {
-    if !object["metadata"].is_object() {
+    if !object.member("metadata").is_object() {
         object["metadata"] = Value::Object(Map::new());
     }
     #[expect(clippy::expect_used, reason = "made an object above")]
-    object["metadata"].as_object_mut().expect("metadata is an object")
+    object.present_mut("metadata").and_then(Value::as_object_mut).expect("metadata is an object")
 }
 
 /// A string field of the metadata; empty if unset.
 #[must_use]
 pub fn text<'a>(object: &'a Value, field: &str) -> &'a str {
-    object["metadata"][field].as_str().unwrap_or_default()
+    object.member("metadata").text(field)
 }
 
 /// The uid, if there is one.

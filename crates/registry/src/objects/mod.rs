@@ -3,10 +3,12 @@
 mod barrier;
 mod cached_metadata;
 mod field_values;
+mod in_flight;
 pub mod metadata;
 mod shapes;
 mod store;
 mod stored;
+mod summary;
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
@@ -114,32 +116,6 @@ impl Object {
         });
         let fields = fields.and_then(|names| FieldValues::read(names, &members));
         Self { fields, raw, ..Self::of(metadata.unwrap_or_default(), layout, json.clone()) }
-    }
-
-    /// An object that refers to its stored bytes; `None` if they cannot be served as they are.
-    fn sharing(stored: &Bytes, revision: u64, resource: &Resource) -> Option<Self> {
-        let layout = resource.layout;
-        let head = if resource.is_typed() { resource.type_meta_json() } else { "{" };
-        // A watch needs each object on one line.
-        let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
-        let members = text.starts_with(head).then(|| Members::parse(text))??;
-        let metadata_text = members.get("metadata")?;
-        let metadata = Members::parse(metadata_text)?;
-        if metadata.get("resourceVersion").is_some() {
-            return None;
-        }
-        let precedes = |name: &str| match layout {
-            Layout::Typed => metadata::BEFORE_RESOURCE_VERSION.contains(&name),
-            Layout::Sorted => name < "resourceVersion",
-        };
-        let (_, before) = metadata.iter().take_while(|(name, _)| precedes(name)).last()?;
-        let json = stored.slice(head.len() - 1..);
-        let version_at = before.as_bytes().as_ptr_range().end.addr() - json.as_ptr().addr();
-        let mut metadata =
-            CachedMetadata::read(&metadata, stored.slice_ref(metadata_text.as_bytes()));
-        metadata.resource_version = revision.to_string();
-        let fields = FieldValues::read(resource.fields.cached(), &members);
-        Some(Self { version_at: Some(version_at), fields, ..Self::of(metadata, layout, json) })
     }
 
     /// Whether reading has changed it from what is stored.

@@ -9,6 +9,7 @@ use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
+use super::in_flight::InFlight;
 use super::{Object, ObjectDecoder, Shapes, stored};
 use crate::context::{Dependency, Wait};
 use crate::resources::{Resource, Resources, key_prefix};
@@ -28,6 +29,7 @@ pub struct ObjectStore {
     /// The guard on all writes, and whether one has failed on it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: Shapes,
+    pub(super) in_flight: Arc<InFlight>,
 }
 
 /// A write's preconditions on other keys.
@@ -79,8 +81,8 @@ impl ObjectStore {
         expected: Option<Revision>,
         conditions: Conditions,
     ) -> Result<ObjectEntry, Error> {
-        let value = stored::with_fields(stored::encode(&object, self.resource.layout, raw), fields);
-        drop(object);
+        let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
+        let _offer = summary.map(|summary| self.in_flight.offer(key, value.clone(), summary));
         self.put(key, value, expected, conditions).await
     }
 
@@ -133,14 +135,14 @@ impl ObjectStore {
             return Ok(entry);
         }
         let stored = KeyValue { key, value, created: modified, modified };
-        let object = ObjectDecoder { resource: Arc::clone(&self.resource) }.decode(&stored);
+        let object = ObjectDecoder::new(&self.resource).decode(&stored);
         Ok(Arc::new(Entry { key: stored.key, modified, bytes: stored.value.len(), object }))
     }
 
     fn is_being_deleted(&self, key: &Key, value: &Bytes) -> bool {
         let (created, modified) = Default::default();
         let stored = KeyValue { key: key.clone(), value: value.clone(), created, modified };
-        let object = ObjectDecoder { resource: Arc::clone(&self.resource) }.decode(&stored);
+        let object = ObjectDecoder::new(&self.resource).decode(&stored);
         object.metadata.deletion_timestamp.is_some()
     }
 
@@ -211,9 +213,10 @@ impl StoreOpener {
     ///
     /// Backend errors.
     pub async fn open(&self, resource: &Arc<Resource>) -> Result<Arc<ObjectStore>, Error> {
-        let decoder = ObjectDecoder { resource: Arc::clone(resource) };
+        let decoder = ObjectDecoder::new(resource);
         Ok(Arc::new(ObjectStore {
             resource: Arc::clone(resource),
+            in_flight: Arc::clone(&decoder.in_flight),
             cache: self.caches.cache(resource.key_prefix(), decoder).await?,
             backend: Arc::clone(&self.backend),
             guard: None,
@@ -241,9 +244,10 @@ impl Stores {
         let caches = CacheSet::new(Arc::clone(backend))?;
         let mut stores = Self::default();
         for resource in resources.stored() {
-            let decoder = ObjectDecoder { resource: Arc::clone(resource) };
+            let decoder = ObjectDecoder::new(resource);
             stores.add(Arc::new(ObjectStore {
                 resource: Arc::clone(resource),
+                in_flight: Arc::clone(&decoder.in_flight),
                 cache: caches.cache(resource.key_prefix(), decoder).await?,
                 backend: Arc::clone(backend),
                 guard: None,

@@ -5,75 +5,90 @@
 
 use std::sync::Arc;
 
+use api::internal::{Order, push_object, push_value};
 use bytes::Bytes;
-use codec::json;
 use codec::raw::RawTexts;
-use serde::ser::{Serialize, Serializer};
 use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
 
+use super::in_flight::InFlight;
+use super::summary::{Offsets, Summary, precedes_version};
 use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
 
 /// Encodes an object for storage, without its resourceVersion, which is the revision.
 pub(super) fn encode(object: &Value, layout: Layout, raw: &RawTexts) -> Bytes {
-    let json = if raw.is_empty() {
-        json::to_vec(&Stored { value: object, layout, place: Place::Root })
-    } else {
-        let mut object = object.clone();
-        metadata::set(&mut object, "resourceVersion", Value::Null);
-        raw.write(&object)
-    };
-    // Copied, so that the store does not retain the buffer's spare capacity.
-    Bytes::copy_from_slice(&json)
-}
-
-/// A value in the field order of its layout, without `metadata.resourceVersion`.
-struct Stored<'a> {
-    value: &'a Value,
-    layout: Layout,
-    place: Place,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
-    Root,
-    Metadata,
-    Other,
-}
-
-impl Serialize for Stored<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self { value, layout, place } = *self;
-        match value {
-            _ if (layout, place) == (Layout::Typed, Place::Other) => value.serialize(serializer),
-            Value::Object(fields) => {
-                let mut fields: Vec<_> = fields.iter().collect();
-                fields.retain(|(name, _)| place != Place::Metadata || *name != "resourceVersion");
-                if layout == Layout::Sorted {
-                    fields.sort_unstable_by_key(|(name, _)| *name);
-                }
-                serializer.collect_map(fields.into_iter().map(|(name, value)| {
-                    let is_metadata = place == Place::Root && name == "metadata";
-                    let place = if is_metadata { Place::Metadata } else { Place::Other };
-                    (name, Self { value, layout, place })
-                }))
-            }
-            Value::Array(items) => serializer.collect_seq(items.iter().map(|value| Self {
-                value,
-                layout,
-                place: Place::Other,
-            })),
-            scalar => scalar.serialize(serializer),
-        }
+    if raw.is_empty() {
+        return encode_with_offsets(object, layout).0;
     }
+    let mut object = object.clone();
+    metadata::set(&mut object, "resourceVersion", Value::Null);
+    Bytes::copy_from_slice(&raw.write(&object))
+}
+
+fn encode_with_offsets(object: &Value, layout: Layout) -> (Bytes, Option<Offsets>) {
+    let order = if layout == Layout::Sorted { Order::Sorted } else { Order::Kept };
+    let (mut json, mut offsets) = (String::with_capacity(8 << 10), None);
+    let push_field = |json: &mut String, name: &str, field: &Value| {
+        let ("metadata", Value::Object(fields)) = (name, field) else {
+            return push_value(json, field, order);
+        };
+        let (start, mut version, mut precedes) = (json.len(), None, true);
+        let fields = fields.iter().filter(|(name, _)| *name != "resourceVersion");
+        push_object(json, fields, order, |json, name, field| {
+            push_value(json, field, order);
+            precedes &= precedes_version(name, layout);
+            version = precedes.then_some(json.len()).or(version);
+        });
+        offsets = version.map(|version| Offsets { metadata: start..json.len(), version });
+    };
+    match object {
+        Value::Object(fields) => push_object(&mut json, fields.iter(), order, push_field),
+        other => push_value(&mut json, other, order),
+    }
+    // Copied, so that the store does not retain the buffer's spare capacity.
+    (Bytes::copy_from_slice(json.as_bytes()), offsets)
+}
+
+/// Encodes an object, with `fields` as in [`with_fields`]. Also returns its summary, if it will be
+/// served as it is stored.
+pub(super) fn encode_and_summarize(
+    object: Value,
+    resource: &Resource,
+    raw: &RawTexts,
+    fields: Option<&[u8]>,
+) -> (Bytes, Option<Box<Summary>>) {
+    if !raw.is_empty() || !resource.raw.is_empty() {
+        return (with_fields(encode(&object, resource.layout, raw), fields), None);
+    }
+    let (encoded, offsets) = encode_with_offsets(&object, resource.layout);
+    let stored = with_fields(encoded.clone(), fields);
+    let summary = offsets.and_then(|mut offsets| {
+        offsets.metadata.end += stored.len() - encoded.len();
+        Summary::of(&object, &stored, offsets, resource)
+    });
+    let is_read_as_stored = !may_change_on_read(resource)
+        || (object["apiVersion"] == resource.api_version()
+            && encode(&resource.read_stored(object), resource.layout, raw) == encoded);
+    (stored, summary.filter(|_| is_read_as_stored).map(Box::new))
+}
+
+fn may_change_on_read(resource: &Resource) -> bool {
+    !resource.is_typed() || resource.strategy.traits().changes_on_read
 }
 
 /// Decodes stored objects.
 #[derive(Debug)]
 pub struct ObjectDecoder {
-    pub(super) resource: Arc<Resource>,
+    resource: Arc<Resource>,
+    pub(super) in_flight: Arc<InFlight>,
+}
+
+impl ObjectDecoder {
+    pub(super) fn new(resource: &Arc<Resource>) -> Self {
+        Self { resource: Arc::clone(resource), in_flight: Arc::default() }
+    }
 }
 
 impl Decoder for ObjectDecoder {
@@ -81,11 +96,16 @@ impl Decoder for ObjectDecoder {
 
     fn decode(&self, stored: &KeyValue) -> Object {
         let resource = &*self.resource;
+        if let Some(summary) = self.in_flight.take(stored) {
+            return summary.into_object(stored, resource);
+        }
+        let sharing =
+            || Some(Summary::read(&stored.value, resource)?.into_object(stored, resource));
         let raw = RawTexts::of_json(resource.raw, &stored.value);
-        let may_change = !resource.is_typed() || resource.strategy.traits().changes_on_read;
+        let may_change = may_change_on_read(resource);
         if !may_change
             && raw.is_empty()
-            && let Some(object) = Object::sharing(&stored.value, stored.modified.0, resource)
+            && let Some(object) = sharing()
         {
             return object;
         }
@@ -110,9 +130,7 @@ impl Decoder for ObjectDecoder {
             && !is_as_stored
             && api::json::parse(&stored.value).is_some_and(|read| read != value);
         let outdated = is_outdated.then(|| Box::new(stored.value.clone()));
-        let shared =
-            is_as_stored.then(|| Object::sharing(&stored.value, stored.modified.0, resource));
-        let object = shared.flatten().unwrap_or_else(|| {
+        let object = is_as_stored.then(sharing).flatten().unwrap_or_else(|| {
             let fields = resource.fields.cached();
             Object::encoded(value, Some(stored.modified.0), resource.layout, raw, Some(fields))
         });
@@ -122,7 +140,7 @@ impl Decoder for ObjectDecoder {
 
 /// Puts `fields` in place of the empty `fieldsV1` of a built-in object. Its metadata comes first,
 /// and no label or annotation has an object as its value.
-pub(super) fn with_fields(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
+fn with_fields(encoded: Bytes, fields: Option<&[u8]>) -> Bytes {
     const EMPTY: &[u8] = br#""fieldsV1":{}"#;
     let filled = fields.and_then(|fields| {
         let end = encoded.windows(EMPTY.len()).position(|window| window == EMPTY)? + EMPTY.len();

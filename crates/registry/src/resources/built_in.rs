@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use api::decode::{Decoded, Tree, decode};
+use api::decode::{Decoded, Mismatch, Tree, decode};
 use api::schema::TypeDef;
 use features::{Features, Gate, ResourceHistory};
 use kinds::internal::Traits;
@@ -13,7 +13,7 @@ use serde_json::Value;
 use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
-use super::{Resource, Strategy};
+use super::{KnownStrategy, Resource, Strategy};
 
 /// The resource of a built-in kind.
 pub(super) fn resource(
@@ -41,7 +41,18 @@ pub(super) fn resource(
         alias.and_then(|row| deprecation::of_alias(row, &described.kind, features.release()));
     let mut resource = Resource::built_in(group_version, described, table, Box::new(strategy));
     resource.deprecation = resource.deprecation.or(deprecated);
+    resource.known_strategy = Some(KnownStrategy::BuiltIn);
     resource
+}
+
+pub(super) fn finish_decoding(
+    group: &str,
+    kind: &str,
+    decoded: Result<Decoded, Mismatch>,
+) -> Result<Decoded, String> {
+    let mut decoded = decoded.map_err(|mismatch| mismatch.to_string())?;
+    defaults::finish_decoding(group, kind, &mut decoded.value)?;
+    Ok(decoded)
 }
 
 /// Delegates to crate [`kinds`].
@@ -105,9 +116,7 @@ impl Strategy for BuiltIn {
     }
 
     fn decode(&self, type_def: &TypeDef, tree: Tree) -> Result<Decoded, String> {
-        let mut decoded = decode(type_def, tree).map_err(|mismatch| mismatch.to_string())?;
-        defaults::finish_decoding(&self.group, &self.kind, &mut decoded.value)?;
-        Ok(decoded)
+        finish_decoding(&self.group, &self.kind, decode(type_def, tree))
     }
 
     fn has_empty(&self, type_def: &TypeDef, object: &Value) -> bool {

@@ -7,6 +7,7 @@ pub mod custom;
 mod fields;
 mod flowcontrol;
 mod index;
+mod known_strategy;
 mod printer;
 mod read_as;
 mod strategy;
@@ -25,6 +26,7 @@ use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 
 use codec::body::set_type_meta;
+use known_strategy::KnownStrategy;
 
 pub use api::meta::GroupVersionKind;
 pub use codec::body::Kinds;
@@ -70,6 +72,7 @@ pub struct Resource {
     pub reviewed: Option<Arc<Reviewed>>,
     /// The conversion to the storage version, if that is another one and needs no webhook.
     conversion: Option<Box<dyn Convert>>,
+    known_strategy: Option<KnownStrategy>,
     type_meta_json: String,
     pub(crate) crd_versions: custom::CrdVersions,
     /// Its CRD is not established for want of a valid `caBundle`, so discovery leaves it out.
@@ -146,6 +149,7 @@ impl Resource {
                 kind.kind
             ),
             crd_versions: custom::CrdVersions::default(),
+            known_strategy: None,
             awaits_ca_bundle: false,
             has_status: described.subresources.iter().any(|sub| sub.name == "status"),
             key_prefix: key_prefix(&stored_group, &described.plural),

@@ -1,6 +1,5 @@
 //! Server-side apply.
 
-use api::decode::Tree;
 use api::status::Status;
 use patch::managed::ApplyError;
 use serde_json::Value;
@@ -37,8 +36,8 @@ impl WriteContext<'_> {
         } else {
             self.replace_malformed_times(&mut object, live)?;
             // Metadata is typed even in a custom resource.
-            let only = serde_json::json!({ "metadata": object["metadata"].take() });
-            let mut decoded = self.resource.decode(Tree::from(only)).map_err(Status::other)?;
+            let only = Value::from_iter([("metadata", object["metadata"].take())]);
+            let mut decoded = self.resource.decode_in_place(only).map_err(Status::other)?;
             object["metadata"] = decoded.value["metadata"].take();
             self.resource.strategy.prune_applied(&mut object);
             // Skip defaults in a no-op: those of only this version are never stored, and would look
@@ -65,7 +64,7 @@ impl WriteContext<'_> {
         for field in ["creationTimestamp", "deletionTimestamp"] {
             let Some(time) = object["metadata"].get(field) else { continue };
             let only = serde_json::json!({ "metadata": { field: time } });
-            let Err(why) = self.resource.decode(Tree::from(only)) else { continue };
+            let Err(why) = self.resource.decode_in_place(only) else { continue };
             let stored = live.map(|live| live["metadata"][field].clone());
             if stored == Some(Value::Null) && self.subresource.is_none() {
                 let error = Error::invalid(&"metadata", Shown::json(&object["metadata"]), why);

@@ -128,7 +128,7 @@ impl WriteContext<'_> {
         let found = hooks.with_errors(self, &object, None, self.errors_of_new(&object));
         errors::invalid_object(self.resource, &object, &name, &found)?;
         hooks.validate(self, &object, None).await?;
-        self.warn(&object, None);
+        self.warn(|| self.resource.strategy.warnings(&object, None));
         let unallocated = self.allocate_tentatively(&request, &mut object).await?;
         admission.validate(&request, &object).await?;
         self.resource.strategy.normalize(&mut object);

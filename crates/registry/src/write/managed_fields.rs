@@ -27,6 +27,16 @@ impl WriteContext<'_> {
 
     /// The managedFields of the object after this write; `null` if it has none.
     pub(super) fn managed_fields(&self, live: Option<&Value>, object: &Value) -> Value {
+        self.managed_fields_with(live, object, FieldSet::to_fields_v1)
+    }
+
+    /// Like [`Self::managed_fields`], with the field sets as `encode` writes them.
+    pub(super) fn managed_fields_with(
+        &self,
+        live: Option<&Value>,
+        object: &Value,
+        encode: fn(&FieldSet) -> Value,
+    ) -> Value {
         let object = &*self.round_tripped(object);
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
@@ -43,7 +53,7 @@ impl WriteContext<'_> {
             metadata::set(object.to_mut(), "managedFields", json!([]));
         }
         let (entries, failure) = self.with_endpoint(|endpoint, writer| {
-            patch::managed::updated_entries(endpoint, live, &object, writer)
+            patch::internal::updated_entries_with(endpoint, live, &object, writer, encode)
         });
         // An update succeeds anyway, and nobody gets its fields.
         if failure.is_some() {

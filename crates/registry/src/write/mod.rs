@@ -23,7 +23,6 @@ mod update;
 
 use std::sync::Arc;
 
-use api::decode::Tree;
 use api::status::Status;
 use auth::User;
 use codec::json::levels;
@@ -169,13 +168,12 @@ impl<'c> WriteContext<'c> {
         }
     }
 
-    fn warn(&self, object: &Value, old: Option<&Value>) {
+    fn warn(&self, warnings: impl FnOnce() -> Vec<String>) {
         let Some(recorder) = &self.options.recorder else { return };
         if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
             return;
         }
-        let warnings = self.resource.strategy.warnings(object, old);
-        warnings.into_iter().for_each(|warning| recorder.warn(warning));
+        warnings().into_iter().for_each(|warning| recorder.warn(warning));
     }
 
     /// Drops the owner references that a patch or mutating admission has repeated, with a warning.
@@ -258,8 +256,7 @@ impl<'c> WriteContext<'c> {
         if self.resource.is_stored_as_served() {
             return Ok(stored);
         }
-        let decoded =
-            self.store.resource.decode(Tree::from(stored)).map_err(Status::bad_request)?;
+        let decoded = self.store.resource.decode_in_place(stored).map_err(Status::bad_request)?;
         let mut stored = decoded.value;
         self.store.resource.drop_empty(&mut stored);
         self.store.resource.set_type_meta(&mut stored);
@@ -298,7 +295,7 @@ impl<'c> WriteContext<'c> {
 
     /// Decodes and defaults a patch result. Also returns the strict decoding errors.
     pub fn decode(&self, value: Value) -> Result<(Value, Vec<String>), String> {
-        let decoded = self.resource.decode(Tree::from(value))?;
+        let decoded = self.resource.decode_in_place(value)?;
         let mut object = decoded.value;
         self.resource.apply_defaults(&mut object);
         if self.resource.is_typed() {

@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use codec::json::{levels, to_vec};
+use patch::internal::fields_v1_text;
 use serde_json::{Value, json};
 
 use super::{LEVELS_MAX, WriteContext};
@@ -17,26 +18,32 @@ const SHAPE_BYTES_MAX: usize = 16 << 10;
 impl WriteContext<'_> {
     /// Sets the managedFields of a new object. Returns their field set if it is left out of the object.
     pub(super) fn track_new(&self, object: &mut Value) -> Option<FieldsText> {
-        let (shape, shapes) = (self.shape(object), &self.store.shapes);
-        if let Some((mut entries, text)) = shape.as_ref().and_then(|shape| shapes.get(shape)) {
-            debug_assert_eq!(*text, to_vec(&self.managed_fields(None, object)[0]["fieldsV1"]));
-            entries[0]["time"] = self.registry.clock.timestamp().to_string().into();
+        let Some((mut entries, text)) = self.entries_of_shape(object) else {
+            let entries = self.managed_fields(None, object);
             metadata::set(object, "managedFields", entries);
-            return Some(text);
-        }
-        let mut entries = self.managed_fields(None, object);
-        let text = shape.filter(|_| entries.is_array() && levels(&entries) < LEVELS_MAX / 2).map(
-            |shape| {
-                let text = FieldsText::from(to_vec(&std::mem::replace(
-                    &mut entries[0]["fieldsV1"],
-                    json!({}),
-                )));
-                shapes.insert(shape, entries.clone(), Arc::clone(&text));
-                text
-            },
-        );
+            return None;
+        };
+        debug_assert_eq!(*text, to_vec(&self.managed_fields(None, object)[0]["fieldsV1"]));
+        entries[0]["time"] = self.registry.clock.timestamp().to_string().into();
         metadata::set(object, "managedFields", entries);
-        text
+        Some(text)
+    }
+
+    /// The entries with an empty field set, and the text of that set.
+    fn entries_of_shape(&self, object: &Value) -> Option<(Value, FieldsText)> {
+        let shape = self.shape(object)?;
+        if let Some(known) = self.store.shapes.get(&shape) {
+            return Some(known);
+        }
+        // The limit on depth must see the field set, which is about as deep as the object.
+        if levels(object) >= LEVELS_MAX / 2 {
+            return None;
+        }
+        let mut entries = self.managed_fields_with(None, object, |set| fields_v1_text(set).into());
+        let text = std::mem::replace(&mut entries.get_mut(0)?["fieldsV1"], json!({}));
+        let text = FieldsText::from(text.as_str()?.as_bytes());
+        self.store.shapes.insert(shape, entries.clone(), Arc::clone(&text));
+        Some((entries, text))
     }
 
     /// `None` if anything reads or converts the managedFields before they are stored.

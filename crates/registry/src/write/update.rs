@@ -185,11 +185,8 @@ impl WriteContext<'_> {
         let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time } = draft;
         let (strategy, context) = (&self.resource.strategy, self.registry.validation());
         let before = raw::masked(live, changed_raw);
-        let mut errors = match self.subresource.name {
-            "" => strategy.validate_update(object, &before, context),
-            "status" => strategy.validate_status_update(object, &before, context),
-            subresource => strategy.validate_part_update(subresource, object, live, context),
-        };
+        let (mut errors, warnings) =
+            self.resource.check_update(self.subresource.name, object, &before, context);
         if let Some(with_empty) = with_empty.take() {
             self.add_errors_of_empty(&mut errors, with_empty, live);
         }
@@ -211,7 +208,7 @@ impl WriteContext<'_> {
         }
         errors::invalid_object(self.resource, object, self.name, &errors)?;
         self.registry.hooks.validate(self, object, Some(live)).await?;
-        self.warn(object, Some(live));
+        self.warn(|| warnings.unwrap_or_else(|| strategy.warnings(object, Some(live))));
         metadata::set_resource_version(object, existing.modified.0);
         let request = self.attributes(self.name, Some(live));
         self.registry.admission.validate(&request, &self.round_tripped(object)).await

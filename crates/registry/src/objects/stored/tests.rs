@@ -15,10 +15,13 @@ fn built_in(plural: &str) -> Arc<Resource> {
     Arc::clone(Resources::built_in(&RuntimeConfig::default()).find("", "v1", plural).unwrap())
 }
 
-fn decode(resource: &Arc<Resource>, value: &Bytes) -> Object {
+fn key_value(value: &Bytes) -> KeyValue {
     let (created, modified) = (Revision(2), Revision(41));
-    let stored = KeyValue { key: Key::new("/k"), value: value.clone(), created, modified };
-    ObjectDecoder { resource: Arc::clone(resource) }.decode(&stored)
+    KeyValue { key: Key::new("/k"), value: value.clone(), created, modified }
+}
+
+fn decode(resource: &Arc<Resource>, value: &Bytes) -> Object {
+    ObjectDecoder::new(resource).decode(&key_value(value))
 }
 
 fn stored(resource: &Arc<Resource>, value: &Value) -> Bytes {
@@ -131,4 +134,54 @@ fn a_custom_resource_shares_the_stored_bytes_unless_its_schema_changes_it() {
     value["spec"] = json!({ "size": 1, "color": "blue" });
     assert!(!shares(&decode(&widgets, &bytes), &bytes));
     assert_served_as(&decode(&widgets, &bytes), &widgets, &value);
+}
+
+fn widget(version: &str, spec: &Value) -> Value {
+    json!({ "kind": "Widget", "spec": spec, "apiVersion": format!("example.com/{version}"),
+        "metadata": { "uid": "u", "name": "a", "resourceVersion": "7", "finalizers": ["f"],
+            "deletionTimestamp": "2020-01-02T03:04:05Z" } })
+}
+
+#[test]
+fn the_summary_of_a_write_gives_the_object_that_parsing_gives() {
+    let mut new_pod = pod();
+    new_pod["metadata"]["managedFields"][0]["fieldsV1"] = json!({});
+    for (resource, value, fields) in [
+        (built_in("pods"), pod(), None),
+        (built_in("pods"), new_pod, Some(&br#"{"f:spec":{}}"#[..])),
+        (widgets(), widget("v1", &json!({ "size": 1, "color": "red" })), None),
+    ] {
+        let (bytes, summary) = encode_and_summarize(value, &resource, &RawTexts::default(), fields);
+        let object = summary.unwrap().into_object(&key_value(&bytes), &resource);
+        assert_eq!(format!("{object:?}"), format!("{:?}", decode(&resource, &bytes)));
+    }
+}
+
+#[test]
+fn a_write_that_reading_would_change_has_no_summary() {
+    for value in [
+        widget("v1", &json!({ "size": 1 })),
+        widget("v1", &json!({ "size": 1, "color": "red", "dropped": true })),
+        widget("v0", &json!({ "size": 1, "color": "red" })),
+    ] {
+        assert!(encode_and_summarize(value, &widgets(), &RawTexts::default(), None).1.is_none());
+    }
+}
+
+#[test]
+fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
+    let (pods, in_flight) = (built_in("pods"), InFlight::default());
+    let offer = || {
+        let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
+        in_flight.offer("/k", bytes, summary.unwrap())
+    };
+    let is_taken = |value: &Value| in_flight.take(&key_value(&stored(&pods, value))).is_some();
+    let mut other = pod();
+    other["metadata"]["uid"] = "v".into();
+    for (committed, expected) in [(pod(), true), (other, false)] {
+        let _offer = offer();
+        assert_eq!(is_taken(&committed), expected);
+    }
+    drop(offer());
+    assert!(!is_taken(&pod()));
 }

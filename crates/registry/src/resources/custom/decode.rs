@@ -1,6 +1,7 @@
 //! Decodes custom resources.
 
-use api::decode::{Decoded, Tree, decode};
+use api::decode::{Decoded, Tree};
+use api::internal::decode_in_place;
 use api::meta::ObjectMeta;
 use api::quote::go_quote;
 use api::schema::Described as _;
@@ -21,15 +22,25 @@ pub(super) fn read(
 ) -> Result<Decoded, String> {
     let mut problems = Vec::new();
     note_duplicates(&tree, "", &mut problems);
-    let metadata = tree.member(METADATA).cloned();
-    let mut value = tree.into_value();
+    let decoded = read_value(kind, schema, tree.into_value())?;
+    problems.extend(decoded.problems);
+    Ok(Decoded { value: decoded.value, problems })
+}
+
+/// Like [`read`], for a document that can have no duplicate fields.
+pub(super) fn read_value(
+    kind: &GroupVersionKind,
+    schema: &Schema,
+    mut value: Value,
+) -> Result<Decoded, String> {
+    let mut problems = Vec::new();
     if !value.is_object() {
         return Err(format!("an object is needed, not {value}"));
     }
-    if let Some(metadata) = metadata {
-        let decoded = read_metadata(metadata)?;
+    if let Some(metadata) = value.get_mut(METADATA) {
+        let decoded = read_metadata(metadata.take())?;
         problems.extend(decoded.problems);
-        value[METADATA] = decoded.value;
+        *metadata = decoded.value;
     }
     // An object of another kind is not pruned: it is rejected for its kind.
     if value["kind"] == *kind.kind && value["apiVersion"] == *kind.group_version() {
@@ -41,21 +52,16 @@ pub(super) fn read(
     Ok(Decoded { value, problems })
 }
 
-fn read_metadata(tree: Tree) -> Result<Decoded, String> {
+fn read_metadata(value: Value) -> Result<Decoded, String> {
     let Some(type_def) = ObjectMeta::type_def() else {
-        return Ok(Decoded { value: tree.into_value(), problems: Vec::new() });
+        return Ok(Decoded { value, problems: Vec::new() });
     };
-    let decoded = decode(type_def, without_duplicates(tree)).map_err(|why| why.to_string())?;
+    let decoded = decode_in_place(type_def, value).map_err(|why| why.to_string())?;
     let problems = decoded
         .problems
         .into_iter()
         .map(|problem| problem.replacen("unknown field \"", "unknown field \"metadata.", 1));
     Ok(Decoded { value: decoded.value, problems: problems.collect() })
-}
-
-/// Drops duplicate fields, which [`read`] has already reported.
-fn without_duplicates(tree: Tree) -> Tree {
-    Tree::from(tree.into_value())
 }
 
 /// Go writes `3.0` and `1e3` without a fraction, so they are integers once they are stored.

@@ -22,13 +22,12 @@ use openapi::recorded;
 use openapi::resource::{GroupVersion, Resource as Described, Serves, Subresource, Verb};
 use serde_json::Value;
 
-use super::{Convert, GroupVersionKind, Layout, Parts, Resource, SelectableFields};
+use super::{Convert, GroupVersionKind, KnownStrategy, Layout, Parts, Resource, SelectableFields};
 use crate::catalog::CustomResource;
 use convert::OtherVersion;
 use printer::Columns;
 use published::PublishedSchema;
 use review::{ConversionWebhook, VersionSchema};
-use strategy::CustomStrategy;
 
 /// The verbs of custom resources, in discovery order.
 const VERBS: [Verb; 8] = [
@@ -44,6 +43,7 @@ const VERBS: [Verb; 8] = [
 
 pub use custom::definition::version_order;
 pub use review::Reviewed;
+pub(super) use strategy::CustomStrategy;
 pub(crate) use versions::CrdVersions;
 
 const SCALE_TYPE: &str = "io.k8s.api.autoscaling.v1.Scale";
@@ -152,18 +152,19 @@ impl ResourceBuilder<'_> {
         let kind = GroupVersionKind::new(group, &version.name, &self.names.kind);
         let fields = version.selectable_fields.iter().map(|field| field.selector());
         let of_any_version = self.crd.versions.iter().flat_map(|each| &each.selectable_fields);
+        let strategy = Box::new(CustomStrategy {
+            schema: Arc::clone(&version.schema),
+            scale: version.scale.clone(),
+            kind: kind.clone(),
+            terminating: self.terminating,
+            reviewed: self.crd.conversion != Conversion::None,
+        });
         let parts = Parts {
             layout: Layout::Sorted,
             printer: Box::new(Columns(version.columns.clone())),
             fields: SelectableFields::custom(fields, *namespaced)
                 .caching(of_any_version.map(|field| field.selector())),
-            strategy: Box::new(CustomStrategy {
-                schema: Arc::clone(&version.schema),
-                scale: version.scale.clone(),
-                kind: kind.clone(),
-                terminating: self.terminating,
-                reviewed: self.crd.conversion != Conversion::None,
-            }),
+            strategy: strategy.clone(),
             deprecation: version
                 .deprecation_warning
                 .clone()
@@ -174,6 +175,7 @@ impl ResourceBuilder<'_> {
         };
         let mut resource =
             Resource::new(&GroupVersion::new(group, &version.name), self.described(version), parts);
+        resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.versions();
         resource.awaits_ca_bundle = self.awaits_ca_bundle;
         resource

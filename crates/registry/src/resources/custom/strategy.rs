@@ -7,6 +7,7 @@ use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
 use custom::Schema;
 use custom::definition::{FieldPath, Scale};
+use custom::internal::{Findings, check_object, check_status};
 use kinds::rules::reword;
 use patch::go_text;
 use serde_json::Value;
@@ -20,7 +21,8 @@ use crate::objects::metadata;
 use crate::resources::{GroupVersionKind, Strategy};
 
 /// The strategy of one CRD version.
-pub(super) struct CustomStrategy {
+#[derive(Clone)]
+pub(in crate::resources) struct CustomStrategy {
     pub(super) schema: Arc<Schema>,
     pub(super) scale: Option<Scale>,
     pub(super) kind: GroupVersionKind,
@@ -96,14 +98,8 @@ impl Strategy for CustomStrategy {
     }
 
     fn warnings(&self, object: &Value, old: Option<&Value>) -> Vec<String> {
-        let finalizers = BTreeSet::from_iter(metadata::finalizers(object));
-        let before: BTreeSet<_> = old.into_iter().flat_map(metadata::finalizers).collect();
-        let new = finalizers.iter().filter(|finalizer| !before.contains(*finalizer));
-        let unqualified = new
-            .filter(|finalizer| !is_qualified(finalizer))
-            .map(|finalizer| unqualified(finalizer));
         let tolerated = old.map(|old| self.schema.tolerated(object, old)).unwrap_or_default();
-        tolerated.iter().map(ToString::to_string).chain(unqualified).collect()
+        warnings(object, old, &tolerated)
     }
 
     fn validate_create(&self, object: &Value, _: Context<'_>) -> ErrorList {
@@ -118,31 +114,49 @@ impl Strategy for CustomStrategy {
     }
 
     fn validate_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
-        self.check_update(object, old, true)
+        self.findings(object, old, true).errors
     }
 
     fn validate_status_update(&self, object: &Value, old: &Value, _: Context<'_>) -> ErrorList {
-        self.check_update(object, old, false)
+        self.findings(object, old, false).errors
     }
 }
 
 impl CustomStrategy {
-    fn check_update(&self, object: &Value, old: &Value, whole: bool) -> ErrorList {
+    pub(in crate::resources) fn decode_in_place(&self, value: Value) -> Result<Decoded, String> {
+        decode::read_value(&self.kind, &self.schema, value)
+    }
+
+    pub(in crate::resources) fn check_update(
+        &self,
+        subresource: &str,
+        object: &Value,
+        old: &Value,
+    ) -> (ErrorList, Option<Vec<String>>) {
+        let Findings { errors, tolerated } = self.findings(object, old, subresource != "status");
+        // After an error the CEL rules may not have run.
+        let warnings = errors.is_empty().then(|| warnings(object, Some(old), &tolerated));
+        (errors, warnings)
+    }
+
+    fn findings(&self, object: &Value, old: &Value, whole: bool) -> Findings {
         let mut errors = self.check_type_meta(object);
         if !errors.is_empty() {
-            return errors;
+            return Findings { errors, ..Findings::default() };
         }
         let metadata = Metadata::of(object);
         errors.extend(object_meta::validate(&metadata, NameRule::PathSegment));
         errors.extend(object_meta::validate_update(&metadata, &Metadata::of(old)));
         errors = reword(errors, self.schema.release());
-        if whole {
-            errors = self.schema.validate_after(errors, object, Some(old));
+        let Findings { mut errors, tolerated } = if whole {
+            check_object(&self.schema, errors, object, Some(old))
         } else {
-            errors.extend(self.schema.validate_status(object, old));
-        }
+            let found = check_status(&self.schema, object, old);
+            errors.extend(found.errors);
+            Findings { errors, tolerated: found.tolerated }
+        };
         errors.extend(self.check_scale(object, whole));
-        errors.without_repetitions()
+        Findings { errors: errors.without_repetitions(), tolerated }
     }
 
     /// Checks `kind` and `apiVersion`, which decoding left as sent.
@@ -215,6 +229,15 @@ fn read<'v, T>(
         current = field;
     }
     of_type(current).map(Some).ok_or_else(|| type_error(names, current, expected))
+}
+
+fn warnings(object: &Value, old: Option<&Value>, tolerated: &ErrorList) -> Vec<String> {
+    let finalizers = BTreeSet::from_iter(metadata::finalizers(object));
+    let before: BTreeSet<_> = old.into_iter().flat_map(metadata::finalizers).collect();
+    let new = finalizers.iter().filter(|finalizer| !before.contains(*finalizer));
+    let unqualified =
+        new.filter(|finalizer| !is_qualified(finalizer)).map(|finalizer| unqualified(finalizer));
+    tolerated.iter().map(ToString::to_string).chain(unqualified).collect()
 }
 
 /// Whether a finalizer is domain-qualified or built in.

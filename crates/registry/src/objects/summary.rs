@@ -1,0 +1,94 @@
+//! What the watch cache must know to serve an object from its stored bytes.
+
+use std::ops::Range;
+
+use api::json::Fields as _;
+use bytes::Bytes;
+use codec::json::Members;
+use serde_json::Value;
+use storage::KeyValue;
+
+use super::field_values::FieldValues;
+use super::{CachedMetadata, Object, metadata};
+use crate::resources::{Layout, Resource};
+
+/// The values that select an object, and where its metadata is in the stored bytes.
+#[derive(Debug)]
+pub(super) struct Summary {
+    metadata: CachedMetadata,
+    fields: Option<FieldValues>,
+    offsets: Offsets,
+}
+
+/// Offsets in an object's stored bytes.
+#[derive(Debug)]
+pub(super) struct Offsets {
+    pub(super) metadata: Range<usize>,
+    /// Where the resourceVersion belongs.
+    pub(super) version: usize,
+}
+
+impl Summary {
+    /// Parses stored bytes; `None` if they cannot be served as they are.
+    pub(super) fn read(stored: &[u8], resource: &Resource) -> Option<Self> {
+        // A watch needs each object on one line.
+        let text = std::str::from_utf8(stored).ok().filter(|text| !text.contains('\n'))?;
+        let members = text.starts_with(head(resource)).then(|| Members::parse(text))??;
+        let metadata_text = members.get("metadata")?;
+        let metadata = Members::parse(metadata_text)?;
+        if metadata.get("resourceVersion").is_some() {
+            return None;
+        }
+        let (_, before) = metadata
+            .iter()
+            .take_while(|(name, _)| precedes_version(name, resource.layout))
+            .last()?;
+        let range = |part: &str| {
+            let start = part.as_ptr().addr() - text.as_ptr().addr();
+            start..start + part.len()
+        };
+        Some(Self {
+            metadata: CachedMetadata::read(&metadata, Bytes::new()),
+            fields: FieldValues::read(resource.fields.cached(), &members),
+            offsets: Offsets { metadata: range(metadata_text), version: range(before).end },
+        })
+    }
+
+    /// The same as [`Self::read`], from the value that `stored` encodes.
+    pub(super) fn of(
+        object: &Value,
+        stored: &[u8],
+        offsets: Offsets,
+        resource: &Resource,
+    ) -> Option<Self> {
+        let summary = stored.starts_with(head(resource).as_bytes()).then(|| {
+            let mut metadata = CachedMetadata::read(object.member("metadata"), Bytes::new());
+            metadata.resource_version.clear();
+            Self { metadata, fields: FieldValues::of(resource.fields.cached(), object), offsets }
+        });
+        debug_assert_eq!(format!("{summary:?}"), format!("{:?}", Self::read(stored, resource)));
+        summary
+    }
+
+    /// The object, which refers to the stored bytes.
+    pub(super) fn into_object(self, stored: &KeyValue, resource: &Resource) -> Object {
+        let Self { mut metadata, fields, offsets } = self;
+        metadata.json = stored.value.slice(offsets.metadata);
+        metadata.resource_version = stored.modified.0.to_string();
+        let start = head(resource).len() - 1;
+        let object = Object::of(metadata, resource.layout, stored.value.slice(start..));
+        Object { version_at: Some(offsets.version - start), fields, ..object }
+    }
+}
+
+fn head(resource: &Resource) -> &str {
+    if resource.is_typed() { resource.type_meta_json() } else { "{" }
+}
+
+/// Whether a metadata field is written before the resourceVersion.
+pub(super) fn precedes_version(name: &str, layout: Layout) -> bool {
+    match layout {
+        Layout::Typed => metadata::BEFORE_RESOURCE_VERSION.contains(&name),
+        Layout::Sorted => name < "resourceVersion",
+    }
+}

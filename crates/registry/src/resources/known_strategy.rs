@@ -1,0 +1,51 @@
+//! Steps that this crate's own strategies can do with less work than [`super::Strategy`] allows.
+//! That trait is released, so they are not among its methods.
+
+use api::decode::Decoded;
+use api::internal::decode_in_place;
+use serde_json::Value;
+use validation::field::ErrorList;
+use validation::flowcontrol::Context;
+
+use super::custom::CustomStrategy;
+use super::{Resource, built_in};
+
+/// Which strategy a resource has.
+pub(super) enum KnownStrategy {
+    BuiltIn,
+    Custom(Box<CustomStrategy>),
+}
+
+impl Resource {
+    /// Like [`Self::decode`], for a document that is already a value.
+    pub(crate) fn decode_in_place(&self, value: Value) -> Result<Decoded, String> {
+        match &self.known_strategy {
+            Some(KnownStrategy::BuiltIn) => {
+                let decoded = decode_in_place(self.type_def(), value);
+                built_in::finish_decoding(&self.kind.group, &self.kind.kind, decoded)
+            }
+            Some(KnownStrategy::Custom(strategy)) => strategy.decode_in_place(value),
+            None => self.decode(value.into()),
+        }
+    }
+
+    /// Validates an update of the object or of a subresource. Also returns its warnings, if the
+    /// same work has found them.
+    pub(crate) fn check_update(
+        &self,
+        subresource: &str,
+        object: &Value,
+        old: &Value,
+        context: Context<'_>,
+    ) -> (ErrorList, Option<Vec<String>>) {
+        if let Some(KnownStrategy::Custom(strategy)) = &self.known_strategy {
+            return strategy.check_update(subresource, object, old);
+        }
+        let errors = match subresource {
+            "" => self.strategy.validate_update(object, old, context),
+            "status" => self.strategy.validate_status_update(object, old, context),
+            _ => self.strategy.validate_part_update(subresource, object, old, context),
+        };
+        (errors, None)
+    }
+}
