@@ -2,11 +2,16 @@
 //! are applied between the steps.
 
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
+use auth::internal::issue_secret_token;
+use auth::user::ServiceAccountName;
 use controllers::flow_control::{EventCounter, consumer, producer};
-use controllers::internal::{OptionalObjects, identity_name, start_system_objects};
+use controllers::internal::{
+    OptionalObjects, identity_name, start_simulation, start_system_objects,
+};
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{
     Client, api_service_availability, crd, dynamic_admission, event_expiry, identity, leadership,
@@ -14,13 +19,14 @@ use controllers::{
 };
 use features::Gate;
 use registry::resources::Resource;
+use simulation::internal::{Signed, Signer};
 use storage::BackendKind;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::{Config, OBJECTS};
 use crate::metrics::{Endpoint, Files, Metrics};
-use crate::pki::{self, Pki};
+use crate::pki::{self, Authority, Pki};
 use crate::state::Server;
 use crate::{access, outgoing, store};
 
@@ -33,6 +39,7 @@ pub(crate) struct ControllerManager<'a> {
     root_ca: &'a str,
     /// Whether to keep from calling admission webhooks, aggregated servers and etcd.
     is_trial: bool,
+    signer: Option<Arc<dyn Signer>>,
 }
 
 impl<'a> ControllerManager<'a> {
@@ -56,7 +63,21 @@ impl<'a> ControllerManager<'a> {
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
-        Self { server, config, client, cluster, root_ca: &pki.server_authority, is_trial }
+        Self {
+            server,
+            config,
+            client,
+            cluster,
+            root_ca: &pki.server_authority,
+            is_trial,
+            signer: None,
+        }
+    }
+
+    /// Lets the simulation issue tokens, and certificates of this CA.
+    pub(crate) fn signing_with(self, authority: Authority) -> Self {
+        let (server, root_ca) = (Arc::clone(self.server), self.root_ca.to_owned());
+        Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
 
     /// Creates the objects that every cluster has.
@@ -83,7 +104,7 @@ impl<'a> ControllerManager<'a> {
 
     /// Serves the stored CRDs, and starts the controllers that write objects.
     pub(crate) async fn start(&self) -> Result<(), String> {
-        let Self { server, config, client, cluster, root_ca, is_trial } = self;
+        let Self { server, config, client, cluster, root_ca, is_trial, .. } = self;
         crd::start(client).await?;
         let needs = leadership::Needs {
             enabled: config.controllers.clone(),
@@ -119,7 +140,7 @@ impl<'a> ControllerManager<'a> {
     /// Starts the simulation, if any. It follows [`Self::enforce`], so that the pods of loaded
     /// workloads pass the loaded webhooks and policies.
     pub(crate) async fn simulate(&self) -> Result<(), String> {
-        controllers::simulated::start(&self.client, &self.config.controllers).await
+        start_simulation(&self.client, &self.config.controllers, self.signer.clone()).await
     }
 
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
@@ -165,6 +186,36 @@ impl<'a> ControllerManager<'a> {
             client.spawn(async move { metrics.keep_measuring(files).await });
         }
         flow_control.await.map_err(|error| error.to_string())?
+    }
+}
+
+/// What the simulation signs with.
+struct Keys {
+    server: Arc<Server>,
+    authority: Authority,
+    root_ca: String,
+}
+
+impl std::fmt::Debug for Keys {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("Keys").finish_non_exhaustive()
+    }
+}
+
+impl Signer for Keys {
+    fn root_ca(&self) -> &str {
+        &self.root_ca
+    }
+
+    fn token(&self, namespace: &str, secret: &str, name: &str, uid: &str) -> Signed {
+        let account = ServiceAccountName { namespace, name };
+        Ok(issue_secret_token(&self.server.keys.issuer, account, uid, secret)?)
+    }
+
+    fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed {
+        let front_proxy = self.server.settings.config.front_proxy.as_ref();
+        let proxies = front_proxy.map(|it| &*it.proxy.allowed_names).unwrap_or_default();
+        Ok(self.authority.sign_request(request, valid, proxies)?)
     }
 }
 

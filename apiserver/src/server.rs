@@ -161,7 +161,8 @@ pub(crate) async fn start_with(
     }
     let offers_keys = stored_keys.is_none() && config.etcd.is_some();
     let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
-    let (mut pki, unsaved) = prepare_pki(config, now, stored_keys.or(offered_keys.clone())).await?;
+    let (mut pki, mut authority, unsaved) =
+        prepare_pki(config, now, stored_keys.or(offered_keys.clone())).await?;
     let mut keys = TokenKeys::new(config, &pki)?;
     let listener = secure_serving::listen(settings, &pki)?;
     let address = listener.local_address().map_err(|error| error.to_string())?;
@@ -204,7 +205,7 @@ pub(crate) async fn start_with(
     if let Some(offered) = offered_keys {
         let stored = store::set_cluster_keys(&*backend, &offered).await?;
         if stored != offered {
-            (pki, _) = prepare_pki(config, now, Some(stored)).await?;
+            (pki, authority, _) = prepare_pki(config, now, Some(stored)).await?;
             secure_serving::replace(&listener, settings, &pki)?;
             keys = TokenKeys::new(config, &pki)?;
         }
@@ -214,7 +215,8 @@ pub(crate) async fn start_with(
     // The controllers of a start that fails must not go on writing.
     let stopping = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
-    let controllers = ControllerManager::new(&server, config, &pki, address.port(), false);
+    let controllers = ControllerManager::new(&server, config, &pki, address.port(), false)
+        .signing_with(authority);
     Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
     let kubeconfig = pki.kubeconfig(url(address), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
@@ -270,7 +272,7 @@ async fn prepare_pki(
     config: &Config,
     now: i64,
     shared: Option<ClusterKeys>,
-) -> Result<(Pki, pki::Unsaved), String> {
+) -> Result<(Pki, pki::Authority, pki::Unsaved), String> {
     let config = config.clone();
     aside(move || {
         Pki::prepare_with(&config, pki::hostname().as_deref(), now, shared)

@@ -258,7 +258,7 @@ Some(_) if config.anonymous_auth_given => {
 
 /// The keys of service account tokens.
 pub struct TokenKeys {
-    issuer: TokenIssuer,
+    pub(crate) issuer: TokenIssuer,
     /// The verification keys, starting with that of the signing key.
     pub verifying: Vec<PublicKey>,
     /// The maximum lifetime of a requested token.

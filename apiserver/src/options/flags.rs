@@ -344,6 +344,27 @@ static FLAGS: &[Flag] = &[
         "Start with so many simulated nodes, on which workloads roll out without containers. Admission webhooks behind simulated pods allow every request",
     ).common("Simulated nodes for workloads"),
     flag(
+        CONTROLLERS,
+        "simulate-node-names",
+        Kind::List,
+        "",
+        "Start with simulated nodes of these names, instead of node-0 and on",
+    ),
+    flag(
+        CONTROLLERS,
+        "simulate-state",
+        Kind::Array,
+        "",
+        "Rules for simulated pods that no annotation steers, such as 'exit 1 if image~*:broken'; shell-commands stands for rules about sleep, exit and false",
+    ),
+    flag(
+        CONTROLLERS,
+        "simulate-heartbeats",
+        Kind::Bool,
+        "false",
+        "Renew the Leases of simulated nodes every 10 seconds",
+    ),
+    flag(
         OUTPUT,
         "kubeconfig-out",
         Kind::Text,

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use auth::authorize::AuthorizationMode;
 use clap::ArgMatches;
+use controllers::internal::SimulationOptions;
 use features::{Features, Release};
 use kinds::admission::TolerationSeconds;
 use kinds::services::{Network, NodePorts, RangeError};
@@ -285,8 +286,41 @@ fn admission_plugins(reader: &mut Reader<'_>) -> AdmissionPlugins {
     })
 }
 
+/// How many nodes are simulated, and how.
+fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
+    let (count, names) = (reader.count("simulate-nodes"), reader.list("simulate-node-names"));
+    let named = u32::try_from(names.len()).unwrap_or(u32::MAX);
+    if count > 0 && named > 0 && count != named {
+        reader
+            .refuse(format!("--simulate-nodes is {count}, but --simulate-node-names has {named}"));
+    }
+    for (index, name) in names.iter().enumerate() {
+        // The name is also the value of the label kubernetes.io/hostname.
+        let mut faults = validation::format::dns_subdomain(name, validation::format::Unit::Bytes);
+        faults.extend(validation::format::label_value(name));
+        faults.extend(names[..index].contains(name).then(|| "it is given twice".to_owned()));
+        if let Some(why) = faults.first() {
+            reader.wrong("simulate-node-names", name, why);
+        }
+    }
+    let options = SimulationOptions {
+        node_names: names.into_iter().map(str::to_owned).collect(),
+        rules: reader.array("simulate-state").join(";"),
+        has_heartbeats: reader.boolean("simulate-heartbeats"),
+    };
+    if let Err(why) = options.rules.parse::<simulation::internal::Rules>() {
+        reader.refuse(format!("--simulate-state: {why}"));
+    }
+    let nodes = named.max(count);
+    if nodes == 0 && options != SimulationOptions::default() {
+        reader.refuse("--simulate-state and --simulate-heartbeats need --simulate-nodes");
+    }
+    (nodes, options)
+}
+
 fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
-    let parsed = match reader.count("simulate-nodes") {
+    let (nodes, options) = simulation(reader);
+    let parsed = match nodes {
         // Leaving one out of none is none.
         0 if reader.given("controllers") == [""] => Controllers::parse(&["-namespace"], bare),
         0 => Controllers::parse(&reader.list("controllers"), bare),
@@ -297,7 +331,7 @@ fn controllers(reader: &mut Reader<'_>, bare: bool) -> Controllers {
         nodes if reader.given("controllers").is_empty() => Controllers::simulating(nodes, &[]),
         nodes => Controllers::simulating(nodes, &reader.list("controllers")),
     };
-    parsed.unwrap_or_else(|errors| {
+    parsed.map(|controllers| options.apply_to(controllers)).unwrap_or_else(|errors| {
         errors.into_iter().for_each(|error| reader.refuse(error));
         Controllers::usual(bare)
     })

@@ -27,7 +27,7 @@ pub(super) const SERVER_NAME: &str = "apiserver";
 
 /// A certificate authority.
 pub struct Authority {
-    issuer: Issuer<'static, CertificateSigner>,
+    pub(super) issuer: Issuer<'static, CertificateSigner>,
     /// The authority's certificate, in PEM.
     pub certificate: String,
 }

@@ -13,6 +13,7 @@ mod inspect;
 mod kubeconfig;
 mod names;
 mod prepare;
+mod requested;
 mod store;
 
 use std::path::PathBuf;

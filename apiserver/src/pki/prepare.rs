@@ -59,7 +59,7 @@ impl Pki {
     ///
     /// See [`Error`]; one line, which begins with the file at fault.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let (pki, unsaved) = Self::prepare_with(config, hostname, now, None)?;
+        let (pki, _, unsaved) = Self::prepare_with(config, hostname, now, None)?;
         unsaved.save().map(|()| pki)
     }
 
@@ -70,7 +70,7 @@ impl Pki {
         hostname: Option<&str>,
         now: i64,
         shared: Option<ClusterKeys>,
-    ) -> Result<(Self, Unsaved), Error> {
+    ) -> Result<(Self, Authority, Unsaved), Error> {
         let mut home = if shared.is_some() { Home::default() } else { Home::of(config) };
         let operators = operators_serving_certificate(config)?;
         let authority = match &shared {
@@ -95,11 +95,11 @@ impl Pki {
             token_keys,
             server_authority,
             clients: clients(&authority, &mut home, now)?,
-            made_authority: authority.certificate,
+            made_authority: authority.certificate.clone(),
         };
         pki.check_front_proxies(config)?;
         pki.warn_of_broken_blocks();
-        Ok((pki, home.unsaved))
+        Ok((pki, authority, home.unsaved))
     }
 
     /// Rejects CAs with which every client could name any user in a header.

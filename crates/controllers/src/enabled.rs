@@ -78,6 +78,27 @@ pub(crate) struct Simulation {
     pub(crate) nodes: u32,
     /// Indexes into [`simulation::CONTROLLERS`].
     pub(crate) controllers: Vec<usize>,
+    pub(crate) options: SimulationOptions,
+}
+
+/// The other flags of the simulation.
+#[derive(Debug, Default, Clone, PartialEq, Eq)]
+pub struct SimulationOptions {
+    /// `--simulate-node-names`
+    pub node_names: Vec<String>,
+    /// `--simulate-state`
+    pub rules: String,
+    /// `--simulate-heartbeats`
+    pub has_heartbeats: bool,
+}
+
+impl SimulationOptions {
+    /// Sets them, if these controllers simulate nodes.
+    #[must_use]
+    pub fn apply_to(self, controllers: Controllers) -> Controllers {
+        let simulation = controllers.simulation.map(|it| Simulation { options: self, ..it });
+        Controllers { simulation, ..controllers }
+    }
 }
 
 impl Controllers {
@@ -144,7 +165,11 @@ impl Controllers {
             list.iter().find(|item| names(item, *index)).is_none_or(|item| !item.starts_with('-'))
         };
         Ok(Self {
-            simulation: Some(Simulation { nodes, controllers: all().filter(runs).collect() }),
+            simulation: Some(Simulation {
+                nodes,
+                controllers: all().filter(runs).collect(),
+                options: SimulationOptions::default(),
+            }),
             ..Self::parse(&others, false)?
         })
     }

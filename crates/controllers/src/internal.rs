@@ -1,9 +1,24 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use std::sync::Arc;
+
+use simulation::internal::Signer;
+
+pub use crate::enabled::SimulationOptions;
 pub use crate::system_objects::start::{OptionalObjects, start_system_objects};
+use crate::{Client, Controllers};
 
 /// The name of the identity Lease of a server on this host.
 #[must_use]
 pub fn identity_name(hostname: &str) -> String {
     crate::identity::name_of(hostname)
+}
+
+/// [`crate::simulated::start`], which with a signer also issues tokens and certificates.
+pub async fn start_simulation(
+    client: &Client,
+    enabled: &Controllers,
+    signer: Option<Arc<dyn Signer>>,
+) -> Result<(), String> {
+    crate::simulated::start_with(client, enabled, signer).await
 }

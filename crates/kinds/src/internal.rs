@@ -2,4 +2,5 @@
 
 pub use crate::admission::limits::check_changed_limits;
 pub use crate::definition::ca_bundle::awaits_ca_bundle;
+pub use crate::groups::batch::schedule::{CronField, Schedule};
 pub use crate::traits::Traits;

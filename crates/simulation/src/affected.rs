@@ -6,7 +6,7 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
-use crate::{job, state, volume};
+use crate::{autoscaler, job, node, state, volume};
 
 /// What a change affects.
 #[derive(Debug, Default)]
@@ -60,10 +60,25 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         Resource::Job if has_changed(&|_, new| new.is_deleted || job::ending(new).is_some()) => {
             found.extend(cluster.owned(Resource::Pod, old.unwrap_or(object)));
         }
-        Resource::Deployment | Resource::ReplicaSet | Resource::StatefulSet
-            if has_changed(&|old, new| old.replicas() != new.replicas()) =>
+        Resource::ServiceAccount if has_changed(&|_, _| false) => {
+            found.extend(cluster.find(&Index::Tokens(object.id.clone())));
+        }
+        Resource::Lease if **namespace == *node::LEASES => {
+            found.extend(cluster.get(Resource::Node, "", name));
+        }
+        Resource::Autoscaler => {
+            // Only the first and the second of a target change whether one is alone.
+            for target in old.into_iter().chain(new).filter_map(autoscaler::target_of) {
+                found.extend(cluster.find(&Index::Scaling(target)).take(2));
+            }
+        }
+        _ if resource.has_scale()
+            && has_changed(&|old, new| {
+                old.replicas() != new.replicas() || old.controller() != new.controller()
+            }) =>
         {
             found.extend(cluster.list(Resource::Budget, namespace));
+            found.extend(cluster.find(&Index::Scaling(object.id.clone())));
         }
         _ => {}
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::{Entry, Values};
 use std::iter::Map;
+use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use api::json::Fields;
@@ -11,8 +12,10 @@ use features::Features;
 use serde_json::Value;
 
 use crate::affected::{self, Affected};
+use crate::credentials::{self, Signer};
 use crate::object::{Id, Object, Resource};
-use crate::{Plan, address, volume};
+use crate::rules::Rules;
+use crate::{Plan, address, autoscaler, volume};
 
 /// A key of the index. An `Arc<str>` is a namespace.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +44,10 @@ pub(crate) enum Index {
     Claimed(Id),
     /// Pods, nodes and load balancers by address.
     Address(String),
+    /// Autoscalers by their target.
+    Scaling(Id),
+    /// Secrets by their ServiceAccount.
+    Tokens(Id),
 }
 
 type Objects = BTreeMap<Id, Arc<Object>>;
@@ -50,6 +57,10 @@ type Found<'a> = Map<Values<'a, Id, Arc<Object>>, fn(&'a Arc<Object>) -> &'a Obj
 #[derive(Debug, Default)]
 pub struct Cluster {
     pub(crate) features: Features,
+    /// For the pods that no annotation steers.
+    pub(crate) rules: Rules,
+    /// Signing changes nothing, so a panic cannot break it.
+    pub(crate) signer: AssertUnwindSafe<Option<Arc<dyn Signer>>>,
     objects: Objects,
     index: BTreeMap<Index, Objects>,
     /// The node or address that an object is about to get.
@@ -276,6 +287,10 @@ impl Cluster {
             }
             Resource::Claim if object.status().text("phase") != "Bound" => {
                 keys.push(Index::Unbound(resource));
+            }
+            Resource::Autoscaler => keys.extend(autoscaler::target_of(object).map(Index::Scaling)),
+            Resource::Secret if let Some(name) = object.annotation(credentials::ACCOUNT_NAME) => {
+                keys.push(Index::Tokens(Resource::ServiceAccount.id(&namespace(), name)));
             }
             Resource::Volume => {
                 keys.push(

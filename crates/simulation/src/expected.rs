@@ -41,7 +41,7 @@ impl Creator {
             (Resource::Job, Resource::Pod) => marks.extend(job::marks(object)),
             (owner, Resource::Pod) => {
                 marks.push(("restart policy", spec.member("restartPolicy").clone()));
-                if owner != Resource::ReplicaSet {
+                if !matches!(owner, Resource::ReplicaSet | Resource::ReplicationController) {
                     marks.push(("revision label", label(revisions::POD_LABEL)));
                 }
                 if owner == Resource::DaemonSet {

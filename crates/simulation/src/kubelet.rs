@@ -3,17 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::json::Fields;
+use features::Gate;
 use serde_json::{Value, json};
 
 use crate::object::{Object, Resource, digest, number};
-use crate::state::{self, ANNOTATION, State};
-use crate::{Pass, Verb, address, conditions, time};
+use crate::plan::is_same;
+use crate::rules::{self, Rules};
+use crate::state::{ANNOTATION, Outcome, State};
+use crate::{Millis, Pass, Verb, address, conditions, container_events, resize, time};
 
 /// The exit code after SIGKILL.
 const KILLED: u8 = 137;
-/// In a container ID, this precedes the code with which the container will exit. The namespace's
-/// annotation is read only once, and the status is where its verdict outlasts a restart.
-const WILL_EXIT: &str = "-exit-";
+/// The containers in a spec, and their statuses.
+pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
+    [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
 
 /// What the containers are doing.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,19 +54,50 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         enter(pass, node, &mut status, Stage::Ended(KILLED), None);
         status.set("reason", "DeadlineExceeded");
         status.set("message", "Pod was active on the node longer than the specified deadline");
-    } else if let Some(state) = wanted(pass) {
-        let will_exit = match state {
-            State::Exit(code) if pod.annotation(ANNOTATION).is_none() => Some(code),
-            _ => None,
-        };
+    } else if let Some(outcome) = wanted(pass) {
+        let state = current(pass, outcome);
         let stage = next_stage(pass, state);
-        enter(pass, node, &mut status, stage, will_exit);
+        let of_rules = pod.annotation(ANNOTATION).is_none().then_some(outcome);
+        enter(pass, node, &mut status, stage, of_rules);
     } else if pod.spec().has("readinessGates") && conditions::holds(&status, "ContainersReady") {
         let ready = gated_readiness(pod);
         conditions::set(&mut status, ready, &pass.timestamp());
     }
-    pass.ignores(pod.spec().has("ephemeralContainers"), "spec.ephemeralContainers");
-    pass.set_status(status);
+    if status.has("startTime") {
+        run_ephemeral(pass, &mut status);
+        resize::apply(pass, node, &mut status);
+    }
+    if !is_same(&status, pod.status()) {
+        status.set("observedGeneration", pod.generation());
+        container_events::note(pass, &status);
+        pass.set_status(status);
+    }
+}
+
+/// Ephemeral containers run until the pod ends.
+fn run_ephemeral(pass: &Pass<'_>, status: &mut Value) {
+    const STATUSES: &str = "ephemeralContainerStatuses";
+    let pod = pass.object;
+    let has_ended = matches!(status.text("phase"), "Succeeded" | "Failed");
+    let stage = if has_ended { Stage::Ended(KILLED) } else { Stage::Running { ready: false } };
+    let old: BTreeMap<_, _> =
+        pod.status().items(STATUSES).iter().map(|old| (old.text("name"), old)).collect();
+    let each = pod.spec().items("ephemeralContainers").iter().map(|container| {
+        let old = old.get(container.text("name")).copied().unwrap_or_default();
+        if !old.is_null() && !has_ended {
+            return old.clone();
+        }
+        let mut status = container_status(container, old, stage, &pass.timestamp());
+        status.set("containerID", container_id(pod, container, ""));
+        status
+    });
+    if pod.spec().has("ephemeralContainers") {
+        status.set(STATUSES, Value::from_iter(each));
+    }
+}
+
+fn container_id(pod: &Object, container: &Value, suffix: &str) -> String {
+    format!("simulated://{}-{}{suffix}", pod.uid(), digest(container.text("name")))
 }
 
 /// The status of the first container, which stands for all.
@@ -72,29 +106,21 @@ fn first(pod: &Object) -> &Value {
 }
 
 /// `None` if the pod is to be left as it is.
-fn wanted(pass: &mut Pass<'_>) -> Option<State> {
+fn wanted(pass: &mut Pass<'_>) -> Option<Outcome> {
     let pod = pass.object;
     let (place, state) = if let Some(own) = pod.annotation(ANNOTATION) {
         ("pod", own.parse())
     } else if pod.status().has("startTime") || pod.status().text("phase") != "Pending" {
-        return first(pod)
-            .text("containerID")
-            .split_once(WILL_EXIT)?
-            .1
-            .parse()
-            .ok()
-            .map(State::Exit);
+        return Outcome::of_container_id(first(pod).text("containerID"));
     } else {
         let namespace = pass.cluster.get(Resource::Namespace, "", &pod.id.namespace);
         let rules =
             namespace.and_then(|namespace| namespace.annotation(ANNOTATION)).unwrap_or_default();
-        let labels = serde_json::from_value(pod.labels().clone()).unwrap_or_default();
-        let usual = if pod.spec().text("restartPolicy") == "Always" {
-            State::Ready
-        } else {
-            State::Exit(0)
+        let choose = |rules: Rules| {
+            let found = [&rules, &pass.cluster.rules].iter().find_map(|it| it.outcome(&pod.value));
+            found.unwrap_or_else(|| rules::default_outcome(&pod.value))
         };
-        ("namespace", state::of_rules(rules, &labels).map(|state| state.unwrap_or(usual)))
+        ("namespace", rules.parse().map(choose))
     };
     state
         .map_err(|why| {
@@ -104,6 +130,30 @@ fn wanted(pass: &mut Pass<'_>) -> Option<State> {
             );
         })
         .ok()
+}
+
+/// The state that an outcome has reached.
+fn current(pass: &mut Pass<'_>, outcome: Outcome) -> State {
+    let Some((lasts, next)) = outcome.then else { return outcome.first };
+    let pod = pass.object;
+    let mut since = &pod.status()["startTime"];
+    // A container that runs and then exits does so again after each restart.
+    if let (State::Ready | State::Unready, State::Exit(_)) = (outcome.first, next) {
+        if restart_time(pod).is_some_and(|time| !pass.has_reached(time)) {
+            return next;
+        }
+        since = &first(pod)["state"]["running"]["startedAt"];
+    }
+    // A timestamp lacks its fraction, and the state must not end early.
+    let is_over = time::after(since, Some(1)).is_some_and(|start| pass.has_reached(start + lasts));
+    if is_over { next } else { outcome.first }
+}
+
+/// When the back-off ends, if the containers have crashed.
+fn restart_time(pod: &Object) -> Option<Millis> {
+    let container = Some(first(pod)).filter(|container| container["state"].has("waiting"))?;
+    let crashed = time::parse(&container["lastState"]["terminated"]["finishedAt"])?;
+    Some(crashed + time::backoff(number(container, "restartCount")))
 }
 
 fn next_stage(pass: &mut Pass<'_>, state: State) -> Stage {
@@ -123,10 +173,7 @@ fn next_stage(pass: &mut Pass<'_>, state: State) -> Stage {
     match (pod.spec().text("restartPolicy"), code) {
         ("Always", _) | ("OnFailure", 1..) => {
             let restarts = number(first(pod), "restartCount");
-            let crashed = time::parse(&first(pod)["lastState"]["terminated"]["finishedAt"])
-                .filter(|_| first(pod)["state"].has("waiting"));
-            let is_due =
-                crashed.is_none_or(|crashed| pass.has_reached(crashed + time::backoff(restarts)));
+            let is_due = restart_time(pod).is_none_or(|time| pass.has_reached(time));
             pass.warn("BackOff", "Back-off restarting failed container");
             Stage::Crashing { code, restarts: restarts + i64::from(is_due) }
         }
@@ -140,7 +187,7 @@ fn enter(
     node: &Object,
     status: &mut Value,
     stage: Stage,
-    will_exit: Option<u8>,
+    of_rules: Option<Outcome>,
 ) {
     let (pod, now) = (pass.object, pass.timestamp());
     status.set("observedGeneration", pod.generation());
@@ -162,27 +209,26 @@ fn enter(
             status.set(one, address);
         }
     }
-    for (containers, statuses) in
-        [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")]
-    {
+    let suffix = of_rules.map(Outcome::id_suffix).unwrap_or_default();
+    for (containers, statuses) in CONTAINER_LISTS {
         let old: BTreeMap<_, _> =
             pod.status().items(statuses).iter().map(|old| (old.text("name"), old)).collect();
         let each = pod.spec().items(containers).iter().map(|container| {
             let runs_once =
                 containers == "initContainers" && container["restartPolicy"] != "Always";
+            let old = old.get(container.text("name")).copied().unwrap_or_default();
             let mut status = container_status(
                 container,
-                old.get(container.text("name")).copied().unwrap_or_default(),
+                old,
                 if runs_once { Stage::Ended(0) } else { stage },
                 &now,
             );
             status.set("ready", runs_once || stage == Stage::Running { ready: true });
-            if runs_once || stage != Stage::Pulling {
-                let exit = will_exit.map(|code| format!("{WILL_EXIT}{code}")).unwrap_or_default();
-                status.set(
-                    "containerID",
-                    format!("simulated://{}-{}{exit}", pod.uid(), digest(container.text("name"))),
-                );
+            if pass.cluster.features.on(Gate::InPlacePodVerticalScaling) {
+                resize::allocate(&mut status, if old.has("resources") { old } else { container });
+            }
+            if runs_once || stage != Stage::Pulling || !suffix.is_empty() {
+                status.set("containerID", container_id(pod, container, &suffix));
             }
             status
         });

@@ -7,14 +7,19 @@
 
 mod address;
 mod affected;
+mod autoscaler;
 mod bounds;
 mod budget;
 mod cluster;
 mod conditions;
+mod container_events;
+mod credentials;
+mod cron_job;
 mod daemon_set;
 mod deployment;
 mod disruption;
 mod expected;
+mod glob;
 #[doc(hidden)]
 pub mod internal;
 mod job;
@@ -27,13 +32,16 @@ mod owner;
 mod placement;
 mod plan;
 mod replica_set;
+mod resize;
 mod revisions;
+mod rules;
 mod run;
 mod scheduler;
 mod service;
 mod state;
 mod stateful_set;
 mod time;
+mod timetable;
 mod volume;
 
 pub use self::address::is_simulated_address;
@@ -112,6 +120,12 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     Provider Claim "persistent-volume-provisioner" ["provisioner"] volume::provision;
     Provider Volume "persistent-volume-provisioner" ["provisioner"] volume::reclaim;
     Provider Service "service-controller" ["service", "service-lb"] service::balance;
+    Kubelet Node "kubelet" [] node::create_lease;
+    ControllerManager ReplicationController "replication-controller" ["replicationcontroller"] replica_set::sync;
+    ControllerManager CronJob "cronjob-controller" ["cronjob"] cron_job::sync;
+    ControllerManager Autoscaler "horizontal-pod-autoscaler" ["horizontalpodautoscaling", "horizontal-pod-autoscaler"] autoscaler::sync;
+    ControllerManager Secret "tokens-controller" ["serviceaccount-token"] credentials::fill_secret;
+    ControllerManager CertificateRequest "certificate-controller" ["csrsigning", "certificatesigningrequest-signing"] credentials::sign_request;
 };
 
 impl Controller {

@@ -12,17 +12,22 @@ pub const NODES_MAX: u32 = 5000;
 /// The pods that a node has room for, unless its status says otherwise.
 pub(crate) const PODS_MAX: usize = 110;
 
-const LEASES: &str = "kube-node-lease";
+pub(crate) const LEASES: &str = "kube-node-lease";
 
 /// The ready node with this number, whose kubelet has this version.
 #[must_use]
 pub fn new_node(index: u32, version: &str, now: Millis) -> Value {
-    let name = format!("node-{index}");
+    named_node(&format!("node-{index}"), index, version, now)
+}
+
+/// [`new_node`] with another name.
+#[must_use]
+pub fn named_node(name: &str, index: u32, version: &str, now: Millis) -> Value {
     let mut status = json!({ "nodeInfo": {
         "operatingSystem": "linux", "architecture": "amd64", "kubeletVersion": version,
         "containerRuntimeVersion": "simulated://0",
     } });
-    complete(&mut status, &name, &address::nth(index + 1), &time::format(now));
+    complete(&mut status, name, &address::nth(index + 1), &time::format(now));
     let labels = json!({
         "kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
     });
@@ -92,26 +97,31 @@ pub(crate) fn taint(pass: &mut Pass<'_>) {
     pass.update(node, |node| node.ensure("spec").set("taints", taints));
 }
 
+/// Upstream: `ensureLease`.
+pub(crate) fn create_lease(pass: &mut Pass<'_>) {
+    let node = pass.object;
+    if !node.is_deleted && pass.cluster.get(Resource::Lease, LEASES, node.name()).is_none() {
+        let owner =
+            json!({ "apiVersion": "v1", "kind": "Node", "name": node.name(), "uid": node.uid() });
+        let metadata =
+            json!({ "namespace": LEASES, "name": node.name(), "ownerReferences": [owner] });
+        pass.create(Resource::Lease, json!({ "metadata": metadata, "spec": lease_spec(pass) }));
+    }
+}
+
 /// Upstream: `retryUpdateLease`.
 pub(crate) fn renew_lease(pass: &mut Pass<'_>) {
-    let node = pass.object;
-    let lease = pass.cluster.get(Resource::Lease, LEASES, node.name());
-    if lease
-        .and_then(|lease| time::after(&lease.spec()["renewTime"], Some(10)))
-        .is_some_and(|due| !pass.has_reached(due))
-    {
-        return;
-    }
-    let now = pass.timestamp().as_str().map(|now| now.replace('Z', ".000000Z"));
-    let spec =
-        json!({ "holderIdentity": node.name(), "leaseDurationSeconds": 40, "renewTime": now });
-    if let Some(lease) = lease {
+    let Some(lease) = pass.cluster.get(Resource::Lease, LEASES, pass.object.name()) else { return };
+    if time::after(&lease.spec()["renewTime"], Some(10)).is_none_or(|due| pass.has_reached(due)) {
+        let spec = lease_spec(pass);
         pass.update(lease, |lease| lease.set("spec", spec));
-    } else {
-        let metadata = json!({ "namespace": LEASES, "name": node.name(), "ownerReferences": [node.as_owner()] });
-        pass.create(Resource::Lease, json!({ "metadata": metadata, "spec": spec }));
+        pass.plan.wake = Some(pass.now + 10_000);
     }
-    pass.plan.wake = Some(pass.now + 10_000);
+}
+
+fn lease_spec(pass: &Pass<'_>) -> Value {
+    let now = pass.timestamp().as_str().map(|now| now.replace('Z', ".000000Z"));
+    json!({ "holderIdentity": pass.object.name(), "leaseDurationSeconds": 40, "renewTime": now })
 }
 
 /// Ends a pod that no kubelet will end. One that names a node which never existed waits for it.

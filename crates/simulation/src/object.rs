@@ -41,6 +41,13 @@ resources! {
     EndpointSlice "discovery.k8s.io/v1" "EndpointSlice" "endpointslices";
     Budget "policy/v1" "PodDisruptionBudget" "poddisruptionbudgets";
     StorageClass "storage.k8s.io/v1" "StorageClass" "storageclasses";
+    // Those from here on need not be served.
+    ReplicationController "v1" "ReplicationController" "replicationcontrollers";
+    ServiceAccount "v1" "ServiceAccount" "serviceaccounts";
+    Secret "v1" "Secret" "secrets";
+    CronJob "batch/v1" "CronJob" "cronjobs";
+    Autoscaler "autoscaling/v2" "HorizontalPodAutoscaler" "horizontalpodautoscalers";
+    CertificateRequest "certificates.k8s.io/v1" "CertificateSigningRequest" "certificatesigningrequests";
 }
 
 impl Resource {
@@ -73,6 +80,13 @@ impl Resource {
 
     pub(crate) fn kind(self) -> &'static str {
         NAMES[self as usize].2
+    }
+
+    pub(crate) fn has_scale(self) -> bool {
+        matches!(
+            self,
+            Self::Deployment | Self::ReplicaSet | Self::StatefulSet | Self::ReplicationController
+        )
     }
 
     /// Names one of its objects.
@@ -121,7 +135,7 @@ impl Object {
                 .then(|| time::parse(ready.member("lastTransitionTime")).unwrap_or(0)),
             selector: match id.resource {
                 Resource::Claim => None,
-                Resource::Service => selector
+                Resource::Service | Resource::ReplicationController => selector
                     .filter(|_| spec.text("type") != "ExternalName")
                     .map(|labels| Selector::from_json(&json!({ "matchLabels": labels }))),
                 _ => selector.map(Selector::from_json),

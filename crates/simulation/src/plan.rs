@@ -25,6 +25,10 @@ pub struct Plan {
     pub(crate) reserved: Option<Index>,
     /// Whether writes may have been left to the next plan.
     pub(crate) is_full: bool,
+    /// Whether the status reports the other writes, and so is left out if one fails.
+    pub(crate) status_needs_writes: bool,
+    /// Normal events that are recorded if all writes succeed.
+    pub(crate) notes: Vec<Event>,
 }
 
 /// One request.
@@ -200,6 +204,10 @@ impl<'a> Pass<'a> {
         {
             write.event = Some(Event { is_warning: false, reason, message: message.into() });
         }
+    }
+
+    pub(crate) fn note(&mut self, reason: &'static str, message: String) {
+        self.plan.notes.push(Event { is_warning: false, reason, message });
     }
 
     pub(crate) fn warn(&mut self, reason: &'static str, message: impl Into<String>) {

@@ -1,4 +1,4 @@
-//! Keeps the number of a ReplicaSet's pods.
+//! Keeps the number of pods of a ReplicaSet or a ReplicationController.
 
 use api::json::Fields;
 use serde_json::json;
@@ -47,9 +47,11 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         "fullyLabeledReplicas": labeled,
         "readyReplicas": count(&pods, |pod| pod.is_ready()),
         "availableReplicas": count(&pods, |pod| pass.is_available(pod, set)),
-        "terminatingReplicas": terminating,
         "conditions": set.status().items("conditions"),
     });
+    if set.id.resource == Resource::ReplicaSet {
+        status.set("terminatingReplicas", terminating);
+    }
     match pass.failure.filter(|failure| {
         pods.len() != wanted && matches!(failure.verb, Verb::Create | Verb::Delete)
     }) {

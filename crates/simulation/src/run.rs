@@ -169,7 +169,7 @@ impl Run {
         loop {
             let mut step = self.steps.pop_front()?;
             let Write { verb, resource, ref object, .. } = step.write;
-            if self.has_failed && !step.is_due {
+            if self.has_failed && (!step.is_due || self.plan.status_needs_writes) {
                 continue;
             }
             let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) else {
@@ -215,6 +215,9 @@ impl Run {
         self.events.extend(
             event.map(|event| Event { message: event.message.replace("{name}", &name), ..event }),
         );
+        if self.steps.is_empty() && !self.has_failed {
+            self.events.append(&mut self.plan.notes);
+        }
         if let Some(missed) = missed {
             let kind = resource.kind();
             let why = format!("admission changes the {kind}'s {missed} so that it does not match");
@@ -271,6 +274,10 @@ fn change_of(cluster: &Cluster, write: &Write) -> Option<u64> {
     }
     let metadata = write.object.member("metadata");
     let live = cluster.get(write.resource, metadata.text("namespace"), metadata.text("name"))?;
+    // No two signatures are the same.
+    if matches!(write.resource, Resource::Secret | Resource::CertificateRequest) {
+        return Some(hash(live.uid()));
+    }
     Some(hash((live.uid(), difference(&write.object, &live.value))))
 }
 

@@ -1,9 +1,9 @@
-//! The annotations with which tests steer pods.
+//! The states with which tests steer pods.
 
-use std::collections::BTreeMap;
+use std::fmt;
 use std::str::FromStr;
 
-use validation::label_selector::LabelSelector;
+use crate::Millis;
 
 pub(crate) const ANNOTATION: &str = "simulation.apiserver.test/state";
 /// The annotation whose value is a pod's log.
@@ -18,14 +18,31 @@ pub(crate) enum State {
     Exit(u8),
 }
 
+/// `STATE [for DURATION then STATE]`
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Outcome {
+    pub(crate) first: State,
+    pub(crate) then: Option<(Millis, State)>,
+}
+
+/// Why a state or a rule is invalid.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum StateError {
+#[expect(missing_docs, reason = "the messages describe the variants")]
+pub enum StateError {
     #[error("\"{0:.100}\" is not one of ready, unready, image-error and exit N")]
     Unknown(String),
     #[error("the exit code \"{0:.100}\" is not a number from 0 to 255")]
     ExitCode(String),
     #[error("the label selector is invalid: {0:.500}")]
     Selector(String),
+    #[error("\"for {0:.100}\" is not like \"for 5s then ready\"")]
+    Timed(String),
+    #[error("\"{0:.100}\" is not image~GLOB or command~GLOB")]
+    Condition(String),
+    #[error("\"{0:.100}\" has more # than its globs")]
+    Numbers(String),
+    #[error("there may be at most {0} {1}")]
+    Limit(usize, &'static str),
 }
 
 impl FromStr for State {
@@ -44,38 +61,60 @@ impl FromStr for State {
     }
 }
 
-/// The first matching entry of a namespace's `STATE [if SELECTOR]; …`. All entries must be valid.
-pub(crate) fn of_rules(
-    rules: &str,
-    labels: &BTreeMap<String, String>,
-) -> Result<Option<State>, StateError> {
-    let mut found = None;
-    for rule in rules.split(';').filter(|rule| !rule.trim().is_empty()) {
-        let rule = rule.split_whitespace().collect::<Vec<_>>().join(" ");
-        let (state, selector) = rule.split_once(" if ").unwrap_or((&rule, ""));
-        let (state, selector) =
-            (state.parse()?, LabelSelector::parse(selector).map_err(StateError::Selector)?);
-        found = found.or(selector.matches(labels).then_some(state));
+impl fmt::Display for State {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Ready => out.write_str("ready"),
+            Self::Unready => out.write_str("unready"),
+            Self::ImageError => out.write_str("image-error"),
+            Self::Exit(code) => write!(out, "exit {code}"),
+        }
     }
-    Ok(found)
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_first_matching_rule_wins_and_any_bad_one_is_named() {
-        let labels = BTreeMap::from([("app".to_owned(), "db".to_owned())]);
-        for (rules, expected) in [
-            ("exit 3 if app=web; unready if app in (db, cache); ready", Ok(Some(State::Unready))),
-            (" exit  255\tif app ;\r\n", Ok(Some(State::Exit(255)))),
-            ("ready if !app", Ok(None)),
-            ("ready; exit 256", Err(StateError::ExitCode("256".to_owned()))),
-            ("ready if", Err(StateError::Unknown("ready if".to_owned()))),
-        ] {
-            assert_eq!(of_rules(rules, &labels), expected, "{rules}");
-        }
-        assert!(matches!(of_rules("ready if a in b", &labels), Err(StateError::Selector(_))));
+impl From<State> for Outcome {
+    fn from(first: State) -> Self {
+        Self { first, then: None }
     }
+}
+
+impl FromStr for Outcome {
+    type Err = StateError;
+
+    fn from_str(text: &str) -> Result<Self, StateError> {
+        let text = single_spaced(text);
+        let Some((first, rest)) = text.split_once(" for ") else {
+            return text.parse::<State>().map(Self::from);
+        };
+        let invalid = || StateError::Timed(rest.to_owned());
+        let (duration, next) = rest.split_once(" then ").ok_or_else(invalid)?;
+        let nanos = api::time::parse_go_duration(duration).ok().filter(|nanos| *nanos >= 0);
+        let lasts = nanos.ok_or_else(invalid)? / 1_000_000;
+        Ok(Self { first: first.parse()?, then: Some((lasts, next.parse()?)) })
+    }
+}
+
+impl Outcome {
+    /// The end of a container ID, which says what is still to come. Rules are read only when a pod
+    /// starts, and the status is where their verdict outlasts a restart.
+    pub(crate) fn id_suffix(self) -> String {
+        match (self.first, self.then) {
+            (first, Some((lasts, next))) => {
+                format!("-state-{first} for {lasts}ms then {next}").replace(' ', "_")
+            }
+            (State::Exit(code), None) => format!("-exit-{code}"),
+            (_, None) => String::new(),
+        }
+    }
+
+    pub(crate) fn of_container_id(id: &str) -> Option<Self> {
+        match id.split_once("-state-") {
+            Some((_, timed)) => timed.replace('_', " ").parse().ok(),
+            None => Some(State::Exit(id.split_once("-exit-")?.1.parse().ok()?).into()),
+        }
+    }
+}
+
+pub(crate) fn single_spaced(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

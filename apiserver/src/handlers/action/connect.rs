@@ -150,7 +150,7 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
             Err(Status::bad_request(format!("pod {name} does not have a host assigned")))
         }
         (_, Connect::Log) if call.server.catalog.is_simulated() => {
-            super::simulated_log::of(&pod, &call.request.query)
+            super::simulated_log::of(call, pod)
         }
         (node, _) => {
             // For a log, kube-apiserver reports the missing node as a pod.

@@ -4,6 +4,7 @@ mod queue;
 mod runner;
 mod writer;
 
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use api::status::Status;
@@ -11,7 +12,8 @@ use registry::Subresource;
 use registry::objects::metadata;
 use registry::write::UpdatedObject;
 use serde_json::{Value, json};
-use simulation::{Millis, Resource};
+use simulation::internal::{self, Signer};
+use simulation::{CONTROLLERS, Cluster, Millis, Resource};
 
 use self::runner::Runner;
 use crate::client::ResourceClient;
@@ -19,17 +21,30 @@ use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
 pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
+    start_with(client, enabled, None).await
+}
+
+pub(crate) async fn start_with(
+    client: &Client,
+    enabled: &Controllers,
+    signer: Option<Arc<dyn Signer>>,
+) -> Result<(), String> {
     let Some(settings) = &enabled.simulation else { return Ok(()) };
-    for resource in Resource::all() {
+    let rules = settings.options.rules.parse().map_err(|why| format!("--simulate-state: {why}"))?;
+    let mut cluster = Cluster::new(*client.features());
+    internal::configure(&mut cluster, rules, signer);
+    for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }
     let failed = |status: Status| format!("--simulate-nodes: {}", status.message);
     let (nodes, version) =
         (client_for(client, Resource::Node)?, client.features().release().git_version());
     for index in 0..settings.nodes {
-        Box::pin(add_node(&nodes, simulation::new_node(index, &version, now(client))))
-            .await
-            .map_err(failed)?;
+        let node = match settings.options.node_names.get(index as usize) {
+            Some(name) => internal::named_node(name, index, &version, now(client)),
+            None => simulation::new_node(index, &version, now(client)),
+        };
+        Box::pin(add_node(&nodes, node)).await.map_err(failed)?;
     }
     if let Some(class) = simulation::new_storage_class(&client.served().objects(
         "storage.k8s.io",
@@ -46,7 +61,12 @@ pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String>
         .await
         .map_err(failed)?;
     }
-    client.spawn(Runner::new(client, settings.controllers.clone()).run());
+    let mut enabled = settings.controllers.clone();
+    // Every token Secret would seem to have lost its account, and be deleted.
+    if client_for(client, Resource::ServiceAccount).is_err() {
+        enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
+    }
+    client.spawn(Runner::new(client, cluster, enabled, settings.options.has_heartbeats).run());
     Ok(())
 }
 

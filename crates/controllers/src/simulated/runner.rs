@@ -41,6 +41,8 @@ pub(super) struct Runner {
     queue: Queue,
     tasks: JoinSet<(Key, Run)>,
     enabled: Vec<usize>,
+    /// Whether node Leases are renewed even without kube-controller-manager.
+    has_heartbeats: bool,
     /// The enabled controllers that do not stand down for a real program or another replica.
     active: Vec<usize>,
     memories: BTreeMap<Key, Memory>,
@@ -50,11 +52,17 @@ pub(super) struct Runner {
 }
 
 impl Runner {
-    pub(super) fn new(client: &Client, enabled: Vec<usize>) -> Self {
+    pub(super) fn new(
+        client: &Client,
+        cluster: Cluster,
+        enabled: Vec<usize>,
+        has_heartbeats: bool,
+    ) -> Self {
         Self {
             client: client.clone(),
             informer: Informer::new(client, |store| resource_of(store).is_some()),
-            cluster: Cluster::new(*client.features()),
+            cluster,
+            has_heartbeats,
             queue: Queue::default(),
             tasks: JoinSet::new(),
             enabled,
@@ -116,7 +124,13 @@ impl Runner {
 
     fn set(&mut self, store: &ObjectStore, object: &Object, exists: bool) -> Option<Id> {
         let id = resource_of(store)?.id(&object.metadata.namespace, &object.metadata.name);
-        self.replace(&id, exists.then(|| without_managed_fields(object.value(&store.resource))));
+        // Other Secrets, such as Helm's releases, would only take memory.
+        let is_read = id.resource != Resource::Secret
+            || object.field("type").is_none_or(|kind| kind == internal::TOKEN_TYPE);
+        self.replace(
+            &id,
+            (exists && is_read).then(|| without_managed_fields(object.value(&store.resource))),
+        );
         Some(id)
     }
 
@@ -167,7 +181,7 @@ impl Runner {
                 && match CONTROLLERS[*index].program {
                     Program::ControllerManager => !manager,
                     Program::Scheduler => !scheduler,
-                    Program::Heartbeat => manager,
+                    Program::Heartbeat => manager || self.has_heartbeats,
                     Program::Kubelet | Program::Provider => true,
                 }
         });

@@ -7,7 +7,7 @@ pub(crate) mod apiextensions;
 mod apiregistration;
 mod apps;
 mod autoscaling;
-mod batch;
+pub(crate) mod batch;
 mod certificates;
 mod coordination;
 pub(crate) mod core;

@@ -102,7 +102,7 @@ fn claim() -> Value {
 }
 
 impl Model {
-    fn add(&mut self, resource: Resource, name: &str, spec: &Value) -> Id {
+    pub(super) fn add(&mut self, resource: Resource, name: &str, spec: &Value) -> Id {
         let metadata = json!({ "namespace": "n", "name": name });
         self.create(resource, json!({ "metadata": metadata, "spec": spec }));
         resource.id("n", name)
@@ -164,7 +164,7 @@ impl Model {
     }
 
     /// Runs until so much time has passed, or nothing is left.
-    fn pass_time(&mut self, duration: Millis, check: &impl Fn(&Self)) {
+    pub(super) fn pass_time(&mut self, duration: Millis, check: &impl Fn(&Self)) {
         let end = self.now + duration;
         for step in 0.. {
             assert!(step < 300_000, "time stands still: {:?}", self.running.keys());

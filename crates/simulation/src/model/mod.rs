@@ -4,6 +4,7 @@
 
 mod large;
 mod limits;
+mod timed;
 mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +15,7 @@ use serde_json::{Value, json};
 
 use crate::bounds::{PLAN_MAX, units};
 use crate::internal::{self, Memory, Refusal, Run};
+use crate::node::LEASES;
 use crate::object::{Object, count};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
@@ -63,6 +65,9 @@ impl Model {
         };
         for index in 0..4 {
             model.create(Resource::Node, new_node(index, "v1", model.now));
+            // With their Leases, so that `created` counts only what a test causes.
+            let metadata = json!({ "namespace": LEASES, "name": format!("node-{index}") });
+            model.create(Resource::Lease, json!({ "metadata": metadata }));
         }
         model
     }

@@ -67,10 +67,13 @@ impl TokenIssuer {
         id: &str,
         now_unix_seconds: i64,
     ) -> Result<String, IssueError> {
+        self.sign(&self.claims(spec, id, now_unix_seconds))
+    }
+
+    pub(super) fn sign(&self, claims: &impl Serialize) -> Result<String, IssueError> {
         let public = self.key.public();
         let header = json!({ "alg": public.signing_algorithm().name(), "kid": public.id() });
-        let claims = self.claims(spec, id, now_unix_seconds);
-        let message = format!("{}.{}", encode(&header)?, encode(&claims)?);
+        let message = format!("{}.{}", encode(&header)?, encode(claims)?);
         let signature = self.key.signer.sign(message.as_bytes())?;
         Ok(format!("{message}.{signature}"))
     }

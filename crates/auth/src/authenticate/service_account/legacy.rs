@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 use super::claims::Audiences;
+use super::issue::{IssueError, TokenIssuer};
 use super::keys::PublicKey;
 use super::verify::{ObjectKind, ObjectLookup, shared_audiences, verify_signature};
 use crate::authenticate::jws::unverified;
@@ -70,9 +71,10 @@ pub struct LegacyTokens {
     pub objects: Option<Arc<dyn TokenSecrets>>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, Serialize)]
 #[serde(default)]
 struct Claims {
+    #[serde(skip_serializing)]
     aud: Audiences,
     iss: String,
     sub: String,
@@ -84,6 +86,24 @@ struct Claims {
     name: String,
     #[serde(rename = "kubernetes.io/serviceaccount/service-account.uid")]
     uid: String,
+}
+
+/// Signs the token for a Secret of the account with this uid.
+pub fn issue_secret_token(
+    issuer: &TokenIssuer,
+    account: ServiceAccountName<'_>,
+    uid: &str,
+    secret: &str,
+) -> Result<String, IssueError> {
+    issuer.sign(&Claims {
+        aud: Audiences::default(),
+        iss: ISSUER.to_owned(),
+        sub: account.user_name(),
+        namespace: account.namespace.to_owned(),
+        secret: secret.to_owned(),
+        name: account.name.to_owned(),
+        uid: uid.to_owned(),
+    })
 }
 
 impl TokenAuthenticator for LegacyTokens {

@@ -4,7 +4,7 @@ mod claims;
 mod discovery;
 mod issue;
 mod keys;
-mod legacy;
+pub(crate) mod legacy;
 pub(crate) mod remarks;
 mod signer;
 #[cfg(test)]

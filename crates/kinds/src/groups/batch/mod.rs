@@ -2,4 +2,4 @@
 
 pub(super) mod cron_job;
 pub(super) mod job;
-mod schedule;
+pub(crate) mod schedule;

@@ -1,4 +1,4 @@
-//! Validation of cron schedules: five fields, or a descriptor such as `@daily`.
+//! The parser of cron schedules: five fields, or a descriptor such as `@daily`.
 
 /// The range of a cron field. `names` are aliases for its values, starting at `min`.
 struct Bounds {
@@ -21,39 +21,84 @@ const FIELDS: [Bounds; 5] = [
     Bounds { min: 0, max: 6, names: &["sun", "mon", "tue", "wed", "thu", "fri", "sat"] },
 ];
 
-const DESCRIPTORS: [&str; 7] =
-    ["@yearly", "@annually", "@monthly", "@weekly", "@daily", "@midnight", "@hourly"];
+const DESCRIPTORS: [(&str, &str); 7] = [
+    ("@yearly", "0 0 1 1 *"),
+    ("@annually", "0 0 1 1 *"),
+    ("@monthly", "0 0 1 * *"),
+    ("@weekly", "0 0 * * 0"),
+    ("@daily", "0 0 * * *"),
+    ("@midnight", "0 0 * * *"),
+    ("@hourly", "0 * * * *"),
+];
 
-/// Checks a schedule's syntax. The error is kube-apiserver's message.
-pub(super) fn check(schedule: &str) -> Result<(), String> {
-    if schedule.is_empty() {
-        return Err("empty spec string".to_owned());
-    }
-    let schedule = match schedule.strip_prefix("CRON_TZ=").or(schedule.strip_prefix("TZ=")) {
-        Some(rest) => rest.split_once(' ').map_or("", |(_, rest)| rest).trim(),
-        None => schedule,
-    };
-    if schedule.starts_with('@') {
-        return check_descriptor(schedule);
-    }
-    let fields: Vec<&str> = schedule.split_whitespace().collect();
-    if fields.len() != FIELDS.len() {
-        return Err(format!(
-            "expected exactly {} fields, found {}: [{}]",
-            FIELDS.len(),
-            fields.len(),
-            fields.join(" ")
-        ));
-    }
-    fields.into_iter().zip(&FIELDS).try_for_each(|(field, bounds)| bounds.check(field))
+/// A valid schedule.
+#[derive(Debug)]
+pub enum Schedule {
+    /// An interval in nanoseconds.
+    Every(i64),
+    /// Minutes, hours, days of the month, months, and days of the week.
+    Fields([CronField; 5]),
 }
 
-fn check_descriptor(descriptor: &str) -> Result<(), String> {
-    if DESCRIPTORS.contains(&descriptor) {
-        return Ok(());
+/// One field of a schedule.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct CronField {
+    bits: u64,
+    /// Whether it has a `*` or `?` without a step. If neither field of days has, one is enough to match.
+    pub is_star: bool,
+}
+
+impl CronField {
+    /// The values that match, in order.
+    pub fn values(self) -> impl Iterator<Item = u32> {
+        (0..u64::BITS).filter(move |value| self.bits >> value & 1 == 1)
+    }
+}
+
+/// Checks a schedule's syntax.
+pub(super) fn check(schedule: &str) -> Result<(), String> {
+    Schedule::parse(schedule).map(drop)
+}
+
+impl Schedule {
+    /// Reads a schedule. The error is kube-apiserver's message.
+    pub fn parse(schedule: &str) -> Result<Self, String> {
+        if schedule.is_empty() {
+            return Err("empty spec string".to_owned());
+        }
+        let schedule = match schedule.strip_prefix("CRON_TZ=").or(schedule.strip_prefix("TZ=")) {
+            Some(rest) => rest.split_once(' ').map_or("", |(_, rest)| rest).trim(),
+            None => schedule,
+        };
+        if schedule.starts_with('@') {
+            return parse_descriptor(schedule);
+        }
+        let fields: Vec<&str> = schedule.split_whitespace().collect();
+        if fields.len() != FIELDS.len() {
+            return Err(format!(
+                "expected exactly {} fields, found {}: [{}]",
+                FIELDS.len(),
+                fields.len(),
+                fields.join(" ")
+            ));
+        }
+        let mut parsed = [CronField::default(); 5];
+        for ((text, bounds), field) in fields.into_iter().zip(&FIELDS).zip(&mut parsed) {
+            let mut ranges = text.split(',').filter(|range| !range.is_empty());
+            ranges.try_for_each(|range| bounds.add_range(range, field))?;
+        }
+        Ok(Self::Fields(parsed))
+    }
+}
+
+fn parse_descriptor(descriptor: &str) -> Result<Schedule, String> {
+    if let Some((_, fields)) = DESCRIPTORS.iter().find(|(name, _)| *name == descriptor) {
+        return Schedule::parse(fields);
     }
     match descriptor.strip_prefix("@every ") {
-        Some(duration) if api::time::parse_go_duration(duration).is_ok() => Ok(()),
+        Some(duration) if let Ok(nanos) = api::time::parse_go_duration(duration) => {
+            Ok(Schedule::Every(nanos))
+        }
         Some(duration) => Err(format!(
             "failed to parse duration {descriptor}: time: invalid duration {}",
             validation::text::go_quote(duration)
@@ -63,14 +108,11 @@ fn check_descriptor(descriptor: &str) -> Result<(), String> {
 }
 
 impl Bounds {
-    fn check(&self, field: &str) -> Result<(), String> {
-        field.split(',').filter(|part| !part.is_empty()).try_for_each(|part| self.check_range(part))
-    }
-
-    fn check_range(&self, range: &str) -> Result<(), String> {
+    fn add_range(&self, range: &str, field: &mut CronField) -> Result<(), String> {
         let parts: Vec<&str> = range.split('/').collect();
         let ends: Vec<&str> = parts[0].split('-').collect();
-        let (start, mut end) = if matches!(ends[0], "*" | "?") {
+        let is_star = matches!(ends[0], "*" | "?");
+        let (start, mut end) = if is_star {
             (self.min, self.max)
         } else {
             let start = self.number(ends[0])?;
@@ -107,6 +149,8 @@ impl Bounds {
         if step == 0 {
             return Err(format!("step of range should be a positive number: {range}"));
         }
+        (start..=end).step_by(step as usize).for_each(|value| field.bits |= 1 << value);
+        field.is_star |= is_star && step == 1;
         Ok(())
     }
 

@@ -1,0 +1,105 @@
+//! Client certificates for certificate requests.
+//!
+//! They are encoded here because rcgen keeps one value for each attribute of a name, and a user may
+//! be in several groups.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use auth::pkix::{Request, RequestError};
+use auth::user::MASTERS_GROUP;
+use rcgen::{PKCS_ECDSA_P256_SHA256, PublicKeyData as _, SigningKey as _};
+use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
+use yasna::{DERWriter, Tag, construct_der};
+
+use super::{Authority, inspect};
+
+const ECDSA_WITH_SHA256: &[u64] = &[1, 2, 840, 10045, 4, 3, 2];
+const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
+const BASIC_CONSTRAINTS: &[u64] = &[2, 5, 29, 19];
+const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
+const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
+
+/// Why a request is not signed.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SigningError {
+    #[error(transparent)]
+    Request(#[from] RequestError),
+    #[error("a certificate for the group {MASTERS_GROUP} is never signed")]
+    Masters,
+    #[error("a certificate for a name in --requestheader-allowed-names is never signed")]
+    FrontProxy,
+    #[error("the CA cannot sign: {0}")]
+    Authority(#[from] rcgen::Error),
+}
+
+impl Authority {
+    /// Certifies the subject and key of a request in PEM, and none of its extensions. `proxies` are
+    /// the common names that may speak for any user.
+    pub(crate) fn sign_request(
+        &self,
+        request: &[u8],
+        valid: Range<i64>,
+        proxies: &[String],
+    ) -> Result<String, SigningError> {
+        let der = Request::der_of_pem(request)?;
+        let request = Request::parse(&der).map_err(RequestError::from)?;
+        request.verify().map_err(RequestError::from)?;
+        // Admission checks this too, but can be disabled. A header would lose the blanks.
+        if request.subject.organizations().any(|group| group.trim() == MASTERS_GROUP) {
+            return Err(SigningError::Masters);
+        }
+        if proxies.iter().any(|name| name == request.subject.common_name()) {
+            return Err(SigningError::FrontProxy);
+        }
+        let key = self.issuer.key();
+        let issuer = inspect::first(&self.certificate, |ca| ca.subject.der.to_vec())
+            .filter(|_| key.algorithm() == &PKCS_ECDSA_P256_SHA256)
+            .ok_or(rcgen::Error::UnsupportedSignatureAlgorithm)?;
+        let algorithm = sequence(&[&oid(ECDSA_WITH_SHA256)]);
+        let content = sequence(&[
+            &construct_der(|out| out.write_tagged(Tag::context(0), |version| version.write_u8(2))),
+            &construct_der(|out| out.write_bigint_bytes(uuid::Uuid::new_v4().as_bytes(), true)),
+            &algorithm,
+            &issuer,
+            &sequence(&[&time(valid.start), &time(valid.end)]),
+            request.subject.der,
+            request.key_info.der,
+            &construct_der(|out| out.write_tagged(Tag::context(3), write_extensions)),
+        ]);
+        let signature = key.sign(&content)?;
+        let signature =
+            construct_der(|out| out.write_bitvec_bytes(&signature, signature.len() * 8));
+        Ok(auth::pem::encode("CERTIFICATE", &sequence(&[&content, &algorithm, &signature])))
+    }
+}
+
+/// The key may sign, for a client, and is no CA.
+fn write_extensions(out: DERWriter<'_>) {
+    let critical = construct_der(|out| out.write_bool(true));
+    let extension = |id, value: &[u8]| {
+        sequence(&[&oid(id), &critical, &construct_der(|out| out.write_bytes(value))])
+    };
+    out.write_der(&sequence(&[
+        &extension(KEY_USAGE, &construct_der(|out| out.write_bitvec_bytes(&[0x80], 1))),
+        &extension(EXTENDED_KEY_USAGE, &sequence(&[&oid(CLIENT_AUTH)])),
+        &extension(BASIC_CONSTRAINTS, &sequence(&[])),
+    ]));
+}
+
+fn sequence(items: &[&[u8]]) -> Vec<u8> {
+    construct_der(|out| out.write_sequence(|out| out.next().write_der(&items.concat())))
+}
+
+fn oid(arcs: &[u64]) -> Vec<u8> {
+    construct_der(|out| out.write_oid(&ObjectIdentifier::from_slice(arcs)))
+}
+
+fn time(unix_seconds: i64) -> Vec<u8> {
+    let since_epoch = Duration::from_secs(unix_seconds.max(0).unsigned_abs());
+    let time = rcgen::date_time_ymd(1970, 1, 1) + since_epoch;
+    construct_der(|out| match time.year() {
+        ..2050 => out.write_utctime(&UTCTime::from_datetime(time)),
+        _ => out.write_generalized_time(&GeneralizedTime::from_datetime(time)),
+    })
+}

@@ -1,0 +1,43 @@
+//! The kubelet's events about containers that start and stop.
+
+use std::sync::Arc;
+
+use api::json::Fields;
+use serde_json::Value;
+
+use crate::Pass;
+use crate::cluster::Index;
+use crate::object::Resource;
+
+/// An owner with more pods gets none of these events, which would double the writes of a rollout.
+const PODS_MAX: usize = 100;
+/// So many containers of each list get them.
+const CONTAINERS_MAX: usize = 8;
+
+/// Notes what a new status changes. Restarts get no event, since a crash loop has no end.
+pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
+    let pod = pass.object;
+    let siblings = match pod.controller() {
+        Some(owner) => Index::Owned(Resource::Pod, owner.text("uid").to_owned()),
+        None => Index::Orphans(Resource::Pod, Arc::clone(&pod.id.namespace)),
+    };
+    if pass.cluster.find(&siblings).len() > PODS_MAX {
+        return;
+    }
+    let has_run =
+        |it: &Value| !it.is_null() && it["state"]["waiting"]["reason"] != "ImagePullBackOff";
+    for list in ["initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"] {
+        for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
+            let (old, name) = (&pod.status()[list][index], new.text("name"));
+            if pod.is_deleted && old["state"].has("running") {
+                pass.note("Killing", format!("Stopping container {name}"));
+            } else if !pod.is_deleted && has_run(new) && !has_run(old) {
+                let image = new.text("image");
+                let pulled = format!("Container image \"{image:.500}\" already present on machine");
+                pass.note("Pulled", pulled);
+                pass.note("Created", format!("Created container: {name}"));
+                pass.note("Started", format!("Started container {name}"));
+            }
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Fills the Secrets of service account tokens, and signs approved certificate requests.
+
+use std::error::Error;
+use std::fmt::Debug;
+use std::ops::Range;
+
+use api::json::Fields;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+
+use crate::object::Resource;
+use crate::{Pass, Verb, conditions, time};
+
+/// The type of the only Secrets that the simulation reads.
+pub const TOKEN_TYPE: &str = "kubernetes.io/service-account-token";
+pub(crate) const ACCOUNT_NAME: &str = "kubernetes.io/service-account.name";
+const ACCOUNT_UID: &str = "kubernetes.io/service-account.uid";
+/// So long a new Secret waits for its account. Tools create the two at once, in any order.
+const GRACE_SECONDS: i64 = 3;
+
+const CLIENT_SIGNER: &str = "kubernetes.io/kube-apiserver-client";
+const CLIENT_USAGE: &str = "client auth";
+const USAGES: [&str; 3] = [CLIENT_USAGE, "digital signature", "key encipherment"];
+const VALID_SECONDS_MAX: i64 = 365 * 86_400;
+/// For clients whose clocks are behind.
+const BACKDATED_SECONDS: i64 = 300;
+
+/// A token or a certificate in PEM, or why there is none.
+pub type Signed = Result<String, Box<dyn Error>>;
+
+/// The server's keys.
+pub trait Signer: Debug + Send + Sync {
+    /// The CA with which clients verify the server, in PEM.
+    fn root_ca(&self) -> &str;
+
+    /// A token that lasts as long as this Secret and the account with this name and uid.
+    fn token(&self, namespace: &str, secret: &str, account: &str, uid: &str) -> Signed;
+
+    /// A client certificate for a request in PEM, valid in these Unix seconds.
+    fn certificate(&self, request: &[u8], valid: Range<i64>) -> Signed;
+}
+
+/// Upstream: `TokensController.syncSecret`.
+pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
+    let secret = pass.object;
+    let Some(signer) = &pass.cluster.signer.0 else { return };
+    if secret.is_deleted || secret.value["type"] != TOKEN_TYPE {
+        return;
+    }
+    let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
+    let account = pass.sibling(Resource::ServiceAccount, name);
+    let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
+        let end = time::after(&secret.metadata()["creationTimestamp"], Some(GRACE_SECONDS));
+        if !uid.is_empty() || end.is_none_or(|end| pass.has_reached(end)) {
+            pass.delete(Verb::Delete, secret);
+        }
+        return;
+    };
+    let namespace = &*secret.id.namespace;
+    let mut data = secret.value["data"].clone();
+    for key in ["ca.crt", "namespace", "token"] {
+        let value = match key {
+            _ if !data.is_blank(key) => continue,
+            "ca.crt" => Ok(signer.root_ca().to_owned()),
+            "namespace" => Ok(namespace.to_owned()),
+            _ => signer.token(namespace, secret.name(), name, account.uid()),
+        };
+        match value {
+            Ok(value) => data[key] = STANDARD.encode(value).into(),
+            Err(why) => return pass.warn("FailedUpdate", why.to_string()),
+        }
+    }
+    if data != secret.value["data"] {
+        pass.update(secret, |secret| {
+            secret.set("data", data);
+            secret["metadata"]["annotations"].set(ACCOUNT_UID, account.uid());
+        });
+    }
+}
+
+/// Upstream: `signer.handle`.
+pub(crate) fn sign_request(pass: &mut Pass<'_>) {
+    let (spec, mut status) = (pass.object.spec(), pass.object.status().clone());
+    let Some(signer) = &pass.cluster.signer.0 else { return };
+    if spec["signerName"] != CLIENT_SIGNER
+        || !status.is_blank("certificate")
+        || !conditions::holds(&status, "Approved")
+        || ["Denied", "Failed"].iter().any(|kind| !conditions::find(&status, kind).is_null())
+    {
+        return;
+    }
+    let (usages, now) = (spec.texts("usages"), pass.now / 1000);
+    let signed = if let Some(usage) = usages.iter().find(|it| !USAGES.contains(&it.as_str())) {
+        Err(format!("invalid usage for client certificate: {usage}"))
+    } else if !usages.iter().any(|usage| usage == CLIENT_USAGE) {
+        Err(format!("missing required usage for client certificate: {CLIENT_USAGE}"))
+    } else {
+        let seconds = spec.int("expirationSeconds").unwrap_or(i64::MAX).min(VALID_SECONDS_MAX);
+        let request = STANDARD.decode(spec.text("request")).unwrap_or_default();
+        let valid = now - BACKDATED_SECONDS..now + seconds;
+        signer.certificate(&request, valid).map_err(|why| why.to_string())
+    };
+    match signed {
+        Ok(certificate) => status.set("certificate", STANDARD.encode(certificate)),
+        Err(why) => {
+            let failed = conditions::new("Failed", true, "SignerValidationFailure", &why);
+            conditions::set(&mut status, failed, &pass.timestamp());
+        }
+    }
+    pass.set_status(status);
+}

@@ -1,0 +1,105 @@
+//! Starts a CronJob's Jobs, and deletes old ones.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::bounds::ENDED_MAX;
+use crate::object::{Object, Resource, number};
+use crate::timetable::Timetable;
+use crate::{Millis, Pass, Verb, conditions, job, time};
+
+/// A Job from `kubectl create job --from` lacks it, and does not count as active.
+const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
+const MINUTE: Millis = 60_000;
+/// The unfinished Jobs of one CronJob, in units.
+pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
+
+/// Upstream: `ControllerV2.syncCronJob`.
+pub(crate) fn sync(pass: &mut Pass<'_>) {
+    let cron_job = pass.object;
+    let jobs = pass.cluster.owned(Resource::Job, cron_job).filter(|job| !job.is_deleted);
+    let (ended, mut active): (Vec<_>, Vec<_>) = jobs.partition(|job| job::ending(job).is_some());
+    active.retain(|job| job.annotation(SCHEDULED).is_some());
+    let mut status = json!({
+        "active": Value::from_iter(active.iter().map(|job| job.reference())),
+        "lastScheduleTime": cron_job.status()["lastScheduleTime"],
+    });
+    let successes = ended.iter().map(|job| &job.status()["completionTime"]);
+    let successes = successes.chain([&cron_job.status()["lastSuccessfulTime"]]);
+    status.set("lastSuccessfulTime", successes.filter_map(Value::as_str).max());
+    if let Some(time) = due(pass).filter(|time| start(pass, *time, &active)) {
+        status.set("lastScheduleTime", time::format(time));
+    }
+    pass.plan.status_needs_writes = true;
+    // A Job goes only once the status has what it tells, or it would be started again.
+    if !pass.set_status(status) {
+        trim_history(pass, ended);
+    }
+}
+
+/// The time for which a Job is missing. Of several, only the last counts.
+fn due(pass: &mut Pass<'_>) -> Option<Millis> {
+    let (cron_job, spec) = (pass.object, pass.object.spec());
+    if cron_job.is_deleted || spec.flag("suspend") {
+        return None;
+    }
+    let scheduled = time::parse(&cron_job.status()["lastScheduleTime"]);
+    let since = scheduled.or(time::parse(&cron_job.metadata()["creationTimestamp"]))?;
+    let Some((last, next)) = Timetable::of(spec).and_then(|it| it.around(since, pass.now)) else {
+        pass.warn("InvalidSchedule", "spec.schedule names no time that exists");
+        return None;
+    };
+    // A Job is named after its minute, so there is at most one in each.
+    let earliest = scheduled.map_or(since + 1, |time| (time / MINUTE + 1) * MINUTE);
+    pass.has_reached(next.max(earliest));
+    let is_late =
+        spec.int("startingDeadlineSeconds").is_some_and(|it| (pass.now - last) / 1000 > it);
+    (last >= earliest && !is_late).then_some(last)
+}
+
+/// Returns whether the Job for this time exists after the plan.
+fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
+    let (spec, name) = (pass.object.spec(), format!("{}-{}", pass.object.name(), time / MINUTE));
+    if pass.sibling(Resource::Job, &name).is_some() {
+        return true;
+    }
+    match spec.text("concurrencyPolicy") {
+        "Forbid" if !active.is_empty() => return false,
+        "Replace" => active.iter().for_each(|job| delete(pass, job)),
+        _ if active.iter().map(|job| job.units()).sum::<usize>() >= ACTIVE_MAX => {
+            let limit = format!("No more is created: a CronJob may have {ACTIVE_MAX} active Jobs");
+            pass.warn("SimulationLimit", limit);
+            return false;
+        }
+        _ => {}
+    }
+    let template = spec.member("jobTemplate");
+    let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
+    metadata.set("name", name);
+    metadata["annotations"] = template["metadata"]["annotations"].clone();
+    metadata["annotations"][SCHEDULED] = time::format(time);
+    pass.create(Resource::Job, json!({ "metadata": metadata, "spec": template["spec"] }))
+        .event("SuccessfulCreate", "Created job {name}");
+    pass.took_last
+}
+
+fn trim_history(pass: &mut Pass<'_>, mut ended: Vec<&Object>) {
+    ended.sort_by_key(|job| std::cmp::Reverse((job.created(), job.name())));
+    for (kind, limit) in
+        [("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")]
+    {
+        let (limit, mut units) = (number(pass.object.spec(), limit), 0);
+        let jobs = ended.iter().filter(|job| conditions::holds(job.status(), kind));
+        for (newer, job) in (0..).zip(jobs) {
+            if newer >= limit || units >= ENDED_MAX {
+                delete(pass, job);
+            }
+            units += job.units();
+        }
+    }
+}
+
+/// A plain deletion of a Job would orphan its pods.
+fn delete(pass: &mut Pass<'_>, job: &Object) {
+    pass.delete(Verb::DeleteForeground, job).event("SuccessfulDelete", "Deleted job {name}");
+}

@@ -1,0 +1,160 @@
+//! What depends on the time: CronJobs, autoscalers, token Secrets and states that last.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+
+use super::Model;
+use crate::credentials::{ACCOUNT_NAME, Signed, Signer, TOKEN_TYPE};
+use crate::cron_job::ACTIVE_MAX;
+use crate::timetable::Timetable;
+use crate::{Id, Millis, Resource, Verb, time};
+
+const MINUTE: Millis = 60_000;
+
+impl Model {
+    fn cron_job(&mut self, mut spec: Value, outcome: &str) -> Id {
+        self.cluster.rules = outcome.parse().unwrap();
+        let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c" }] });
+        spec["jobTemplate"] = json!({ "spec": { "selector": {}, "template": { "spec": pod } } });
+        self.add(Resource::CronJob, "a", &spec)
+    }
+
+    fn wait(&mut self, duration: Millis) {
+        self.pass_time(duration, &|_| ());
+    }
+
+    /// The minutes of the Jobs, counted from the model's start.
+    fn minutes(&self) -> Vec<i64> {
+        let jobs = self.cluster.list(Resource::Job, "");
+        jobs.map(|job| job.name()[2..].parse::<i64>().unwrap() - 30_000_000).collect()
+    }
+}
+
+#[test]
+fn schedules_have_the_times_that_kubernetes_gives_them() {
+    for line in include_str!("schedules.txt").lines().skip(1) {
+        let parts: Vec<_> = line.split('|').collect();
+        let times: Vec<_> =
+            parts[2].split(' ').map(|it| time::parse(&it.into()).unwrap()).collect();
+        let timetable = Timetable::of(&json!({ "schedule": parts[0], "timeZone": parts[1] }));
+        assert_eq!(timetable.is_some(), times.len() > 1, "{line}");
+        let Some(timetable) = timetable else { continue };
+        assert_eq!(timetable.around(times[0], times[0]).unwrap().1, times[1], "{line}");
+        for pair in times[1..].windows(2) {
+            for now in [pair[0], pair[1] - 1] {
+                assert_eq!(timetable.around(times[0], now), Some((pair[0], pair[1])), "{line}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_cron_job_keeps_its_policy_its_history_and_its_bound() {
+    for (schedule, policy, outcome, minutes) in [
+        ("*/2 * * * *", "Allow", "exit 0", vec![6, 8, 10]),
+        ("@every 1s", "Allow", "exit 0", vec![8, 9, 10]),
+        ("* * * * *", "Allow", "ready", (1..).take(ACTIVE_MAX).collect()),
+        ("* * * * *", "Forbid", "ready", vec![1]),
+        ("* * * * *", "Replace", "ready", vec![10]),
+        ("* * 30 2 *", "Allow", "exit 0", vec![]),
+    ] {
+        let mut model = Model::new(1);
+        model.cron_job(json!({ "schedule": schedule, "concurrencyPolicy": policy }), outcome);
+        model.wait(5 * MINUTE);
+        model.restart();
+        model.wait(5 * MINUTE + 5000);
+        assert_eq!(model.minutes(), minutes, "{schedule} {policy}");
+    }
+}
+
+#[test]
+fn years_of_missed_runs_give_one_job_even_if_it_is_rejected_at_first() {
+    let mut model = Model::new(2);
+    let id = model.cron_job(json!({ "schedule": "* * * * *" }), "exit 0");
+    model.now += 50_000_000 * MINUTE;
+    model.admission = |request| request.resource != Resource::Job;
+    model.wait(5000);
+    assert_eq!(model.status(&id)["lastScheduleTime"], Value::Null);
+    model.admission = |_| true;
+    model.wait(20_000);
+    assert_eq!(model.minutes(), [50_000_000]);
+}
+
+#[test]
+fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
+    let mut model = Model::new(3);
+    model.cluster.rules = "shell-commands".parse().unwrap();
+    let spec = json!({ "containers": [{ "name": "c", "command": ["sleep", "10"] }] });
+    let id = model.add(Resource::Pod, "a", &spec);
+    let restarts =
+        |model: &Model| model.status(&id)["containerStatuses"][0]["restartCount"].as_i64().unwrap();
+    model.wait(10_000);
+    assert_eq!((model.ready(), restarts(&model)), (1, 0));
+    model.cluster.rules = Default::default();
+    model.restart();
+    model.wait(2000);
+    assert_eq!((model.ready(), restarts(&model)), (1, 1));
+    model.wait(60 * MINUTE);
+    let before = restarts(&model);
+    model.wait(10 * 311_000);
+    assert_eq!(restarts(&model) - before, 10);
+}
+
+#[test]
+fn autoscalers_do_not_fight() {
+    let mut model = Model::new(4);
+    let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
+    let target = json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "a" });
+    let [_, second] = [("two", 2), ("four", 4)].map(|(name, size)| {
+        let spec = json!({ "scaleTargetRef": target, "minReplicas": size, "maxReplicas": size });
+        model.add(Resource::Autoscaler, name, &spec)
+    });
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 1);
+    model.admission = |request| request.verb != Verb::Update;
+    model.delete(&second, false);
+    model.wait(100);
+    model.admission = |_| true;
+    model.wait(1000);
+    assert_eq!(model.ready(), 2, "a rejected correction is not one that was undone");
+    model.edit(&id, |set| set["spec"]["replicas"] = 3.into());
+    model.wait(10_000);
+    assert_eq!(model.ready(), 3);
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 2);
+}
+
+#[derive(Debug)]
+struct Unsigned;
+
+impl Signer for Unsigned {
+    fn root_ca(&self) -> &str {
+        "ca"
+    }
+
+    fn token(&self, _: &str, _: &str, account: &str, _: &str) -> Signed {
+        Ok(account.to_owned())
+    }
+
+    fn certificate(&self, _: &[u8], _: Range<i64>) -> Signed {
+        Err("there is no key".into())
+    }
+}
+
+#[test]
+fn a_new_token_secret_waits_a_moment_for_its_account() {
+    let mut model = Model::new(5);
+    model.cluster.signer.0 = Some(Arc::new(Unsigned));
+    for name in ["late", "never"] {
+        let metadata =
+            json!({ "namespace": "n", "name": name, "annotations": { ACCOUNT_NAME: name } });
+        model.create(Resource::Secret, json!({ "metadata": metadata, "type": TOKEN_TYPE }));
+    }
+    model.wait(2000);
+    model.add(Resource::ServiceAccount, "late", &Value::Null);
+    model.settle(&|_| ());
+    let secrets = model.cluster.list(Resource::Secret, "");
+    assert_eq!(Vec::from_iter(secrets.map(|it| &it.value["data"]["token"])), ["bGF0ZQ=="]);
+}

@@ -1,0 +1,88 @@
+//! Gives running containers the resources of their spec, if the node has room.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields;
+use api::quantity::Quantity;
+use serde_json::{Value, json};
+
+use crate::cluster::Index;
+use crate::kubelet::CONTAINER_LISTS;
+use crate::object::{Object, number};
+use crate::plan::is_same;
+use crate::{Millis, Pass, conditions};
+
+const PENDING: &str = "PodResizePending";
+const AMOUNTS: [&str; 2] = ["limits", "requests"];
+/// How often a deferred resize is tried again, which writes nothing.
+const RETRY: Millis = 2000;
+
+/// Puts the resources of a container, or of its earlier status, into its status.
+pub(crate) fn allocate(status: &mut Value, source: &Value) {
+    let mut resources = json!({});
+    for field in AMOUNTS.into_iter().filter(|field| source["resources"].has(field)) {
+        resources.set(field, source["resources"][field].clone());
+    }
+    status.set("allocatedResources", resources["requests"].clone());
+    status.set("resources", resources);
+}
+
+/// Upstream: `handlePodResourcesResize`.
+pub(crate) fn apply(pass: &mut Pass<'_>, node: &Object, status: &mut Value) {
+    let (pod, now) = (pass.object, pass.timestamp());
+    // A spec that has never changed has nothing to resize.
+    if pod.generation() == 1 {
+        return;
+    }
+    let (mut resized, mut differs) = (status.clone(), false);
+    for (containers, statuses) in CONTAINER_LISTS {
+        let containers: BTreeMap<_, _> =
+            pod.spec().items(containers).iter().map(|it| (it.text("name"), it)).collect();
+        for status in resized.items_mut(statuses).filter(|status| status.has("resources")) {
+            if let Some(container) = containers.get(status.text("name")) {
+                differs |= resize(container, status, &now);
+            }
+        }
+    }
+    if differs && let Some((reason, resource)) = obstacle(pass, node) {
+        let message = format!("Node didn't have enough resource: {resource}");
+        conditions::set(status, conditions::new(PENDING, true, reason, &message), &now);
+        pass.has_reached(pass.now + RETRY);
+    } else {
+        conditions::remove(&mut resized, PENDING);
+        *status = resized;
+    }
+}
+
+/// Returns whether the container's resources change.
+fn resize(container: &Value, status: &mut Value, now: &Value) -> bool {
+    let old = status["resources"].clone();
+    allocate(status, container);
+    let restarts = container.items("resizePolicy").iter().any(|policy| {
+        let name = policy.text("resourceName");
+        policy["restartPolicy"] == "RestartContainer"
+            && AMOUNTS.iter().any(|field| old[field][name] != status["resources"][field][name])
+    });
+    if restarts && status["state"].has("running") {
+        status.set("restartCount", number(status, "restartCount") + 1);
+        status.set("state", json!({ "running": { "startedAt": now } }));
+    }
+    !is_same(&old, &status["resources"])
+}
+
+/// The reason of a pending resize, and the resource that is lacking.
+fn obstacle(pass: &Pass<'_>, node: &Object) -> Option<(&'static str, &'static str)> {
+    let pod = pass.object;
+    let lacking = |pods: &[&Object]| {
+        ["cpu", "memory"].into_iter().find(|resource| {
+            let requests = pods.iter().filter_map(|pod| pod.requests().get(*resource).copied());
+            requests.fold(Quantity::ZERO, Quantity::plus)
+                > Quantity::of(&node.status()["allocatable"][resource])
+        })
+    };
+    // Another pod that waits for its resize does not have what it requests.
+    let all = pass.cluster.find(&Index::Running(node.name().to_owned()));
+    let all: Vec<_> =
+        all.filter(|it| it.id == pod.id || !conditions::holds(it.status(), PENDING)).collect();
+    Some("Infeasible").zip(lacking(&[pod])).or_else(|| Some("Deferred").zip(lacking(&all)))
+}

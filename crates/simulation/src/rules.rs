@@ -1,0 +1,235 @@
+//! The rules that choose a pod's outcome: `OUTCOME [if CONDITION [and CONDITION]]; …`.
+
+use std::cell::LazyCell;
+use std::collections::BTreeMap;
+use std::str::FromStr;
+
+use api::json::Fields;
+use serde_json::Value;
+use validation::label_selector::LabelSelector;
+
+use crate::glob;
+use crate::state::{Outcome, State, StateError, single_spaced};
+
+// The product of these bounds the work for one pod.
+const GLOBS_MAX: usize = 256;
+const GLOB_BYTES_MAX: usize = 256;
+const NUMBERS_MAX: usize = 4;
+const CONTAINERS_MAX: usize = 8;
+const TEXT_BYTES_MAX: usize = 1024;
+
+/// The outcome that a pod has without rules.
+const DEFAULT: &str = "default";
+/// The entry that stands for [`SHELL_RULES`].
+const SHELL_COMMANDS: &str = "shell-commands";
+/// Outcomes by command line. A glob without a leading star may follow a blank or a directory.
+const SHELL_RULES: &[(&str, &[&str])] = &[
+    // What these do depends on a result that nobody knows.
+    (DEFAULT, &["*|| exit #", "*exit 0 *exit #", "*while * break*done", "*while * exit*done"]),
+    ("ready", &["*while true *done", "*while : *done", "*while sleep *done"]),
+    ("ready", &["*sleep inf*", "*tail -f *", "*tail -F *"]),
+    ("ready for #s then exit #", &["*sleep # *exit #"]),
+    ("ready for #s then exit 1", &["*sleep # false", "*sleep # && false"]),
+    ("ready for #s then exit 0", &["sleep #", "sleep #s"]),
+    ("ready for #m then exit 0", &["sleep #m"]),
+    ("ready for #h then exit 0", &["sleep #h"]),
+    ("ready", &["sleep #", "sleep #d"]),
+    ("exit #", &["* exit #"]),
+    ("exit 1", &["*sh -c false", "*sh -c /bin/false", "*&& false"]),
+];
+/// After a blank these would be the value of a flag.
+const FALSE: [&str; 3] = ["false", "/bin/false", "/usr/bin/false"];
+
+/// Valid rules, of which the first that matches wins.
+#[derive(Debug, Default)]
+pub struct Rules(Vec<Rule>);
+
+#[derive(Debug, Default)]
+struct Rule {
+    /// Each `#` stands for the next number that the globs capture.
+    outcome: String,
+    selectors: Vec<LabelSelector>,
+    globs: Vec<(Subject, String)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Subject {
+    Image,
+    Command,
+}
+
+impl FromStr for Rules {
+    type Err = StateError;
+
+    fn from_str(text: &str) -> Result<Self, StateError> {
+        let (mut rules, mut globs) = (Vec::new(), 0);
+        for entry in text.split(';').map(single_spaced).filter(|entry| !entry.is_empty()) {
+            let new = if entry == SHELL_COMMANDS { shell_rules() } else { vec![entry.parse()?] };
+            globs += new.iter().map(|rule| rule.globs.len()).sum::<usize>();
+            at_most(globs, GLOBS_MAX, "globs")?;
+            rules.extend(new);
+        }
+        Ok(Self(rules))
+    }
+}
+
+impl Rules {
+    pub(crate) fn outcome(&self, pod: &Value) -> Option<Outcome> {
+        let labels: BTreeMap<String, String> =
+            serde_json::from_value(pod["metadata"]["labels"].clone()).unwrap_or_default();
+        let containers = LazyCell::new(|| {
+            let containers = pod["spec"].items("containers").iter().take(CONTAINERS_MAX);
+            containers.map(subjects).collect::<Vec<_>>()
+        });
+        let mut selecting =
+            self.0.iter().filter(|rule| rule.selectors.iter().all(|it| it.matches(&labels)));
+        selecting.find_map(|rule| containers.iter().find_map(|texts| rule.outcome(pod, texts)))
+    }
+}
+
+impl FromStr for Rule {
+    type Err = StateError;
+
+    fn from_str(text: &str) -> Result<Self, StateError> {
+        let (outcome, conditions) = text.split_once(" if ").unwrap_or((text, ""));
+        if outcome != DEFAULT {
+            outcome.replace('#', "1").parse::<Outcome>()?;
+        }
+        let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
+        // Without a glob it is one selector, in which `and` may be a value.
+        let most = if conditions.contains('~') { usize::MAX } else { 1 };
+        for condition in conditions.splitn(most, " and ") {
+            let Some((subject, glob)) = condition.split_once('~') else {
+                rule.selectors.push(LabelSelector::parse(condition).map_err(StateError::Selector)?);
+                continue;
+            };
+            let subject = match subject.trim() {
+                "image" => Subject::Image,
+                "command" => Subject::Command,
+                _ => return Err(StateError::Condition(condition.to_owned())),
+            };
+            at_most(glob.len(), GLOB_BYTES_MAX, "bytes in a glob")?;
+            rule.globs.push((subject, glob.trim().to_owned()));
+        }
+        let numbers = conditions.matches('#').count();
+        at_most(numbers, NUMBERS_MAX, "# in the globs of a rule")?;
+        if outcome.matches('#').count() > numbers {
+            return Err(StateError::Numbers(outcome.to_owned()));
+        }
+        Ok(rule)
+    }
+}
+
+impl Rule {
+    /// `None` if a glob does not match this container, or captures a number that is out of range.
+    fn outcome(&self, pod: &Value, texts: &[String; 2]) -> Option<Outcome> {
+        let mut outcome = self.outcome.clone();
+        for (subject, glob) in &self.globs {
+            for number in glob::captures(glob, &texts[*subject as usize])? {
+                outcome = outcome.replacen('#', number, 1);
+            }
+        }
+        if outcome == DEFAULT { Some(default_outcome(pod)) } else { outcome.parse().ok() }
+    }
+}
+
+pub(crate) fn default_outcome(pod: &Value) -> Outcome {
+    if pod["spec"]["restartPolicy"] == "Always" { State::Ready } else { State::Exit(0) }.into()
+}
+
+fn at_most(count: usize, most: usize, what: &'static str) -> Result<(), StateError> {
+    if count > most { Err(StateError::Limit(most, what)) } else { Ok(()) }
+}
+
+fn shell_rules() -> Vec<Rule> {
+    let rule = |outcome: &str, glob| Rule {
+        outcome: outcome.to_owned(),
+        selectors: Vec::new(),
+        globs: vec![(Subject::Command, glob)],
+    };
+    let mut rules = Vec::from(FALSE.map(|glob| rule("exit 1", glob.to_owned())));
+    for (outcome, globs) in SHELL_RULES {
+        for glob in *globs {
+            let starts: &[_] = if glob.starts_with('*') { &[""] } else { &["", "* ", "*bin/"] };
+            rules.extend(starts.iter().map(|start| rule(outcome, format!("{start}{glob}"))));
+        }
+    }
+    rules
+}
+
+/// A container's texts, by [`Subject`]. A `;` counts as a blank, because no rule can hold one.
+fn subjects(container: &Value) -> [String; 2] {
+    let line = [container.texts("command"), container.texts("args")].concat().join(" ");
+    [container.text("image").to_owned(), line].map(|mut text| {
+        if text.len() > TEXT_BYTES_MAX {
+            let half = TEXT_BYTES_MAX / 2;
+            let middle = text.floor_char_boundary(half)..text.ceil_char_boundary(text.len() - half);
+            text.replace_range(middle, " ");
+        }
+        single_spaced(&text.replace(';', " "))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn outcome(rules: &str, command: &str) -> Result<Option<Outcome>, StateError> {
+        let containers = json!([{ "image": "proxy" }, { "image": "my/db:7", "args": [command] }]);
+        let pod = json!({ "metadata": { "labels": { "app": "db" } }, "spec": { "containers": containers } });
+        Ok(rules.parse::<Rules>()?.outcome(&pod))
+    }
+
+    #[test]
+    fn the_first_matching_rule_wins_and_any_bad_one_is_named() {
+        let long = format!("ready if image~{}", "*".repeat(257));
+        for (rules, expected) in [
+            ("exit 3 if app=web; unready if app in (db, cache); ready", Ok(Some(State::Unready))),
+            (" exit  255\tif app ;\r\n", Ok(Some(State::Exit(255)))),
+            ("ready if !app", Ok(None)),
+            ("ready if app in ( and , db)", Ok(Some(State::Ready))),
+            ("exit # if image ~ */db:# and app=db and command~run", Ok(Some(State::Exit(7)))),
+            ("ready if image~proxy and command~run; ready if image~* and !app", Ok(None)),
+            ("default if image~proxy; unready", Ok(Some(State::Exit(0)))),
+            ("ready; exit 256", Err(StateError::ExitCode("256".to_owned()))),
+            ("ready if", Err(StateError::Unknown("ready if".to_owned()))),
+            ("ready for 5s", Err(StateError::Timed("5s".to_owned()))),
+            ("ready for -1s then ready", Err(StateError::Timed("-1s then ready".to_owned()))),
+            ("ready if name~a", Err(StateError::Condition("name~a".to_owned()))),
+            ("exit # if image~*", Err(StateError::Numbers("exit #".to_owned()))),
+            (&long, Err(StateError::Limit(256, "bytes in a glob"))),
+            (&"shell-commands;".repeat(1000), Err(StateError::Limit(256, "globs"))),
+        ] {
+            assert_eq!(outcome(rules, "run"), expected.map(|it| it.map(Outcome::from)), "{rules}");
+        }
+        assert!(matches!(outcome("ready if a in b", ""), Err(StateError::Selector(_))));
+    }
+
+    #[test]
+    fn shell_commands_have_their_outcomes() {
+        for (command, expected) in [
+            ("sleep 3600", "ready for 1h then exit 0"),
+            ("/bin/sleep 2m", "ready for 120s then exit 0"),
+            ("sh -c echo a;sleep 0.5;\n", "ready for 500ms then exit 0"),
+            ("sh -c sleep 2 && exit 3", "ready for 2s then exit 3"),
+            ("sleep 99999999999999", "ready"),
+            ("sleep infinity", "ready"),
+            ("sh -c while true; do date; sleep 1; done", "ready"),
+            ("tail -f /dev/null", "ready"),
+            ("/bin/false", "exit 1"),
+            ("bash -c false", "exit 1"),
+            (&format!("sh -c echo {}; exit 42", "é".repeat(5000)), "exit 42"),
+            ("sh -c check || exit 1", "exit 0"),
+            ("sh -c while true; do check && break; done", "exit 0"),
+            ("sh -c if broken; then exit 1; fi; serve", "unready"),
+            ("sh -c sleep 5; serve", "unready"),
+            ("serve --debug false", "unready"),
+            ("serve --sleep 5", "unready"),
+        ] {
+            let expected = Ok(Some(expected.parse().unwrap()));
+            assert_eq!(outcome("shell-commands; unready", command), expected, "{command}");
+        }
+    }
+}

@@ -1,0 +1,69 @@
+//! When a CronJob is due.
+//!
+//! `croner` searches the calendar. Its syntax is not that of Kubernetes, so it gets only lists of
+//! numbers, from the parser that validates schedules.
+
+use api::json::Fields;
+use croner::Cron;
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use kinds::internal::{CronField, Schedule};
+use serde_json::Value;
+
+use crate::Millis;
+
+const MONTH_DAYS: [u32; 12] = [31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+
+pub(crate) enum Timetable {
+    Every(Millis),
+    Calendar(Box<Cron>, TimeZone),
+}
+
+impl Timetable {
+    /// `None` if the CronJob with this spec is never due.
+    pub(crate) fn of(spec: &Value) -> Option<Self> {
+        let zone = spec["timeZone"].as_str().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()?;
+        Some(match Schedule::parse(spec.text("schedule")).ok()? {
+            Schedule::Every(nanos) => Self::Every((nanos / 1_000_000_000).max(1) * 1000),
+            Schedule::Fields(fields) => {
+                Self::Calendar(Box::new(pattern(fields)?.parse().ok()?), zone)
+            }
+        })
+    }
+
+    /// The last time up to `now`, and the first after it. Intervals count from `since`. The cost
+    /// does not depend on how many times were missed.
+    pub(crate) fn around(&self, since: Millis, now: Millis) -> Option<(Millis, Millis)> {
+        match self {
+            Self::Every(interval) => {
+                let last = since + (now - since).max(0) / interval * interval;
+                Some((last, last + interval))
+            }
+            Self::Calendar(cron, zone) => {
+                let now = Timestamp::from_second(now / 1000).ok()?;
+                let now = jiff::ZonedDateTime::new(now, zone.clone());
+                let last = cron.find_previous_occurrence(&now, true).ok()?;
+                let next = cron.find_next_occurrence(&now, false).ok()?;
+                Some((last.timestamp().as_millisecond(), next.timestamp().as_millisecond()))
+            }
+        }
+    }
+}
+
+/// `None` for a date such as 30 February, for which `croner` would search thousands of years.
+fn pattern([minutes, hours, days, months, weekdays]: [CronField; 5]) -> Option<String> {
+    let list = |field: CronField| {
+        let values: Vec<_> = field.values().map(|value| value.to_string()).collect();
+        (!values.is_empty()).then(|| values.join(","))
+    };
+    let longest = months.values().map(|month| MONTH_DAYS[month as usize - 1]).max()?;
+    let by_date = list(days).filter(|_| !days.is_star && days.values().any(|day| day <= longest));
+    let by_weekday = list(weekdays).filter(|_| !weekdays.is_star);
+    if by_date.is_none() && by_weekday.is_none() && !(days.is_star && weekdays.is_star) {
+        return None;
+    }
+    let [days, weekdays] = [by_date, by_weekday].map(|it| it.unwrap_or_else(|| "*".to_owned()));
+    // With a step in the seconds it does as Kubernetes does when the clocks change: a time that is
+    // left out has no run, and one that is repeated has two.
+    Some(format!("*/60 {} {} {days} {} {weekdays}", list(minutes)?, list(hours)?, list(months)?))
+}
