@@ -27,14 +27,17 @@ GROUPS = {
     "apiextensions.k8s.io": "customresourcedefinitions",
     "apiregistration.k8s.io": "apiservices",
     "apps": "controllerrevisions daemonsets deployments replicasets statefulsets",
-    "batch": "jobs",
+    "batch": "cronjobs jobs",
+    "certificates.k8s.io": "certificatesigningrequests",
     "coordination.k8s.io": "leases",
     "discovery.k8s.io": "endpointslices",
     "policy": "poddisruptionbudgets",
     "storage.k8s.io": "storageclasses",
 }
 PREFIXES = {resource: f"/apis/{group}/v1" for group, resources in GROUPS.items() for resource in resources.split()}
+PREFIXES["horizontalpodautoscalers"] = "/apis/autoscaling/v2"
 CLUSTER_SCOPED = {
+    "certificatesigningrequests",
     *GROUPS["admissionregistration.k8s.io"].split(),
     *("apiservices", "customresourcedefinitions", "namespaces", "nodes", "persistentvolumes", "storageclasses"),
 }

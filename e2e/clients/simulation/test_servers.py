@@ -47,6 +47,9 @@ def test_an_idle_simulation_writes_nothing(private: Cluster) -> None:
     private.create("deployments", "c", spec=workload(pod(state="image-error", app="c")))
     private.create("jobs", "d", spec=job())
     private.create("pods", "e", **pod(nodeSelector={"pool": "none"}))
+    private.create("cronjobs", "f", spec={"schedule": "0 0 30 2 *", "jobTemplate": {"spec": job()}})
+    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "c"}
+    private.create("horizontalpodautoscalers", "c", spec={"scaleTargetRef": target, "maxReplicas": 2})
     private.create("services", "shop", spec=service)
     private.create("poddisruptionbudgets", "all", spec={"selector": {}, "minAvailable": 1})
     eventually(private.images, ["v1"] * 4 + [None] * 3)

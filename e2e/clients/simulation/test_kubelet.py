@@ -1,0 +1,151 @@
+"""Rules for outcomes, logs, events, ephemeral containers, resizing and node Leases."""
+
+import subprocess
+from collections.abc import Sequence
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from cluster import BINARY, PATIENCE_SECONDS, Cluster, eventually, serving, settles
+from objects import NODES, Json, condition, owners, pod, workload
+
+SHOP = "pods/shop"
+
+
+def start(cluster: Cluster, log: str = "") -> None:
+    cluster.create("pods", "shop", **pod())
+    eventually(cluster.images, ["v1"])
+    set_log(cluster, log)
+
+
+def set_log(cluster: Cluster, text: str) -> None:
+    cluster.patch(SHOP, metadata={"annotations": {"simulation.apiserver.test/log": text}})
+
+
+def container(cluster: Cluster) -> Json:
+    return cluster.get(SHOP)["status"]["containerStatuses"][0]
+
+
+@pytest.mark.apiserver("--simulate-state=image-error if image~*:typo", "--simulate-state=shell-commands")
+def test_the_flag_steers_the_pods_that_annotations_do_not(private: Cluster) -> None:
+    private.steer("namespaces/default", "ready if image~kept:*")
+    cases = [
+        ("app:typo", "false", "Pending"),
+        ("kept:typo", "false", "Running"),
+        ("app", "sleep 3600", "Running"),
+        ("app", "sleep 0.1; exit 3", "Failed"),
+        ("app", "echo done", "Succeeded"),
+    ]
+    for index, (image, script, _) in enumerate(cases):
+        containers = [{"name": "main", "image": image, "command": ["sh", "-c"], "args": [script]}]
+        private.create("pods", f"pod-{index}", **pod(containers=containers, restartPolicy="Never"))
+    settles(lambda: [item["status"]["phase"] for item in private.items("pods")], [phase for *_, phase in cases])
+
+
+@pytest.mark.parametrize("first", ["unready", "image-error", "exit 1"])
+def test_a_state_lasts_for_a_time(simulation: Cluster, first: str) -> None:
+    simulation.steer(f"namespaces/{simulation.namespace}", f"{first} for 100ms then ready")
+    with simulation.recording("pods") as states:
+        start(simulation)
+    seen = [condition(item, "Ready").get("status") for state in states for item in state]
+    assert list(dict.fromkeys(seen)) == [None, "False", "True"]
+
+
+@pytest.mark.parametrize(
+    ("flags", "cause"),
+    [
+        ("--simulate-nodes=1 --simulate-state=redy", '--simulate-state: "redy" is not'),
+        ("--simulate-state=ready", "need --simulate-nodes"),
+        ("--simulate-nodes=1 --simulate-node-names=a,b", "--simulate-node-names has 2"),
+        ("--simulate-node-names=a,a", "given twice"),
+        ("--simulate-node-names=A", "lowercase"),
+    ],
+)
+def test_a_bad_flag_ends_the_start(flags: str, cause: str) -> None:
+    command = [BINARY, "run", *flags.split(), "--", "true"]
+    result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=PATIENCE_SECONDS)
+    assert result.returncode != 0
+    assert cause in result.stderr
+
+
+def test_a_log_has_timestamps_and_a_previous_run(simulation: Cluster) -> None:
+    start(simulation, "a\n" * 1000)
+    line = container(simulation)["state"]["running"]["startedAt"].replace("Z", ".000000000Z a\n")
+    assert simulation.kubectl("logs", "shop", "--timestamps", "--tail=600") == line * 600
+    assert "previous terminated container" in simulation.refusal("GET", f"{SHOP}/log?previous=true")
+    simulation.steer(SHOP, "exit 1")
+    eventually(simulation.images, [None])
+    assert simulation.kubectl("logs", "shop", "--previous", "--follow", "--limit-bytes=3") == "a\na"
+
+
+def test_a_log_is_followed_until_the_pod_goes(simulation: Cluster) -> None:
+    start(simulation, "a\nb\n")
+    with simulation.open("GET", f"{SHOP}/log?follow=true&tailLines=1") as log:
+        assert log.readline() == b"b\n"
+        set_log(simulation, "a\nb\nc\n")
+        set_log(simulation, "d\n")
+        simulation.delete(SHOP)
+        assert log.read() == b"c\nd\n"
+
+
+def test_a_followed_log_ends_with_the_server(tmp_path: Path) -> None:
+    with ExitStack() as stack:
+        with serving(tmp_path) as cluster:
+            eventually(lambda: cluster.names("serviceaccounts"), ["default"])
+            start(cluster, "a\n")
+            log = stack.enter_context(cluster.open("GET", f"{SHOP}/log?follow=true"))
+        assert log.read() == b"a\n"
+
+
+def test_containers_have_events_and_may_be_ephemeral(cluster: Cluster) -> None:
+    start(cluster)
+    cluster.patch(f"{SHOP}/ephemeralcontainers", spec={"ephemeralContainers": [{"name": "debug", "image": "tools"}]})
+    eventually(lambda: list(cluster.get(SHOP)["status"]["ephemeralContainerStatuses"][0]["state"]), ["running"])
+    cluster.delete(SHOP)
+    expected = sorted(["Scheduled", *["Pulled", "Created", "Started", "Killing"] * 2])
+    settles(lambda: sorted(event["reason"] for event in cluster.items("events")), expected)
+
+
+def test_the_pods_of_a_large_workload_have_no_container_events(simulation: Cluster) -> None:
+    simulation.create("replicasets", "shop", spec=workload(pod(schedulingGates=[{"name": "wait"}]), replicas=101))
+    simulation.await_status("replicasets/shop", replicas=101)
+    simulation.patch(f"pods/{simulation.names('pods')[0]}", spec={"schedulingGates": None})
+    simulation.await_status("replicasets/shop", readyReplicas=1)
+    settles(lambda: simulation.events("Started"), "")
+
+
+def test_a_resize_waits_for_room(cluster: Cluster) -> None:
+    def sized(cpu: str) -> list[Json]:
+        policy = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
+        return [{"name": "main", "image": "v1", "resources": {"requests": {"cpu": cpu}}, "resizePolicy": policy}]
+
+    for name in ("other", "shop"):
+        cluster.create("pods", name, **pod(containers=sized("12"), nodeName="node-0"))
+    eventually(cluster.images, ["v1"] * 2)
+    cluster.patch(f"{SHOP}/resize", spec={"containers": sized("24")})
+    eventually(lambda: cluster.condition(SHOP, "PodResizePending"), ("True", "Deferred"))
+    assert container(cluster)["allocatedResources"] == {"cpu": "12"}
+    cluster.delete("pods/other")
+    eventually(lambda: container(cluster)["resources"], {"requests": {"cpu": "24"}})
+    assert (container(cluster)["restartCount"], condition(cluster.get(SHOP), "PodResizePending")) == (1, {})
+    cluster.delete(SHOP)
+
+
+@pytest.mark.parametrize(
+    ("nodes", "is_renewed"),
+    [
+        (NODES, False),
+        pytest.param("abc", True, marks=pytest.mark.apiserver("--simulate-heartbeats", "--simulate-node-names=a,b,c")),
+    ],
+)
+def test_node_leases_are_renewed_only_on_request(private: Cluster, nodes: Sequence[str], is_renewed: bool) -> None:
+    private.namespace, lease, past = "kube-node-lease", f"leases/{nodes[0]}", "2020-01-01T00:00:00.000000Z"
+    eventually(lambda: [owners(item) for item in private.items("leases")], [[f"Node/{name}"] for name in nodes])
+    private.patch(lease, spec={"renewTime": past})
+    settles(lambda: private.get(lease)["spec"]["renewTime"] != past, is_renewed)
+
+
+@pytest.mark.apiserver("--runtime-config=autoscaling/v1=false,autoscaling/v2=false,certificates.k8s.io/v1=false")
+def test_pods_run_without_the_optional_groups(private: Cluster) -> None:
+    private.create("deployments", "shop", spec=workload())
+    eventually(private.images, ["v1"])
