@@ -75,7 +75,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Lets the simulation issue tokens, and certificates of this CA.
-    pub(crate) fn signing_with(self, authority: Authority) -> Self {
+    pub(crate) fn signing_with(self, authority: Arc<Authority>) -> Self {
         let (server, root_ca) = (Arc::clone(self.server), self.root_ca.to_owned());
         Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
@@ -192,7 +192,7 @@ impl<'a> ControllerManager<'a> {
 /// What the simulation signs with.
 struct Keys {
     server: Arc<Server>,
-    authority: Authority,
+    authority: Arc<Authority>,
     root_ca: String,
 }
 

@@ -28,6 +28,7 @@ pub mod authentication;
 mod authorization_config;
 mod checked_settings;
 pub mod cli;
+mod clusters;
 pub mod commands;
 mod compat;
 pub mod config;

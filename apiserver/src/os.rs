@@ -1,16 +1,19 @@
 //! System calls that the standard library lacks, and everything that differs between Linux and macOS.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io::{self, IsTerminal as _};
-use std::os::fd::AsFd;
-use std::os::unix::fs::FileTypeExt as _;
+use std::os::fd::{AsFd, RawFd};
+use std::os::unix::fs::{FileTypeExt as _, MetadataExt as _};
 use std::path::Path;
 use std::process::Child;
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{Access, Mode, OFlags, access, fstat, open, stat};
-use rustix::process::{Pid, Resource, Rlimit, Signal, getrlimit, kill_process, setrlimit};
+use rustix::fs::{Access, FlockOperation, Mode, OFlags, access, fcntl_lock, fstat, open, stat};
+use rustix::process::{
+    FlockType, Pid, Resource, Rlimit, Signal, fcntl_getlk, geteuid, getrlimit, kill_process,
+    setrlimit, setsid,
+};
 use rustix::termios::{LocalModes, tcgetattr};
 
 /// The signal for a write past the limit on file sizes.
@@ -32,10 +35,10 @@ pub(crate) fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
     poll(&mut [PollFd::new(file, PollFlags::OUT)], Some(&timeout)) != Ok(0)
 }
 
-/// Whether a directory exists and is not to be written. Root could write despite its mode.
-pub(crate) fn is_read_only(directory: &Path) -> bool {
-    directory.metadata().is_ok_and(|metadata| {
-        metadata.permissions().readonly() || access(directory, Access::WRITE_OK).is_err()
+/// Whether a path exists and is not to be written. Root could write despite its mode.
+pub(crate) fn is_read_only(path: &Path) -> bool {
+    path.metadata().is_ok_and(|metadata| {
+        metadata.permissions().readonly() || access(path, Access::WRITE_OK).is_err()
     })
 }
 
@@ -64,6 +67,51 @@ pub(crate) fn raise_open_files_limit() -> io::Result<()> {
 pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
     let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(Pid::from_child(child), signal)?)
+}
+
+/// Whether a file belongs to this process's user.
+pub(crate) fn is_own(file: &Metadata) -> bool {
+    file.uid() == geteuid().as_raw()
+}
+
+/// Leaves the terminal and the process group of the parent.
+pub(crate) fn start_session() -> io::Result<()> {
+    Ok(setsid().map(drop)?)
+}
+
+/// Keeps every descriptor but these and the three standard ones from the programs started later.
+pub(crate) fn inherit_only(descriptors: &[RawFd]) {
+    close_fds::set_fds_cloexec(3, descriptors);
+}
+
+/// Locks an existing file so that others can ask for the holder. The lock ends when this process
+/// closes any descriptor of the file.
+pub(crate) fn hold_lock(path: &Path) -> io::Result<File> {
+    let file = File::options().write(true).open(path)?;
+    fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive)?;
+    Ok(file)
+}
+
+/// The process that has called [`hold_lock`]. One of another PID namespace has no ID here.
+pub(crate) struct LockHolder(Option<Pid>);
+
+pub(crate) fn lock_holder(file: &File) -> io::Result<Option<LockHolder>> {
+    let lock = fcntl_getlk(file, &FlockType::WriteLock.into())?;
+    // A holder on another machine has a negative ID, which as a target would be a process group.
+    Ok(lock.map(|lock| LockHolder(lock.pid.filter(|id| id.as_raw_nonzero().is_positive()))))
+}
+
+impl LockHolder {
+    pub(crate) fn id(&self) -> Option<i32> {
+        self.0.map(|id| id.as_raw_nonzero().get())
+    }
+
+    /// Only the lock tells whether the signal had its effect.
+    pub(crate) fn signal(&self, signal: i32) {
+        if let Some((id, signal)) = self.0.zip(Signal::from_named_raw(signal)) {
+            let _sent = kill_process(id, signal);
+        }
+    }
 }
 
 /// Whether what is written to a file is discarded.

@@ -18,7 +18,7 @@ use validation::flowcontrol::Gates;
 use crate::access::{Access, AccessFiles, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
-use crate::config::{Config, Settings};
+use crate::config::{Config, ManifestSource, Settings};
 use crate::controller_manager::ControllerManager;
 use crate::create_log::CreateLog;
 use crate::draining::Draining;
@@ -57,6 +57,8 @@ pub struct Ready {
     /// Where it can be reached.
     pub url: String,
     pub(crate) kubeconfig: Kubeconfig,
+    pub(crate) authority: Arc<pki::Authority>,
+    administrator: Arc<ConnectionInfo>,
 }
 
 /// What a server is handed besides its flags.
@@ -215,19 +217,23 @@ pub(crate) async fn start_with(
     // The controllers of a start that fails must not go on writing.
     let stopping = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
+    let authority = Arc::new(authority);
     let controllers = ControllerManager::new(&server, config, &pki, address.port(), false)
-        .signing_with(authority);
+        .signing_with(Arc::clone(&authority));
     Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
     let kubeconfig = pki.kubeconfig(url(address), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
     if config.writes_kubeconfig {
         kubeconfig.write(&config.kubeconfig_out)?;
     }
+    let administrator = administrator(&pki)?;
     stopping.disarm();
 
     // Last, because it stops the replicas that lack the key.
     encryption.rewrite_unserved(&*raw).await;
-    let ready = Ready { server, listener, workers, shutdown, url: url(address), kubeconfig };
+    let url = url(address);
+    let ready =
+        Ready { server, listener, workers, shutdown, url, kubeconfig, authority, administrator };
     follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
     Ok(ready)
 }
@@ -418,15 +424,7 @@ async fn populate(
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
 ) -> Result<(), StartError> {
-    let config = &settings.config;
-    let administrator =
-        pki.administrator().ok_or_else(|| "the administrator has no certificate".to_owned())?;
-    let loader = Loader {
-        service: Service(Arc::clone(server)),
-        connection: Arc::new(ConnectionInfo::in_process(administrator)),
-        catalog: &server.catalog,
-        controllers: &config.controllers,
-    };
+    let loader = loader(server, &settings.config, administrator(pki)?);
     controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Before the manifests, which may be applied to such objects.
     migration::run(&*server.backend).await;
@@ -440,7 +438,29 @@ async fn populate(
     Ok(controllers.simulate().await?)
 }
 
+fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, String> {
+    let holder = pki.administrator().ok_or("the administrator has no certificate")?;
+    Ok(Arc::new(ConnectionInfo::in_process(holder)))
+}
+
+fn loader<'a>(
+    server: &'a Arc<Server>,
+    config: &'a Config,
+    connection: Arc<ConnectionInfo>,
+) -> Loader<'a> {
+    let service = Service(Arc::clone(server));
+    Loader { service, connection, catalog: &server.catalog, controllers: &config.controllers }
+}
+
 impl Ready {
+    /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
+    pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
+        let (plan, server) = (Plan::read(sources)?, &self.server);
+        let loader = loader(server, &server.settings.config, Arc::clone(&self.administrator));
+        loader.apply(&plan.foundations).await?;
+        loader.apply(&plan.objects).await
+    }
+
     /// Serves until `stop`, then closes all connections at once. The audit log is still flushed.
     pub(crate) async fn run_until(self, stop: impl Future<Output = ()>) {
         let (audit, shutdown) = (self.server.audit.clone(), self.shutdown.clone());

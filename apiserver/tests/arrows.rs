@@ -24,7 +24,7 @@ const MODULES: &[&str] = &[
     "filters options",
     "checked_settings load",
     "server",
-    "test_server",
+    "clusters test_server",
     "view",
     "cli",
     "compat",

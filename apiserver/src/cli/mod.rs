@@ -2,6 +2,7 @@
 
 mod run;
 
+use std::ffi::OsString;
 use std::io::{Write as _, stdin};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -9,14 +10,16 @@ use std::sync::Arc;
 use api::time::SystemClock;
 use tokio::runtime::Builder;
 
+use crate::clusters::background::{self, Background};
+use crate::clusters::{self, kind};
 use crate::commands::apf::{self, Apf};
-use crate::commands::{Findings, setup_envtest};
+use crate::commands::{Findings, kind_assets, setup_envtest};
 use crate::config::{Settings, VERSION};
 use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
 use crate::exit::Exit;
 use crate::options::{self, Command, Invocation, variable};
-use crate::server;
+use crate::server::{self, Ready};
 use crate::transport::Shutdown;
 use crate::transport::signals::shutdown_on_signal;
 
@@ -28,8 +31,8 @@ const OWN_THREADS: usize = 2;
 pub fn main() -> ExitCode {
     let parent = Parent::now();
     let arguments: Vec<_> = std::env::args_os().collect();
-    if arguments.first().is_some_and(|program| setup_envtest::is_name(program)) {
-        return offline(setup_envtest::run(&arguments), ExitCode::FAILURE);
+    if let Some(code) = under_another_name(&arguments, parent) {
+        return code;
     }
     let failure = match arguments.get(1) {
         Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
@@ -53,7 +56,11 @@ pub fn main() -> ExitCode {
             variable::NAME,
             added.as_deref().unwrap_or_default().display(),
         );
-        let served = serve(settings, parent, || report(&started));
+        let served = serve(settings, parent, async |ready| {
+            announce(settings, ready);
+            report(&started);
+            Ok(())
+        });
         ended(served.inspect_err(|error| report(&format!("Error: {error}"))))
     };
     let invocation = options::invocation(arguments, added.as_deref());
@@ -79,8 +86,25 @@ pub fn main() -> ExitCode {
                 error.exit_code()
             })
         }
+        Ok(Invocation::Cluster(command)) => {
+            let failed = |error: clusters::Error| Exit::failure([error.to_string()]);
+            end(&clusters::run(&command).map_or_else(failed, Exit::Success), failure)
+        }
+        Ok(Invocation::KindAssets(folder)) => offline(kind_assets::run(&folder), failure),
         Err(exit) => end(&exit, failure),
     }
+}
+
+/// Runs the program if its name is one with a command line of its own.
+fn under_another_name(arguments: &[OsString], parent: Parent) -> Option<ExitCode> {
+    Some(match arguments.first()? {
+        name if setup_envtest::is_name(name) => {
+            offline(setup_envtest::run(arguments), ExitCode::FAILURE)
+        }
+        name if kind::is_name(name) => end(&kind::run(arguments), ExitCode::FAILURE),
+        name if name == background::NAME => ended(serve_cluster(arguments, parent)),
+        _ => return None,
+    })
 }
 
 fn offline(result: Result<Findings, Exit>, failure: ExitCode) -> ExitCode {
@@ -119,7 +143,28 @@ fn ended(result: Result<(), String>) -> ExitCode {
     result.map_or_else(|error| fail(&format!("Error: {error}\n")), |()| ExitCode::SUCCESS)
 }
 
-fn serve(settings: &Settings, parent: Parent, on_ready: impl FnOnce()) -> Result<(), String> {
+fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
+    let kubeconfig = crate::shell::quoted(&config.kubeconfig_out);
+    let next = match config.writes_kubeconfig {
+        true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
+        false => String::new(),
+    };
+    drop(writeln!(std::io::stdout(), "Ready at {}{next}", ready.url));
+}
+
+fn serve_cluster(arguments: &[OsString], parent: Parent) -> Result<(), String> {
+    let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
+    let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
+    serve(&settings, parent, async |ready| {
+        cluster.announce(ready).await.map_err(|error| error.to_string())
+    })
+}
+
+fn serve(
+    settings: &Settings,
+    parent: Parent,
+    on_ready: impl AsyncFnOnce(&Ready) -> Result<(), String>,
+) -> Result<(), String> {
     let config = &settings.config;
     crate::logging::start(config.verbosity, config.logging_format);
     if let Some(limit) = crate::descriptors::raise_limit() {
@@ -131,15 +176,9 @@ fn serve(settings: &Settings, parent: Parent, on_ready: impl FnOnce()) -> Result
     until_stopped(builder, parent, async |shutdown| {
         let ready = server::start_program(settings, shutdown, Arc::new(SystemClock)).await?;
         tokio::spawn(return_free_memory());
-        let kubeconfig = crate::shell::quoted(&config.kubeconfig_out);
-        let next = match config.writes_kubeconfig {
-            true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
-            false => String::new(),
-        };
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));
-        drop(writeln!(std::io::stdout(), "Ready at {}{next}", ready.url));
-        on_ready();
+        on_ready(&ready).await?;
         ready.run().await;
         if let Some((lag, console)) = warned {
             lag.warnings().iter().for_each(|warning| console.show(warning));

@@ -74,24 +74,7 @@ pub(super) fn install(
     copy: bool,
     release: Option<Release>,
 ) -> Result<PathBuf, Exit> {
-    let failed = |path: &Path| {
-        let path = path.display().to_string();
-        move |why: io::Error| Exit::failure([format!("{path}: {why}")])
-    };
-    fs::create_dir_all(folder).map_err(failed(folder))?;
-    let folder = fs::canonicalize(folder).map_err(failed(folder))?;
-    let own = std::env::current_exe().and_then(fs::canonicalize);
-    let own = own.map_err(failed(Path::new("this program")))?;
-    let assets = Persona::NAMES.map(|(name, _)| folder.join(name));
-    for asset in &assets {
-        if is_another_program(asset, &own).map_err(failed(asset))? {
-            let why = "is another program and is not replaced: remove it, or name another folder";
-            return Err(Exit::failure([format!("{} {why}", asset.display())]));
-        }
-    }
-    for asset in assets.iter().filter(|asset| **asset != own) {
-        put(&own, asset, copy).map_err(failed(asset))?;
-    }
+    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy)?;
     let file = folder.join(release::FILE);
     release::write(&file, release).map_err(failed(&file))?;
     let kubectl = folder.join(KUBECTL);
@@ -103,6 +86,29 @@ pub(super) fn install(
         put(Path::new("kube-apiserver"), &setup, false).map_err(failed(&setup))?;
     }
     Ok(folder)
+}
+
+/// Puts this program into a folder under each name, and returns the folder's absolute path.
+pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<PathBuf, Exit> {
+    fs::create_dir_all(folder).map_err(failed(folder))?;
+    let folder = fs::canonicalize(folder).map_err(failed(folder))?;
+    let own = std::env::current_exe().and_then(fs::canonicalize);
+    let own = own.map_err(failed(Path::new("this program")))?;
+    let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
+    for asset in &assets {
+        if is_another_program(asset, &own).map_err(failed(asset))? {
+            let why = "is another program and is not replaced: remove it, or name another folder";
+            return Err(Exit::failure([format!("{} {why}", asset.display())]));
+        }
+    }
+    for asset in assets.iter().filter(|asset| **asset != own) {
+        put(&own, asset, copy).map_err(failed(asset))?;
+    }
+    Ok(folder)
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> Exit {
+    move |why| Exit::failure([format!("{}: {why}", path.display())])
 }
 
 /// Whether `asset` exists and is a different program, such as a real kube-apiserver.

@@ -7,6 +7,7 @@ mod convert;
 mod envtest_assets;
 mod explain;
 mod inputs;
+pub(crate) mod kind_assets;
 pub(crate) mod setup_envtest;
 mod storage;
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! a [`Config`], and reports all errors at once.
 
 mod audit_flags;
+pub(crate) mod cluster;
 mod delegation_flags;
 pub mod duration;
 mod etcd_flags;
@@ -22,15 +23,17 @@ mod values;
 pub(crate) mod variable;
 
 use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
 
 use clap::ArgMatches;
 use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use features::Release;
 
+pub(crate) use self::cluster::ClusterCommand;
 use self::reader::Mode;
-use crate::commands::Subcommand;
 use crate::commands::apf::{self, Apf};
+use crate::commands::{Subcommand, kind_assets};
 use crate::config::Settings;
 use crate::envtest::{Etcd, Persona};
 
@@ -66,7 +69,7 @@ pub(crate) struct Run {
     pub(crate) context: Option<String>,
 }
 
-/// A whole command line. `run` and `apf` are no variants of [`Command`], which released programs
+/// A whole command line. Newer commands are no variants of [`Command`], which released programs
 /// match in full.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Invocation {
@@ -74,6 +77,8 @@ pub(crate) enum Invocation {
     Command(Command),
     Run(Run),
     Apf(Apf),
+    Cluster(ClusterCommand),
+    KindAssets(PathBuf),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
@@ -81,7 +86,7 @@ pub(crate) enum Invocation {
 /// # Errors
 ///
 /// [`Exit`] where there is nothing to do but to say something, and for what only
-/// [`crate::cli::main`] carries out: `run` and `apf`.
+/// [`crate::cli::main`] carries out: `run`, `apf`, `cluster` and `kind-assets`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     let name = match invocation(arguments.into_iter().collect(), None)? {
         Invocation::Serve(settings) => {
@@ -91,6 +96,8 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, E
         Invocation::Command(command) => return Ok(command),
         Invocation::Run(_) => parser::RUN,
         Invocation::Apf(_) => apf::NAME,
+        Invocation::Cluster(_) => cluster::NAME,
+        Invocation::KindAssets(_) => kind_assets::NAME,
     };
     Err(Exit::failure([format!("this program has no command {name:?}")]))
 }
@@ -126,6 +133,13 @@ pub(crate) fn invocation(
     match matches.subcommand() {
         Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Invocation::Run),
         Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
+        Some((cluster::NAME, of_cluster)) => {
+            check_no_flags(&matches, "cluster create")?;
+            cluster::read(of_cluster).map(Invocation::Cluster)
+        }
+        Some((kind_assets::NAME, matches)) => {
+            kind_assets::read(matches).map(Invocation::KindAssets)
+        }
         Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
             Some(shell) => Exit::Success(parser::completion_script(*shell)),
             None => {
@@ -151,12 +165,18 @@ fn version() -> Exit {
     ))
 }
 
-fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {
+/// Flags before a command that starts a server would be lost.
+fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
     let is_given =
         |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);
     if let Some(flag) = before.ids().find(is_given) {
-        return Err(Exit::failure([format!("--{flag} must stand behind \"run\"")]));
+        return Err(Exit::failure([format!("--{flag} must stand behind {command:?}")]));
     }
+    Ok(())
+}
+
+fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {
+    check_no_flags(before, parser::RUN)?;
     let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
     let program = command
         .next()

@@ -20,8 +20,10 @@ pub(super) fn program() -> Command {
     let version = Arg::new(VERSION).long(VERSION).action(ArgAction::SetTrue).help_heading(OUTPUT);
     server_flags()
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
-        .override_usage("apiserver [flags]\n       apiserver <command>")
+        .override_usage("apiserver [flags] | apiserver <command>")
         .subcommand(run())
+        .subcommand(super::cluster::parser())
+        .subcommand(commands::kind_assets::parser())
         .subcommand(commands::apf::parser())
         .subcommands(commands::parsers())
         .subcommand(completions())
@@ -40,7 +42,7 @@ pub(super) fn server_flags() -> Command {
         .args(flags::arguments(|_| None))
 }
 
-fn help() -> Arg {
+pub(super) fn help() -> Arg {
     commands::help().help_heading(OUTPUT).hide_short_help(true)
 }
 

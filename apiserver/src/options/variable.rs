@@ -37,6 +37,12 @@ pub(super) fn interpret(
     })
 }
 
+/// Whether this process's variable has a flag.
+pub(crate) fn sets(flag: &str) -> bool {
+    let added = std::env::var_os(NAME).and_then(|value| parse(&value).ok());
+    added.is_some_and(|added| added.ids().any(|id| id == flag))
+}
+
 fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let text = value.to_str().ok_or("it is not UTF-8")?;
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;

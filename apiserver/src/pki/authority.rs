@@ -111,7 +111,7 @@ impl Authority {
         }
     }
 
-    pub(super) fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
+    pub(crate) fn issue(&self, subject: &Subject<'_>, now: i64) -> Result<Pair, Error> {
         let key = generate_key()?;
         let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })

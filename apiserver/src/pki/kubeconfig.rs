@@ -67,7 +67,7 @@ impl Kubeconfig {
         String::from_utf8_lossy(&codec::yaml::to_vec(&self.document())).into_owned()
     }
 
-    fn document(&self) -> Value {
+    pub(crate) fn document(&self) -> Value {
         let encode = |text: &str| STANDARD.encode(text);
         let user = |(name, identity): &(&str, Identity)| {
             let credentials = match identity {

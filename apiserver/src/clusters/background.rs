@@ -1,0 +1,117 @@
+//! The server's process. It ends unless `create` completes, and when its state is removed, so that
+//! no server runs which the commands cannot find.
+
+use std::ffi::OsString;
+use std::fs::{self, File};
+use std::io;
+use std::thread;
+use std::time::Duration;
+
+use signal_hook::consts::{SIGKILL, SIGTERM};
+use signal_hook::low_level::raise;
+
+use super::error::Error;
+use super::kubeconfig::Entries;
+use super::state::{Cluster, LOGS, Record};
+use super::{kind, lifecycle};
+use crate::config::Settings;
+use crate::options::{self, variable};
+use crate::os;
+use crate::server::Ready;
+
+/// The program name by which `create` starts it, with the cluster's name, its ID and the flags.
+pub(crate) const NAME: &str = "apiserver-cluster";
+
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
+const LOG_BYTES_MAX: u64 = 16 << 20;
+
+pub(crate) struct Background {
+    cluster: Cluster,
+    record: Record,
+    flags: Vec<OsString>,
+}
+
+impl Background {
+    /// Leaves the caller's session, and takes the server's lock until the process ends.
+    pub(crate) fn detach(arguments: &[OsString]) -> Result<Self, Error> {
+        let word = |index: usize| arguments.get(index).and_then(|it| it.to_str()).unwrap_or("");
+        let (cluster, id) = (Cluster::named(word(1))?, word(2).to_owned());
+        let path = cluster.server_lock(&id);
+        let lock = os::start_session().and_then(|()| os::hold_lock(&path));
+        let lock = lock.map_err(Error::file(&path))?;
+        let record = cluster.record()?.filter(|record| record.id == id && path.exists());
+        let record = record.ok_or_else(|| Error::Unknown(cluster.name.clone()))?;
+        let watched = cluster.clone();
+        let watching = thread::Builder::new().spawn(move || {
+            let _held = lock;
+            end_unless_created(&watched, &id);
+            end_when_removed(&watched, &id);
+        });
+        watching.map_err(Error::file(&path))?;
+        Ok(Self { cluster, record, flags: arguments.iter().skip(3).cloned().collect() })
+    }
+
+    pub(crate) fn settings(&self) -> Result<Settings, Vec<String>> {
+        let mut added = std::env::var_os(variable::NAME).unwrap_or_default();
+        let Some(topology) = &self.record.topology else {
+            return options::cluster::settings(&self.flags, &added);
+        };
+        // Last, because the first rule that matches wins.
+        added.push("\n--simulate-state=shell-commands");
+        let mut settings = options::cluster::settings(&self.flags, &added)?;
+        let release = settings.config.features().release();
+        settings
+            .config
+            .load
+            .insert(0, kind::objects::initial(&self.cluster.name, topology, release));
+        Ok(settings)
+    }
+
+    /// Completes the cluster, and tells `create` that it is ready.
+    pub(crate) async fn announce(&self, ready: &Ready) -> Result<(), Error> {
+        let mut kubeconfig = ready.kubeconfig.clone();
+        if let Some(topology) = &self.record.topology {
+            kubeconfig.users = vec![kind::objects::administrator(ready)?];
+            kind::objects::install(ready, topology).await?;
+        }
+        self.cluster.set_entries(&Entries::new(&self.record.context, &kubeconfig.document()))
+    }
+}
+
+/// `create` holds the cluster's lock until it has ended, in whichever way.
+fn end_unless_created(cluster: &Cluster, id: &str) {
+    let _lock = cluster.lock();
+    match cluster.record().ok().flatten().filter(|record| record.id == id) {
+        Some(record) if record.is_complete => return,
+        Some(record) => {
+            drop(fs::remove_file(cluster.server_lock(id)));
+            drop(lifecycle::remove(cluster, &record, &[], &|_| ()));
+        }
+        None => {}
+    }
+    // The start may be blocked on a file, and would not notice another signal.
+    drop(raise(SIGKILL));
+}
+
+fn end_when_removed(cluster: &Cluster, id: &str) {
+    while cluster.server_lock(id).try_exists().unwrap_or(true) {
+        drop(rotate_log(cluster));
+        thread::sleep(CHECK_INTERVAL);
+    }
+    // `delete` has sent its own signal, and a second one would cut the shutdown short.
+    for signal in [SIGTERM, SIGKILL] {
+        thread::sleep(SHUTDOWN_WAIT);
+        drop(raise(signal));
+    }
+}
+
+/// Copies and truncates, because the file is open as standard error.
+fn rotate_log(cluster: &Cluster) -> io::Result<()> {
+    let [log, older] = LOGS.map(|name| cluster.directory.join(name));
+    if fs::metadata(&log)?.len() > LOG_BYTES_MAX {
+        drop(fs::copy(&log, older));
+        File::options().write(true).open(log)?.set_len(0)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,214 @@
+//! The program under the name `kind`. It sees only the clusters that were created under that name.
+
+mod config;
+pub(super) mod objects;
+mod parser;
+
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use clap::error::ErrorKind;
+use clap::{CommandFactory as _, Parser as _};
+
+pub(super) use self::config::{ConfigError, Topology};
+use self::parser::{Create, Delete, Export, Get, Images, Kind, Load, Name, Target, VERSION, Verb};
+use super::error::{Error, if_found};
+use super::kubeconfig::{Entries, Files};
+use super::lifecycle::{self, Note};
+use super::state::{Cluster, LOGS, Record};
+use crate::exit::Exit;
+
+/// Makefiles and pytest-kind put the version into the name, as in `kind-v0.30.0`.
+pub(crate) fn is_name(program: &OsStr) -> bool {
+    let name = Path::new(program).file_name().and_then(OsStr::to_str).unwrap_or_default();
+    name == "kind" || name.starts_with("kind-v")
+}
+
+pub(crate) fn run(arguments: &[OsString]) -> Exit {
+    let Kind { quiet, version, command, .. } = match Kind::try_parse_from(arguments) {
+        Ok(parsed) => parsed,
+        Err(help) if help.kind() == ErrorKind::DisplayHelp => return Exit::from_parser(&help),
+        Err(error) => return Exit::Failure(error.to_string().replacen("error:", "ERROR:", 1)),
+    };
+    let note: Note<'_> = if quiet { &|_| () } else { &super::note };
+    let silent = |()| String::new();
+    let (action, output) = match command {
+        _ if version => ("", Ok(format!("kind version {VERSION}\n"))),
+        None => ("", Ok(Kind::command().render_help().to_string())),
+        Some(Verb::Version) if quiet => ("", Ok(format!("{VERSION}\n"))),
+        Some(Verb::Version) => ("", Ok(long_version())),
+        Some(Verb::Create(command)) => {
+            ("failed to create cluster: ", create(command, note).map(silent))
+        }
+        Some(Verb::Delete(command)) => {
+            ("failed to delete cluster: ", delete(command, note).map(silent))
+        }
+        Some(Verb::Get(command)) => ("", get(command, note)),
+        Some(Verb::Export(Export::Kubeconfig { target, .. })) => {
+            ("", export_kubeconfig(&target, note).map(silent))
+        }
+        Some(Verb::Export(Export::Logs { name, directory })) => {
+            ("", export_logs(&name, directory, note))
+        }
+        Some(Verb::Load(Load::DockerImage(images) | Load::ImageArchive(images))) => {
+            ("", load(&images, note).map(silent))
+        }
+    };
+    output.map_or_else(|error| Exit::Failure(format!("ERROR: {action}{error}\n")), Exit::Success)
+}
+
+/// This program stands where kind names its Go release.
+fn long_version() -> String {
+    let system = std::env::consts::OS.replace("macos", "darwin");
+    let machine = std::env::consts::ARCH.replace("x86_64", "amd64").replace("aarch64", "arm64");
+    format!("kind v{VERSION} apiserver{} {system}/{machine}\n", crate::config::VERSION)
+}
+
+impl Name {
+    fn cluster(&self, configured: Option<String>) -> Result<Cluster, Error> {
+        let names = [self.name.clone(), std::env::var("KIND_CLUSTER_NAME").ok(), configured];
+        let name = names.into_iter().flatten().find(|name| !name.is_empty());
+        Cluster::named(name.as_deref().unwrap_or("kind"))
+    }
+}
+
+fn is_kind(record: &Record) -> bool {
+    record.topology.is_some()
+}
+
+fn running(cluster: &Cluster) -> Result<(Record, Entries), Error> {
+    let found = Some(cluster.running()?).filter(|(record, _)| is_kind(record));
+    found.ok_or_else(|| Error::Unknown(cluster.name.clone()))
+}
+
+fn node_names(record: &Record) -> Vec<String> {
+    record.topology.iter().flat_map(|it| &it.nodes).map(|node| node.name.clone()).collect()
+}
+
+/// As Go prints a list of strings with `%q`.
+fn quoted(names: &[String]) -> String {
+    format!("{names:?}").replace(", ", " ")
+}
+
+fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
+    let Create::Cluster { target, config, image, .. } = command;
+    let config = match config.filter(|path| !path.is_empty()).map(PathBuf::from) {
+        None => config::Config::default(),
+        Some(path) => {
+            let bytes = crate::manifests::files::read(&path, &mut std::io::stdin());
+            config::Config::parse(&bytes.map_err(Error::file(&path))?)?
+        }
+    };
+    let cluster = target.name.cluster(config.name.clone())?;
+    for setting in config.ignored()? {
+        note(&format!("WARNING: {setting} has no effect in a simulated cluster"));
+    }
+    let topology = config.topology(&cluster.name)?;
+    let mut flags = config.flags(&topology);
+    if !crate::options::variable::sets("emulated-version") {
+        let release = config.release(image.as_deref())?;
+        flags.extend(release.map(|release| format!("--emulated-version={release}")));
+    }
+    let files = Files::find(target.kubeconfig.as_deref())?;
+    note(&format!("Creating cluster {:?} ...", cluster.name));
+    lifecycle::create(&cluster, Some(topology), &flags, &files, note)
+}
+
+fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
+    match command {
+        Delete::Cluster(Target { name, kubeconfig }) => {
+            let cluster = name.cluster(None)?;
+            note(&format!("Deleting cluster {:?} ...", cluster.name));
+            delete_one(&cluster, &Files::find(kubeconfig.as_deref())?, note).map(drop)
+        }
+        Delete::Clusters { names, all, kubeconfig } => {
+            let files = Files::find(kubeconfig.as_deref())?;
+            let named = names.iter().map(|name| Cluster::named(name));
+            let (mut deleted, mut result) = (Vec::new(), Ok(()));
+            for cluster in if all { Cluster::all() } else { named.collect() }? {
+                match delete_one(&cluster, &files, note) {
+                    Ok(existed) => deleted.extend(existed.then_some(cluster.name)),
+                    Err(error) => result = result.and(Err(error)),
+                }
+            }
+            note(&format!("Deleted clusters: {}", quoted(&deleted)));
+            result
+        }
+    }
+}
+
+/// Returns whether the cluster existed.
+fn delete_one(cluster: &Cluster, files: &Files, note: Note<'_>) -> Result<bool, Error> {
+    if let Some(record) = lifecycle::delete(cluster, is_kind, files, note)? {
+        note(&format!("Deleted nodes: {}", quoted(&node_names(&record))));
+        return Ok(true);
+    }
+    if let Err(Error::Foreign { name, .. }) = files.check(&format!("kind-{}", cluster.name), None) {
+        note(&format!("WARNING: {name:?} was not created by apiserver, and is not deleted"));
+    }
+    Ok(false)
+}
+
+fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
+    let nodes = |cluster: &Cluster| running(cluster).map_or(Vec::new(), |it| node_names(&it.0));
+    let (names, if_none) = match command {
+        Get::Kubeconfig { name, .. } => return Ok(running(&name.cluster(None)?)?.1.to_yaml()),
+        // Callers create a cluster unless it is listed, so a stopped one is not.
+        Get::Clusters => {
+            let clusters = Cluster::all()?.into_iter().filter(|it| running(it).is_ok());
+            (clusters.map(|it| it.name).collect(), "No kind clusters found.".to_owned())
+        }
+        Get::Nodes { all_clusters: true, .. } => {
+            let names = Cluster::all()?.iter().flat_map(nodes).collect();
+            (names, "No kind nodes for any cluster.".to_owned())
+        }
+        Get::Nodes { name, .. } => {
+            let cluster = name.cluster(None)?;
+            (nodes(&cluster), format!("No kind nodes found for cluster {:?}.", cluster.name))
+        }
+    };
+    if names.is_empty() {
+        note(&if_none);
+    }
+    Ok(names.into_iter().map(|name| name + "\n").collect())
+}
+
+fn export_kubeconfig(target: &Target, note: Note<'_>) -> Result<(), Error> {
+    let (cluster, files) = (target.name.cluster(None)?, Files::find(target.kubeconfig.as_deref())?);
+    let _lock = cluster.lock()?;
+    let (mut record, entries) = running(&cluster)?;
+    lifecycle::add_entries(&cluster, &mut record, &entries, &files)?;
+    note(&format!("Set kubectl context to {:?}", record.context));
+    Ok(())
+}
+
+/// Also of a stopped cluster, whose log says why it stopped.
+fn export_logs(name: &Name, directory: Option<PathBuf>, note: Note<'_>) -> Result<String, Error> {
+    let cluster = name.cluster(None)?;
+    cluster.record()?.filter(is_kind).ok_or_else(|| Error::Unknown(cluster.name.clone()))?;
+    let directory = match directory {
+        Some(directory) => directory,
+        None => tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?.keep(),
+    };
+    note(&format!("Exporting logs for cluster {:?} to:", cluster.name));
+    let of_node = directory.join(format!("{}-control-plane", cluster.name));
+    fs::create_dir_all(&of_node).map_err(Error::file(&of_node))?;
+    for log in LOGS {
+        if_found(fs::copy(cluster.directory.join(log), of_node.join(log)), &of_node)?;
+    }
+    let version = directory.join("kind-version.txt");
+    fs::write(&version, long_version()).map_err(Error::file(&version))?;
+    Ok(format!("{}\n", directory.display()))
+}
+
+fn load(Images { name, images, nodes }: &Images, note: Note<'_>) -> Result<(), Error> {
+    let known = node_names(&running(&name.cluster(None)?)?.0);
+    if let Some(node) = nodes.iter().find(|node| !node.is_empty() && !known.contains(node)) {
+        return Err(Error::UnknownNode(node.clone()));
+    }
+    for image in images {
+        note(&format!("Image {image:?} is not loaded: a simulated cluster runs no containers."));
+    }
+    Ok(())
+}

@@ -1,0 +1,198 @@
+//! Creates and deletes clusters. Each step is recorded before it is taken, so that whoever comes
+//! after a killed command can undo it.
+
+use std::fs::{self, File};
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use signal_hook::consts::{SIGKILL, SIGTERM};
+
+use super::error::{Error, if_found};
+use super::kind::Topology;
+use super::kubeconfig::{self, Entries, Files};
+use super::state::{Cluster, Record, Status};
+use super::{background, holds_within};
+use crate::os;
+
+/// How long a server may take to end after each signal.
+const STOP_WAIT: Duration = Duration::from_secs(5);
+
+/// Takes a message for the user.
+pub(super) type Note<'a> = &'a dyn Fn(&str);
+
+/// Starts a cluster, and makes it the current context. A stopped one of its name is replaced.
+pub(super) fn create(
+    cluster: &Cluster,
+    topology: Option<Topology>,
+    flags: &[String],
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
+    let _lock = cluster.create_and_lock()?;
+    let earlier = cluster.record()?.unwrap_or_default();
+    if let Status::Running(_) = cluster.status(&earlier)? {
+        return Err(Error::Taken(cluster.name.clone()));
+    }
+    stop(cluster, &earlier)?;
+    forget(cluster, &earlier, &files.all, &|_| ())?;
+
+    let program = if topology.is_some() { "kind" } else { "apiserver" };
+    let mut record = Record {
+        id: uuid::Uuid::new_v4().to_string(),
+        context: format!("{program}-{}", cluster.name),
+        topology,
+        ..Record::default()
+    };
+    let created = start(cluster, &mut record, flags, files, note);
+    if created.is_err() {
+        // The first error is the one to report. What stays is listed as stopped.
+        drop(stop(cluster, &record).and_then(|()| remove(cluster, &record, &[], note)));
+    }
+    created
+}
+
+fn start(
+    cluster: &Cluster,
+    record: &mut Record,
+    flags: &[String],
+    files: &Files,
+    note: Note<'_>,
+) -> Result<(), Error> {
+    files.check(&record.context, None)?;
+    cluster.set_record(record)?;
+    let mut server = spawn(cluster, record, flags)?;
+    let (mut entries, mut ended) = (None, None);
+    holds_within(Duration::MAX, || {
+        entries = cluster.entries()?;
+        ended = server.try_wait().map_err(Error::file(&cluster.directory))?;
+        Ok::<_, Error>(entries.is_some() || ended.is_some())
+    })?;
+    let log = fs::read(cluster.log()).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let entries = match (entries, ended) {
+        (Some(entries), None) => entries,
+        (_, Some(status)) if log.is_empty() => return Err(Error::Start(status.to_string())),
+        _ => return Err(Error::Start(log.trim_start_matches("Error: ").trim_end().to_owned())),
+    };
+    note(&log);
+    add_entries(cluster, record, &entries, files)?;
+    record.is_complete = true;
+    cluster.set_record(record)?;
+    note(&format!("Set kubectl context to {:?}", record.context));
+    // Also with `--quiet`: a passing suite must not be taken for one on a real cluster.
+    super::note("This cluster is a simulation by apiserver. It runs no containers.");
+    Ok(())
+}
+
+/// The server gets none of the caller's descriptors but those that a flag names, as with
+/// `--load <(helm template .)`. A caller would wait for every other pipe to be closed.
+fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, Error> {
+    let open = |path: &Path| {
+        File::options().create(true).append(true).mode(0o600).open(path).map_err(Error::file(path))
+    };
+    open(&cluster.server_lock(&record.id))?;
+    let named = flags.iter().filter_map(|flag| {
+        flag.split_once("=/dev/fd/").or(flag.split_once("=/proc/self/fd/"))?.1.parse().ok()
+    });
+    os::inherit_only(&named.collect::<Vec<_>>());
+    let reads_input = flags.iter().any(|flag| flag == "--load=-" || flag.ends_with("=/dev/stdin"));
+    let program = std::env::current_exe().map_err(Error::file(Path::new("this program")))?;
+    Command::new(&program)
+        .arg0(background::NAME)
+        .args([&cluster.name, &record.id])
+        .args(flags)
+        .stdin(if reads_input { Stdio::inherit() } else { Stdio::null() })
+        .stdout(open(&cluster.log())?)
+        .stderr(open(&cluster.log())?)
+        .spawn()
+        .map_err(Error::file(&program))
+}
+
+/// Adds the cluster to a kubeconfig. The caller holds the cluster's lock.
+pub(super) fn add_entries(
+    cluster: &Cluster,
+    record: &mut Record,
+    entries: &Entries,
+    files: &Files,
+) -> Result<(), Error> {
+    files.check(&record.context, Some(entries))?;
+    let is_new = record.written.insert(files.target.clone(), files.all.clone()).is_none();
+    cluster.set_record(record)?;
+    let added = kubeconfig::add(&files.target, entries);
+    if added.is_err() && is_new {
+        record.written.remove(&files.target);
+        cluster.set_record(record)?;
+    }
+    added
+}
+
+/// Deletes a cluster if it exists and is one that the caller means, and returns its record.
+pub(super) fn delete(
+    cluster: &Cluster,
+    is_meant: fn(&Record) -> bool,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<Option<Record>, Error> {
+    let Some(_lock) = cluster.lock()? else { return Ok(None) };
+    match cluster.record()? {
+        None => remove(cluster, &Record::default(), &files.all, note).map(|()| None),
+        Some(record) if !is_meant(&record) => Ok(None),
+        Some(record) => {
+            stop(cluster, &record)?;
+            remove(cluster, &record, &files.all, note).map(|()| Some(record))
+        }
+    }
+}
+
+fn stop(cluster: &Cluster, record: &Record) -> Result<(), Error> {
+    let path = cluster.server_lock(&record.id);
+    let Some(lock) = if_found(File::open(&path), &path)? else { return Ok(()) };
+    // This ends a server that has yet to take its lock, or that no signal reaches.
+    fs::remove_file(&path).map_err(Error::file(&path))?;
+    let holder = || os::lock_holder(&lock).map_err(Error::file(&path));
+    for signal in [SIGTERM, SIGKILL] {
+        if let Some(holder) = holder()? {
+            holder.signal(signal);
+        }
+        if holds_within(STOP_WAIT, || holder().map(|holder| holder.is_none()))? {
+            return Ok(());
+        }
+    }
+    Err(Error::DoesNotEnd(cluster.name.clone()))
+}
+
+/// Removes a cluster's entries and its directory. `present` are the kubeconfigs now in use.
+pub(super) fn remove(
+    cluster: &Cluster,
+    record: &Record,
+    present: &[PathBuf],
+    note: Note<'_>,
+) -> Result<(), Error> {
+    forget(cluster, record, present, note)?;
+    // It stays if the user has files in it.
+    drop(fs::remove_dir(&cluster.directory));
+    Ok(())
+}
+
+/// If a kubeconfig cannot be changed, the record stays for another attempt.
+fn forget(
+    cluster: &Cluster,
+    record: &Record,
+    present: &[PathBuf],
+    note: Note<'_>,
+) -> Result<(), Error> {
+    if let Some(entries) = cluster.entries()? {
+        let copies = present.iter().filter(|path| kubeconfig::has(path, &entries));
+        for path in record.written.keys().chain(copies) {
+            let mut merged = record.written.get(path).cloned().unwrap_or_default();
+            if present.contains(path) {
+                merged.extend_from_slice(present);
+            }
+            kubeconfig::remove(path, &entries, &merged, note)?;
+        }
+    }
+    cluster.clear()
+}
