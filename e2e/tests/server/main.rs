@@ -5,6 +5,7 @@
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
 
 mod audit;
+mod background;
 mod bench;
 mod certificates;
 mod cluster;

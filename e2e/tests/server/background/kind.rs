@@ -1,0 +1,124 @@
+//! What callers of kind parse, and what they find in the cluster.
+
+use e2e::case::Call;
+use e2e::http::Address;
+use e2e::target::{TOKENS, Target};
+use serde_json::{Value, json};
+
+use super::{CONFIG, Home, PRODUCTION, STATE};
+
+const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
+const THREE_NODES: &str = "\
+name: dev
+runtimeConfig: {autoscaling/v1: false}
+networking: {serviceSubnet: 10.7.0.0/16}
+featureGates:
+nodes:
+- role: control-plane
+  image: localhost:5000/node:v1.34.3@sha256:0a
+  extraPortMappings: [{containerPort: 80}]
+  kubeadmConfigPatches:
+  - '{kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {node-labels: edge=yes}}}'
+- role: worker
+- {role: worker, labels: {fast: true}}
+";
+
+/// Returns what the command printed, and a function that gets a path.
+fn create(home: &Home, flags: &str, arguments: &str) -> (String, impl Fn(&str) -> Value + use<>) {
+    std::fs::copy(e2e::binary::home().join("data/tokens.csv"), home.path("tokens")).unwrap();
+    let said = home.ok(&format!(
+        "APISERVER_FLAGS='--token-auth-file=tokens {flags}' kind create cluster {arguments} 2>&1"
+    ));
+    let target = Target::new(Address::parse(&home.listed("SERVER")).unwrap(), TOKENS);
+    (said, move |path: &str| {
+        serde_json::from_slice(&target.call(&Call::of("GET", path)).unwrap().body).unwrap()
+    })
+}
+
+#[test]
+fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
+    let home = Home::new();
+    home.write("config", &format!("{HEAD}{THREE_NODES}"));
+    let (said, get) = create(&home, "", "--config - --wait 1m --retain -v 3 <config");
+    assert!(said.contains("WARNING: extraPortMappings has no effect"), "{said}");
+    let pods = get("/api/v1/namespaces/kube-system/pods?fieldSelector=status.phase=Running");
+    let owner = |pod: &Value| pod["metadata"]["ownerReferences"][0].clone();
+    let owners: Vec<_> = pods["items"].as_array().unwrap().iter().map(owner).collect();
+    let nodes = &get("/api/v1/nodes")["items"];
+    let owned = |key, value: Value| owners.iter().filter(|owner| owner[key] == value).count();
+    assert_eq!(owned("uid", nodes[0]["metadata"]["uid"].clone()), 4);
+    assert_eq!(["DaemonSet", "ReplicaSet"].map(|kind| owned("kind", kind.into())), [6, 2]);
+
+    let taint = json!({ "key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule" });
+    assert_eq!(nodes[0]["spec"]["taints"], json!([taint]));
+    assert_eq!(nodes[0]["metadata"]["labels"]["edge"], "yes");
+    assert_eq!(nodes[2]["metadata"]["labels"]["fast"], "true");
+    let version = get("/version")["gitVersion"].take();
+    assert!(version.as_str().unwrap().starts_with("v1.34."), "{version}");
+    assert_eq!(nodes[1]["status"]["nodeInfo"]["kubeletVersion"], version);
+    let dns = get("/api/v1/namespaces/kube-system/services/kube-dns");
+    assert_eq!(dns["spec"]["clusterIP"], "10.7.0.10");
+    assert!(!get("/apis/autoscaling").to_string().contains("autoscaling/v1"));
+
+    assert_eq!(home.ok("kind get clusters 2>&1"), "dev\n");
+    let names = home.ok("KIND_CLUSTER_NAME=dev kind get nodes");
+    assert_eq!(names, "dev-control-plane\ndev-worker\ndev-worker2\n");
+    assert!(home.ok("kind get kubeconfig --name dev").contains("current-context: kind-dev\n"));
+    assert!(home.ok("kind load docker-image --name dev a:1 2>&1").contains("is not loaded"));
+    home.fails("kind load image-archive a.tar -n dev --nodes b", "unknown node");
+    assert_eq!(home.ok("kind export logs out --name dev"), "out\n");
+    assert_eq!(home.files("out/dev-control-plane"), ["apiserver.log"]);
+    assert_eq!(
+        home.ok("kind delete clusters -A 2>&1; kind get clusters 2>&1"),
+        "Deleted nodes: [\"dev-control-plane\" \"dev-worker\" \"dev-worker2\"]\n\
+         Deleted clusters: [\"dev\"]\nNo kind clusters found.\n"
+    );
+}
+
+#[test]
+fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
+    let home = Home::new();
+    let image = "--image kindest/node:v1.21.1";
+    home.fails(&format!("kind create cluster {image}"), "APISERVER_FLAGS=--emulated-version=");
+    let (said, get) = create(&home, "--emulated-version=1.35", &format!("-q {image}"));
+    assert_eq!(said, "This cluster is a simulation by apiserver. It runs no containers.\n");
+    let node = get("/api/v1/nodes/kind-control-plane");
+    assert_eq!(node["spec"], json!({ "providerID": "kind://docker/kind/kind-control-plane" }));
+    assert!(node["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap().starts_with("v1.35."));
+    assert_eq!(get("/apis/storage.k8s.io/v1/storageclasses/standard")["kind"], "StorageClass");
+    if let Some(kubectl) = e2e::replay::Tool::find() {
+        let auth = |question| home.ok(&format!("'{}' auth {question}", kubectl.path.display()));
+        assert_eq!(auth("whoami -o jsonpath={.status.userInfo.username}"), "kubernetes-admin");
+        assert_eq!(auth("can-i '*' '*'"), "yes\n");
+    }
+    home.ok("kind delete cluster; kind delete cluster");
+    home.fails("kind export kubeconfig", "ERROR: unknown cluster \"kind\"");
+}
+
+#[test]
+fn a_config_that_is_wrong_or_would_change_access_is_refused() {
+    let home = Home::new();
+    for (config, error) in [
+        ("kubeadmConfigPatches: ['apiServer: {extraArgs: {a: b}}']", "sets \"apiServer\""),
+        ("nodes: [{kubeadmConfigPatches: ['bootstrapTokens: []']}]", "sets \"bootstrapTokens\""),
+        ("kubeadmConfigPatchesJSON6902: [{patch: '[{path: /apiServer/a}]'}]", "sets \"apiServer\""),
+        (r#"kubeadmConfigPatches: ["dns: {}\n---\napiServer: {}"]"#, "more than one document"),
+        ("nodes: [{role: worker}]", "at least one control-plane"),
+        ("node: []", "unknown field `node`"),
+        ("featureGates: {Nope: true}", "Nope"),
+    ] {
+        home.write("config", &format!("{HEAD}{config}"));
+        home.fails("kind create cluster --config config", error);
+    }
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}
+
+#[test]
+fn the_assets_come_first_on_the_path_and_replace_no_real_kind() {
+    let home = Home::new();
+    let said = home.ok(r#"eval "$(apiserver kind-assets 'a b')"; command -v kind; kind version"#);
+    assert!(said.contains("/a b/kind\nkind v0."), "{said}");
+    home.write("kind", "the real one");
+    home.fails("apiserver kind-assets .", "is another program and is not replaced");
+    assert_eq!(home.read("kind"), "the real one");
+}

@@ -1,0 +1,141 @@
+//! The user's kubeconfig is never damaged.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+
+use serde_json::{Value, json};
+
+use super::{CONFIG, Home, PRODUCTION, STATE, without_current};
+
+#[test]
+fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
+    let home = Home::new();
+    home.ok("mv .kube/config real; chmod 640 real; ln -s ../real .kube/config");
+    home.ok("kind create cluster");
+    assert!(home.read("real").contains("current-context: kind-kind  # the usual one\n"));
+
+    let windows = format!("\u{feff}---\n{PRODUCTION}").replace('\n', "\r\n");
+    let user = json!({ "name": "1e3", "user": { "token": "yes" } });
+    let mut json = json!({ "x": [1.5, null], "users": [user], "clusters": [], "contexts": [] });
+    home.write("windows", &windows);
+    home.write("json", &json.to_string());
+    home.write("flow", "users: [{name: '1e3', user: {token: 'yes'}}]\nclusters: null");
+    home.write("empty", "");
+    for file in ["windows", "json", "flow", "empty", "new/file"] {
+        home.ok(&format!("kind export kubeconfig --kubeconfig {file}\n").repeat(2));
+        assert_eq!(home.read(file).matches("kind-kind").count(), 6, "{}", home.read(file));
+    }
+
+    home.ok("cd /; kind delete cluster");
+    assert_eq!(home.read("real"), without_current(PRODUCTION));
+    assert_eq!(home.read("windows"), without_current(&windows));
+    json["current-context"] = "".into();
+    assert_eq!(serde_json::from_str::<Value>(&home.read("json")).unwrap(), json);
+    assert!(home.read("flow").ends_with("- name: \"1e3\"\n  user:\n    token: \"yes\"\n"));
+    assert!(!home.read("empty").contains("kind-kind"));
+    let mode = |file| fs::metadata(home.path(file)).unwrap().mode() & 0o777;
+    assert_eq!((mode("real"), mode("new/file")), (0o640, 0o600));
+    assert!(home.path(CONFIG).is_symlink());
+    assert_eq!(home.files(".kube"), ["config"]);
+}
+
+#[test]
+fn a_file_that_is_not_understood_or_not_to_be_written_stays() {
+    let home = Home::new();
+    for (text, error) in [
+        ("clusters: [", "is left as it is: line"),
+        ("users: []\n---\nusers: []\n", "text follows the end of the document"),
+        ("users: []\nusers: []\n", "line 2: the key \"users\" is repeated"),
+        ("users: {a: b}", "users is no list"),
+        ("kind: Pod", "it is no kubeconfig"),
+        ("export A=b", "it is no kubeconfig"),
+    ] {
+        home.write("bad", text);
+        home.fails("apiserver cluster create a --kubeconfig bad", error);
+        assert_eq!((home.read("bad").as_str(), home.files(STATE).len()), (text, 0));
+    }
+    home.ok("kind create cluster; mkfifo pipe; echo '{}' > fixed; chmod 400 fixed");
+    for file in ["pipe", "fixed", "bin"] {
+        home.fails(
+            &format!("kind export kubeconfig --kubeconfig {file}"),
+            "read-only or no regular",
+        );
+    }
+    home.fails("cp .kube/config good; cp bad .kube/config; kind delete cluster", "left as it is");
+    assert_eq!((home.read(CONFIG), home.listed("STATUS")), (home.read("bad"), "stopped".into()));
+    home.ok("cp good .kube/config; kind delete cluster");
+    assert_eq!(home.read(CONFIG), without_current(PRODUCTION));
+}
+
+#[test]
+fn a_real_kind_cluster_of_the_same_name_is_left_alone() {
+    let (home, real) = (Home::new(), PRODUCTION.replace("prod", "kind-kind"));
+    home.write("real", &real);
+    for files in ["real", ".kube/config:real"] {
+        home.fails(&format!("KUBECONFIG={files} kind create cluster"), "of another cluster");
+        let said = home.ok(&format!("KUBECONFIG={files} kind delete cluster 2>&1"));
+        assert!(said.contains("was not created by apiserver"), "{said}");
+    }
+    assert_eq!((home.read("real"), home.read(CONFIG)), (real.clone(), PRODUCTION.into()));
+
+    home.ok("kind create cluster; cp real .kube/config");
+    home.fails("kind export kubeconfig", "of another cluster");
+    home.ok("kind delete cluster");
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (real, 0));
+}
+
+#[test]
+fn delete_does_not_uncover_the_current_context_of_another_file() {
+    let home = Home::new();
+    home.ok("touch first; KUBECONFIG=missing::first:.kube/config apiserver cluster create a");
+    assert!(home.read("first").contains("client-key-data") && !home.path("missing").exists());
+    home.ok("apiserver cluster delete a");
+    assert!(home.read("first").ends_with("users: []\ncurrent-context: apiserver-a\n"));
+    assert_eq!(home.read(CONFIG), PRODUCTION);
+}
+
+#[test]
+fn the_lock_of_kubectl_is_respected() {
+    let home = Home::new();
+    home.fails("touch .kube/config.lock; apiserver cluster create a", "the kubeconfig is locked");
+    assert!(home.path(".kube/config.lock").exists());
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}
+
+#[test]
+fn a_kill_in_the_middle_of_a_change_leaves_the_file_whole_and_blocks_no_later_command() {
+    let (home, long) = (Home::new(), format!("{PRODUCTION}{}\n", "#".repeat(20_000)));
+    home.write(CONFIG, &long);
+    home.ok("kind create cluster --kubeconfig other");
+    for command in ["kind export kubeconfig", "kind delete cluster"] {
+        let before = home.read(CONFIG);
+        // The limit on file sizes kills the command when it has written a part of the new file.
+        let mut killed = home.spawn(&format!("ulimit -c 0; ulimit -f 8; exec {command}"));
+        assert_eq!(killed.wait().unwrap().code(), None);
+        assert_eq!((home.read(CONFIG), home.files(".kube").len()), (before, 3));
+        home.ok(command);
+        assert_eq!(home.files(".kube"), ["config"]);
+    }
+    assert_eq!(home.read(CONFIG), without_current(&long));
+}
+
+#[test]
+fn twenty_commands_at_once_lose_no_change() {
+    let home = Home::new();
+    let failures = |verb: &str| {
+        let spawn = |index| home.spawn(&format!("apiserver cluster {verb} c{}", index % 5));
+        let commands: Vec<_> = (0..20).map(spawn).collect();
+        let outputs = commands.into_iter().map(|command| command.wait_with_output().unwrap());
+        let failed = outputs.filter(|output| !output.status.success());
+        failed.map(|output| String::from_utf8(output.stderr).unwrap()).collect::<Vec<_>>()
+    };
+    let errors = failures("create");
+    assert!(
+        errors.len() == 15 && errors.iter().all(|it| it.contains("already exist")),
+        "{errors:?}"
+    );
+    assert_eq!(home.read(CONFIG).matches("name: apiserver-c").count(), 15);
+    assert_eq!(home.ok("apiserver cluster list").matches("running").count(), 5);
+    assert_eq!(failures("delete"), [""; 0]);
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (without_current(PRODUCTION), 0));
+}

@@ -1,0 +1,115 @@
+//! Clusters in the background: `apiserver cluster`, and the name `kind`.
+
+mod kind;
+mod kubeconfig;
+mod process;
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use e2e::binary;
+use tempfile::TempDir;
+
+const CONFIG: &str = ".kube/config";
+const STATE: &str = ".local/state/apiserver/clusters";
+
+/// With comments, unknown keys, and scalars that a YAML library would write differently.
+const PRODUCTION: &str = "\
+# Handle with care.
+apiVersion: v1
+kind: Config
+current-context: prod  # the usual one
+x-notes: {since: 2020-01-01, account: 0123, on: yes, big: 123456789012345678901234567890}
+clusters:
+  - name: prod
+    cluster: &prod {server: 'https://prod.invalid'}
+  # - name: retired
+
+contexts:
+- name: prod
+  context: {cluster: prod, user: prod, namespace: \"1e3\"}
+users:
+- name: prod
+  user:
+    token: >-
+      secret
+";
+
+/// A kubeconfig after a cluster has come and gone.
+fn without_current(text: &str) -> String {
+    text.replace("current-context: prod", "current-context: \"\"")
+}
+
+/// A home directory with a kubeconfig. Its clusters end when it is removed.
+struct Home(TempDir);
+
+impl Home {
+    fn new() -> Self {
+        let home = Self(tempfile::tempdir().unwrap());
+        fs::create_dir(home.path(".kube")).unwrap();
+        fs::create_dir(home.path("bin")).unwrap();
+        let program = std::path::absolute(binary::server().unwrap()).unwrap();
+        std::os::unix::fs::symlink(program, home.path("bin/apiserver")).unwrap();
+        home.ok("apiserver kind-assets bin");
+        home.write(CONFIG, PRODUCTION);
+        home
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        fs::write(self.path(name), text).unwrap();
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
+    fn files(&self, directory: &str) -> Vec<String> {
+        let entries = fs::read_dir(self.path(directory)).into_iter().flatten();
+        entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect()
+    }
+
+    fn spawn(&self, script: &str) -> Child {
+        let (mut shell, path) = (Command::new("sh"), std::env::var("PATH").unwrap());
+        shell.args(["-ec", script]).current_dir(&self.0).env_clear().env("HOME", self.0.path());
+        shell.env("PATH", format!("{}:{path}", self.path("bin").display()));
+        shell.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    }
+
+    /// The standard output of a script that succeeds.
+    #[track_caller]
+    fn ok(&self, script: &str) -> String {
+        let output = self.spawn(script).wait_with_output().unwrap();
+        assert!(output.status.success(), "{script}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    }
+
+    #[track_caller]
+    fn fails(&self, script: &str, error: &str) {
+        let output = self.spawn(script).wait_with_output().unwrap();
+        assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(error), "{script}: {output:?}");
+    }
+
+    /// A cell of the first cluster in the list; empty if there is none.
+    fn listed(&self, column: &str) -> String {
+        let list = self.ok("apiserver cluster list");
+        let row = |index| list.lines().nth(index).unwrap_or_default().split_whitespace();
+        row(0).zip(row(1)).find(|(head, _)| *head == column).unwrap_or_default().1.to_owned()
+    }
+
+    fn server(&self) -> u32 {
+        self.listed("PID").parse().unwrap()
+    }
+}
+
+#[track_caller]
+fn eventually(mut holds: impl FnMut() -> bool) {
+    let (wait, pause) = (Duration::from_secs(120), Duration::from_millis(20));
+    e2e::clock::poll(wait, pause, || holds().then_some(())).unwrap();
+}

@@ -1,0 +1,74 @@
+//! No server is stranded, and no caller waits for one.
+
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+
+use e2e::os::{self, Signal};
+use rustix::process::{Pid, getsid};
+
+use super::{CONFIG, Home, PRODUCTION, STATE, eventually, without_current};
+
+#[test]
+fn the_server_is_detached_and_private_and_ends_with_its_state() {
+    let home = Home::new();
+    home.write("ns", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
+    // This returns only if the server has no copy of the pipes.
+    home.ok("umask 0; apiserver cluster create a --load - --load /dev/fd/4 <ns 4<ns 3>&1 9>&2");
+    let server = home.server();
+    let id = Pid::from_raw(server.try_into().unwrap());
+    assert_eq!(getsid(id).ok(), id);
+    let directory = format!("{STATE}/a");
+    for file in home.files(&directory).into_iter().chain([".".to_owned()]) {
+        assert_eq!(fs::metadata(home.path(&directory).join(file)).unwrap().mode() & 0o077, 0);
+    }
+    assert!(home.ok("apiserver cluster kubeconfig a").contains(&home.listed("SERVER")));
+    assert_eq!(home.ok("kind get clusters; kind delete clusters --all"), "");
+    assert_eq!(home.listed("STATUS"), "running");
+
+    let log = fs::File::create(home.path(&directory).join("apiserver.log")).unwrap();
+    log.set_len(17 << 20).unwrap();
+    eventually(|| log.metadata().unwrap().len() < 1 << 20);
+
+    home.fails(&format!("chmod 777 {STATE}; apiserver cluster list"), "others can write to it");
+    drop(home);
+    eventually(|| !os::is_running(server));
+}
+
+#[test]
+fn a_killed_cluster_is_listed_as_stopped_and_can_be_created_again() {
+    let home = Home::new();
+    home.ok("kind create cluster -n a");
+    os::kill(home.server(), Signal::KILL).unwrap();
+    eventually(|| home.listed("STATUS") == "stopped");
+    assert_eq!(home.ok("kind get clusters"), "");
+    home.fails("kind get kubeconfig -n a", "is not running");
+
+    home.ok(&format!("apiserver cluster create a --data-dir {STATE}/a/data"));
+    let server = home.server();
+    home.ok("apiserver cluster delete a");
+    eventually(|| !os::is_running(server));
+    assert_eq!((home.read(CONFIG), home.listed("NAME")), (without_current(PRODUCTION), "".into()));
+    assert!(home.path(&format!("{STATE}/a/data/pki/ca.crt")).exists());
+}
+
+#[test]
+fn a_create_that_fails_or_is_killed_leaves_nothing() {
+    let home = Home::new();
+    for name in ["..", "../a", "/a", "a/b", "''", "A", &"a".repeat(64)] {
+        for verb in ["create", "delete"] {
+            home.fails(&format!("apiserver cluster {verb} {name}"), "not a valid cluster name");
+        }
+    }
+    home.fails("apiserver --anonymous-auth=false cluster create a", "must stand behind");
+    home.fails("apiserver cluster create a --secure-port=x", "--secure-port");
+    home.fails("apiserver cluster create a --load missing", "missing: No such file");
+    assert_eq!(home.files(STATE).len(), 0);
+
+    let mut create = home.spawn("mkfifo pipe; exec apiserver cluster create a --load pipe");
+    eventually(|| home.listed("STATUS") == "starting");
+    let server = home.server();
+    create.kill().unwrap();
+    create.wait().unwrap();
+    eventually(|| !os::is_running(server) && home.files(STATE).is_empty());
+    assert_eq!(home.read(CONFIG), PRODUCTION);
+}
