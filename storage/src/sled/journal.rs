@@ -16,11 +16,11 @@ pub(super) struct Stored {
 
 /// An ordered set of records that survives a crash.
 pub(super) trait Journal: Send + 'static {
-    /// Writes records atomically and durably.
+    /// Writes records durably and in order, each one atomically.
     ///
     /// # Errors
     ///
-    /// I/O errors, after which the records may or may not be on disk.
+    /// I/O errors, after which none, the first few or all of the records are on disk.
     fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>>;
 
     /// Removes records. `current` is persisted, since the newest record may be among them.

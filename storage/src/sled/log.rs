@@ -153,18 +153,28 @@ impl Log {
 
     /// See [`super::journal::Journal::append`].
     pub(super) fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
-        let mut batch = sled::Batch::default();
+        let mut chunks = Vec::with_capacity(records.len());
         let mut stored = Vec::with_capacity(records.len());
         for record in records {
             let mut written = Stored { revision: record.revision, chunks: 0, bytes: 0 };
             for (key, chunk) in record.chunks() {
                 written.chunks += 1;
                 written.bytes += length(chunk.len());
-                batch.insert(&key, chunk);
+                chunks.push((key, chunk));
             }
             stored.push(written);
         }
-        self.records.apply_batch(batch).map_err(io::Error::other)?;
+        // A batch costs sled a second write and wait for the disk. Only a record of several chunks
+        // needs one: a crash keeps single inserts whole and in order.
+        if chunks.len() == records.len() {
+            for (key, chunk) in chunks {
+                self.records.insert(key, chunk).map_err(io::Error::other)?;
+            }
+        } else {
+            let mut batch = sled::Batch::default();
+            chunks.into_iter().for_each(|(key, chunk)| batch.insert(&key, chunk));
+            self.records.apply_batch(batch).map_err(io::Error::other)?;
+        }
         self.sync()?;
         if let Some(newest) = records.last() {
             self.tip.write(newest.revision)?;
