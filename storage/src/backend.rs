@@ -301,6 +301,11 @@ impl Watch {
         Self { backlog: backlog.into_iter(), live, too_slow }
     }
 
+    /// The next event, if it is already there.
+    pub(crate) fn try_next(&mut self) -> Option<Arc<Event>> {
+        self.backlog.next().or_else(|| self.live.try_recv().ok())
+    }
+
     /// Waits for the next event. Cancel-safe.
     ///
     /// # Errors

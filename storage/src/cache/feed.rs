@@ -14,6 +14,8 @@ use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch,
 
 /// The maximum number of new caches that are queued for filling.
 const JOINS_MAX: usize = 16;
+/// The maximum number of waiting changes that are applied together.
+const GROUP_MAX: usize = 32;
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
 /// The retry interval while the backend has unreadable values, as with an unknown encryption key.
@@ -22,7 +24,7 @@ const UNREADABLE_PAUSE: Duration = Duration::from_secs(5);
 /// A [`Cache`] with its object type erased.
 trait AnyCache: Send + Sync {
     fn prefix(&self) -> &str;
-    fn apply(&self, event: &Event, fresh_since: Revision);
+    fn apply(&self, events: &[Arc<Event>], fresh_since: Revision);
     /// Replaces the contents with the stored state at a revision.
     fn replace(&self, stored: &[KeyValue], revision: Revision);
     /// Serves nothing until [`Self::replace`].
@@ -36,10 +38,12 @@ impl<D: Decoder> AnyCache for Cache<D> {
         &self.prefix
     }
 
-    fn apply(&self, event: &Event, fresh_since: Revision) {
-        let current = self.decode(&event.current);
-        self.events.fetch_add(1, Ordering::Relaxed);
-        self.state.lock().apply(event.kind, current, fresh_since);
+    fn apply(&self, events: &[Arc<Event>], fresh_since: Revision) {
+        let decode = |event: &Arc<Event>| (event.kind, self.decode(&event.current));
+        // Decoded before the lock is taken.
+        let changes: Vec<_> = events.iter().map(decode).collect();
+        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
+        self.state.lock().apply(changes, fresh_since);
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
@@ -259,7 +263,16 @@ impl Feed {
                 }
             };
             match next {
-                Ok(event) => self.dispatch(&event),
+                Ok(first) => {
+                    let waiting = std::iter::from_fn(|| changes.try_next());
+                    let group: Vec<_> =
+                        std::iter::once(first).chain(waiting).take(GROUP_MAX).collect();
+                    self.dispatch(&group);
+                    // Watchers on this thread must get their turn before their buffers overflow.
+                    for _ in 1..group.len() {
+                        tokio::task::coop::consume_budget().await;
+                    }
+                }
                 Err(WatchEnd::Closed) => break,
                 Err(WatchEnd::TooSlow) => {
                     // Resume from the backend's history, if it reaches back far enough.
@@ -317,20 +330,23 @@ impl Feed {
         Ok(())
     }
 
-    fn dispatch(&mut self, event: &Event) {
-        let key = event.current.key.as_str();
+    /// Applies changes in order. Consecutive ones of a cache reach its watchers together.
+    fn dispatch(&mut self, events: &[Arc<Event>]) {
+        let caches: Vec<_> = self.caches.iter().filter_map(Weak::upgrade).collect();
+        let holds = |cache: &Arc<dyn AnyCache>, event: &Event| {
+            event.current.key.as_str().starts_with(cache.prefix())
+        };
         let fresh_since = self.fresh_since();
-        // Prunes at most once a second; on an idle server, once per compaction.
-        let prunes = std::mem::replace(&mut self.pruned, fresh_since) != fresh_since;
-        for cache in self.caches.iter().filter_map(Weak::upgrade) {
-            if key.starts_with(cache.prefix()) {
-                cache.apply(event, fresh_since);
+        for run in events.chunk_by(|a, b| caches.iter().all(|it| holds(it, a) == holds(it, b))) {
+            for cache in caches.iter().filter(|cache| holds(cache, &run[0])) {
+                cache.apply(run, fresh_since);
             }
-            if prunes {
-                cache.prune(fresh_since);
-            }
+            self.announce(run[run.len() - 1].revision());
         }
-        self.announce(event.revision());
+        // Prunes at most once a second; on an idle server, once per compaction.
+        if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
+            caches.iter().for_each(|cache| cache.prune(fresh_since));
+        }
     }
 
     fn fresh_since(&self) -> Revision {

@@ -112,9 +112,22 @@ impl<T> State<T> {
         self.objects.get(key).map(Arc::clone)
     }
 
-    /// Applies a change and notifies the watchers, dropping slow ones. History before `fresh_since`
+    /// Applies changes and notifies the watchers, dropping slow ones. History before `fresh_since`
     /// may be discarded.
-    pub(super) fn apply(&mut self, kind: EventKind, current: Arc<Entry<T>>, fresh_since: Revision) {
+    pub(super) fn apply(
+        &mut self,
+        changes: impl IntoIterator<Item = (EventKind, Arc<Entry<T>>)>,
+        fresh_since: Revision,
+    ) {
+        let events: Vec<_> =
+            changes.into_iter().map(|(kind, current)| self.change(kind, current)).collect();
+        self.watchers.send(&events);
+        self.history_bytes += events.iter().map(|event| event.current.bytes as u64).sum::<u64>();
+        self.history.extend(events);
+        self.forget(fresh_since);
+    }
+
+    fn change(&mut self, kind: EventKind, current: Arc<Entry<T>>) -> Arc<Event<T>> {
         let previous = match kind {
             EventKind::Put => self.objects.insert(current.key.clone(), Arc::clone(&current)),
             EventKind::Delete => self.objects.remove(&current.key),
@@ -130,11 +143,7 @@ impl<T> State<T> {
             self.snapshots.keep(ListSnapshot { entries, from: self.newest, until });
         }
         self.newest = until;
-        let event = Arc::new(Event { kind, current, previous });
-        self.watchers.send(&event);
-        self.history_bytes += event.current.bytes as u64;
-        self.history.push_back(event);
-        self.forget(fresh_since);
+        Arc::new(Event { kind, current, previous })
     }
 
     /// Frees old history and closed watchers, even if the cache no longer changes.

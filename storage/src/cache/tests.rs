@@ -330,3 +330,26 @@ async fn no_cache_joins_a_feed_that_ended() {
     drop(feed);
     assert_eq!(caches.cache("/x/", Text).await.unwrap_err(), Error::Closed);
 }
+
+#[tokio::test]
+async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
+    let store = Arc::new(Memory::new());
+    let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
+    let mut watches = Vec::new();
+    for (prefix, expected) in [("/x/", "0 1 2 3 6"), ("/x/y/", "1 2"), ("/z/", "4")] {
+        let cache = set.cache(prefix, Text).await.unwrap();
+        watches.push((cache.subscribe_with_state().events, cache, expected));
+    }
+    for (number, key) in
+        ["/x/a", "/x/y/a", "/x/y/b", "/x/b", "/z/a", "/none", "/x/c"].iter().enumerate()
+    {
+        store.commit(create(key, &number.to_string())).await.unwrap();
+    }
+    tokio::spawn(set.feed().0.run());
+    for (mut events, cache, expected) in watches {
+        cache.wait_until(Freshness::Consistent).await.unwrap();
+        let events = std::iter::from_fn(|| events.try_recv().ok());
+        let texts: Vec<_> = events.map(|event| event.current.object.clone()).collect();
+        assert_eq!(texts.join(" "), expected);
+    }
+}

@@ -73,15 +73,19 @@ impl<T> Watchers<T> {
         receiver
     }
 
-    /// Sends an event to the matching watchers, and drops those whose buffer is full.
-    pub(super) fn send(&mut self, event: &Arc<Event<T>>) {
-        offer(&mut self.general, event);
+    /// Sends events to the matching watchers, and drops those whose buffer is full.
+    pub(super) fn send(&mut self, events: &[Arc<Event<T>>]) {
+        offer(&mut self.general, events);
+        events.iter().for_each(|event| self.send_by_value(event));
+    }
+
+    fn send_by_value(&mut self, event: &Arc<Event<T>>) {
         for (attribute, ByValue { read, watchers }) in &mut self.by_attribute {
             let after = read(&event.current.object, attribute);
             let before = event.previous.as_ref().and_then(|entry| read(&entry.object, attribute));
             for value in after.into_iter().chain(before.filter(|_| before != after)) {
                 if let Some(watchers) = watchers.get_mut(value) {
-                    offer(watchers, event);
+                    offer(watchers, std::slice::from_ref(event));
                 }
             }
         }
@@ -111,8 +115,10 @@ impl<T> Watchers<T> {
     }
 }
 
-fn offer<T>(watchers: &mut Vec<Watcher<T>>, event: &Arc<Event<T>>) {
+/// Each watcher gets all its events before the next one is woken, so that it sends them together.
+fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>]) {
     watchers.retain(|watcher| {
-        !watcher.wanted.includes(event) || watcher.events.try_send(Arc::clone(event)).is_ok()
+        let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event));
+        wanted.all(|event| watcher.events.try_send(Arc::clone(event)).is_ok())
     });
 }

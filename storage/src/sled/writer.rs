@@ -169,8 +169,11 @@ impl<J: Journal> Writer<J> {
         match catch_panic(|| self.journal.append(&group.records)) {
             Ok(stored) => {
                 self.track_superseded(group.records, stored);
-                for (change, reply) in group.changes {
-                    drop(reply.send(self.engine.apply(&change)));
+                // Replies come last, so that the caches find the whole group waiting.
+                let apply = |(change, reply)| (self.engine.apply(&change), reply);
+                let applied: Vec<_> = group.changes.into_iter().map(apply).collect();
+                for (result, reply) in applied {
+                    drop(reply.send(result));
                 }
             }
             Err(error) => {

@@ -69,7 +69,7 @@ proptest! {
                 current = Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object });
             }
             let kind = if deleted.is_some() { EventKind::Delete } else { EventKind::Put };
-            state.apply(kind, Arc::clone(&current), Revision(1));
+            state.apply([(kind, Arc::clone(&current))], Revision(1));
             for (filter, watch) in filters.iter().zip(&mut watches) {
                 let matches = |entry: &&Arc<Entry<Object>>| filter.matches(entry, read);
                 let scanned = keys(state.objects.values().filter(matches));
@@ -95,7 +95,7 @@ fn a_change_and_a_list_look_only_at_their_own_node() {
         |node| state.subscribe_with_state(EventFilter::Matching(of_node(node), read), Revision(1));
     let watches: Vec<_> = (0..500).map(subscribe).collect();
     READS.set(0);
-    state.apply(EventKind::Put, entry(7, 7, None, 2), Revision(1));
+    state.apply([(EventKind::Put, entry(7, 7, None, 2))], Revision(1));
     assert_eq!(state.select(&of_node(7), read, Revision(2)).entries.len(), 10);
     assert!(READS.get() < 20, "{} reads", READS.get());
     let offered = watches.iter().enumerate().filter(|(_, watch)| !watch.events.is_empty());
@@ -124,7 +124,7 @@ fn an_idle_cache_frees_old_history_and_closed_watchers() {
     let first = Arc::downgrade(&state.get("/0/0").unwrap());
     let last = 2 * HISTORY_EVENTS_KEPT as u64;
     for revision in 2..=last {
-        state.apply(EventKind::Put, entry(0, 0, None, revision), Revision(1));
+        state.apply([(EventKind::Put, entry(0, 0, None, revision))], Revision(1));
     }
     let wanted = |node| EventFilter::Matching(filter("/", Some(node), None), read);
     let _stays = state.subscribe_with_state(wanted(1), Revision(last));

@@ -55,9 +55,9 @@ proptest! {
             let existed = objects.remove(&name).is_some();
             if put {
                 objects.insert(name, current.object);
-                state.apply(EventKind::Put, current, Revision(1));
+                state.apply([(EventKind::Put, current)], Revision(1));
             } else if existed {
-                state.apply(EventKind::Delete, current, Revision(1));
+                state.apply([(EventKind::Delete, current)], Revision(1));
             }
             states.push(objects.clone());
             // Listing now caches snapshots, which the later reads then use.
@@ -91,7 +91,7 @@ proptest! {
             let current = entry(key, revision);
             let kind = if put { EventKind::Put } else { EventKind::Delete };
             if put || state.get(current.key.as_str()).is_some() {
-                state.apply(kind, current, Revision(1));
+                state.apply([(kind, current)], Revision(1));
             }
         }
         for mut watch in watches {
@@ -121,14 +121,14 @@ fn history_is_bounded_by_age_and_count() {
     let kept = HISTORY_EVENTS_KEPT as u64;
     let most = HISTORY_EVENTS_MAX as u64;
     for revision in 2..2 + kept + 10 {
-        state.apply(EventKind::Put, entry(0, revision), Revision(revision));
+        state.apply([(EventKind::Put, entry(0, revision))], Revision(revision));
     }
     assert_eq!(state.oldest, Revision(11), "ten are more than are kept of old ones");
     for revision in state.newest.0 + 1..12 + most {
-        state.apply(EventKind::Put, entry(0, revision), Revision(11));
+        state.apply([(EventKind::Put, entry(0, revision))], Revision(11));
     }
     assert_eq!((state.oldest, state.history.len() as u64), (Revision(11), most));
-    state.apply(EventKind::Put, entry(0, 12 + most), Revision(11));
+    state.apply([(EventKind::Put, entry(0, 12 + most))], Revision(11));
     assert_eq!((state.oldest, state.history.len() as u64), (Revision(12), most));
     let error = state.subscribe(EventFilter::All, Revision(11), state.newest).unwrap_err();
     assert_eq!(error, ReadError::TooOld { requested: Revision(11), oldest: Revision(12) });
@@ -143,7 +143,7 @@ fn history_is_bounded_by_size() {
     for revision in 2..=100 {
         let key = Key::new("/large");
         let entry = Entry { key, modified: Revision(revision), bytes, object: revision };
-        state.apply(EventKind::Put, Arc::new(entry), Revision(1));
+        state.apply([(EventKind::Put, Arc::new(entry))], Revision(1));
     }
     assert!(state.subscribe(EventFilter::All, Revision(91), Revision(100)).is_err());
     assert_eq!(
