@@ -6,6 +6,7 @@
 
 mod chunks;
 mod client_chain;
+mod corked;
 mod head_timer;
 mod limiter;
 mod listener;
@@ -36,8 +37,8 @@ pub(crate) use chunks::in_chunks;
 pub use client_chain::ClientCertificate;
 pub use listener::{Listener, Reloader};
 pub use request_body::Arriving;
-pub(crate) use serve::Abort;
 pub use serve::Connection;
+pub(crate) use serve::{Abort, when_woken};
 pub use tls::{Authorities, Tls, TlsError};
 pub use workers::Workers;
 

@@ -26,6 +26,7 @@ use tower::{Layer as _, service_fn};
 use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 
 use super::client_chain::ClientChain;
+use super::corked::cork;
 use super::head_timer::HeadTimer;
 use super::request_body::{Arriving, arriving};
 use super::write_timeout::WriteTimeout;
@@ -127,7 +128,7 @@ async fn revoked(
 
 /// Polls a future only when it was woken. A connection's task runs for every request, and would
 /// otherwise poll it each time, under locks that all connections share.
-async fn when_woken<F: Future>(future: F) -> F::Output {
+pub(crate) async fn when_woken<F: Future>(future: F) -> F::Output {
     let mut only = FuturesUnordered::from_iter([future]);
     match only.next().await {
         Some(output) => output,
@@ -164,6 +165,7 @@ async fn requests<IO>(
     });
     let layers = SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS);
     let service = TowerToHyperService::new(layers.layer(service));
+    let (stream, cork) = cork(stream);
     let serving = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
     tokio::pin!(serving);
     let timed_out = when_woken(async {
@@ -190,7 +192,7 @@ async fn requests<IO>(
                 ending = true;
             }
             // Connection errors are the client's concern.
-            _ended = &mut serving => return,
+            () = cork.drive(serving.as_mut()) => return,
             () = &mut timed_out => return,
         }
     }

@@ -134,3 +134,52 @@ fn watches_of_one_nodes_pods_do_not_add_to_the_cost_of_writes() {
 fn contains(text: &[u8], part: &[u8]) -> bool {
     text.windows(part.len()).any(|window| window == part)
 }
+
+#[test]
+fn watches_of_one_change_each_get_it_in_their_own_form() {
+    const JSON: &str = "application/json";
+    const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
+    const TABLE: &str = "application/json;as=Table;g=meta.k8s.io;v=v1";
+    let loaded = Loaded::start(&[]);
+    let path = |version| {
+        format!("/apis/autoscaling/{version}/namespaces/default/horizontalpodautoscalers")
+    };
+    let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "a" });
+    let object = json!({ "metadata": { "name": "a" }, "spec": { "maxReplicas": 2, "scaleTargetRef": target } });
+    let created =
+        loaded.server.target().call(&Call::of("POST", path("v2")).with_body(Body::Json(object)));
+    let mut object: serde_json::Value = serde_json::from_slice(&created.unwrap().body).unwrap();
+    let from = object["metadata"]["resourceVersion"].as_str().unwrap().to_owned();
+    object["metadata"]["labels"] = json!({ "new": "" });
+    assert_eq!(
+        loaded.call(&Call::of("PUT", path("v2") + "/a").with_body(Body::Json(object))).0,
+        200
+    );
+    let forms = [
+        (
+            "v2",
+            "",
+            JSON,
+            r#"{"type":"MODIFIED","object":{"kind":"HorizontalPodAutoscaler","apiVersion":"autoscaling/v2""#,
+        ),
+        ("v1", "", JSON, r#""HorizontalPodAutoscaler","apiVersion":"autoscaling/v1""#),
+        ("v2", "new", JSON, r#"{"type":"ADDED""#),
+        ("v2", "!new", JSON, r#"{"type":"DELETED""#),
+        ("v2", "", PROTOBUF, "k8s\0"),
+        ("v2", "", TABLE, r#""kind":"Table""#),
+    ];
+    // They stay open, so that each of the server's threads gets watches of every form.
+    let mut open = Vec::new();
+    for (version, labels, accept, expected) in forms.into_iter().flat_map(|form| [form; 16]) {
+        let path =
+            format!("{}?watch=1&resourceVersion={from}&labelSelector={labels}", path(version));
+        let watch = Call::of("GET", &path).with_header("Accept", accept);
+        let (_, mut events) =
+            loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
+        let mut start = [0; 128];
+        events.read_exact(&mut start).unwrap();
+        let start = String::from_utf8_lossy(&start);
+        assert!(start.contains(expected), "{path} as {accept}: {start}");
+        open.push(events);
+    }
+}

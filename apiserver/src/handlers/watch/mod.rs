@@ -1,5 +1,6 @@
 //! The watch handler.
 
+mod batches;
 mod changes;
 mod stream;
 
@@ -250,7 +251,8 @@ impl Watcher {
                 None
             }
         };
-        let stream = Stream::new(self, pending, seats, live, faults);
+        // Boxed, because it is moved for every chunk.
+        let stream = Box::new(Stream::new(self, pending, seats, live, faults));
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {
             stream.next().await.map(|bytes| (bytes, stream))
         }))
@@ -331,7 +333,7 @@ impl Watcher {
     }
 
     /// Appends an event, unless it cannot be encoded in the requested format.
-    fn push(&mut self, pending: Pending, out: &mut Vec<u8>) {
+    fn push(&mut self, pending: &Pending, out: &mut Vec<u8>) {
         let Accepted { media_type, transform, .. } = self.form.accepted;
         let is_as_stored = media_type != MediaType::Protobuf && transform == Transform::None;
         let written = match pending {
@@ -344,9 +346,9 @@ impl Watcher {
                 let object = entry.object.at(revision.0, &self.store.resource);
                 self.event("DELETED", &object)
             }
-            Pending::Bookmark(revision) => self.bookmark(revision, false),
-            Pending::InitialEventsEnd(revision) => self.bookmark(revision, true),
-            Pending::Error(status) => self.form.write("ERROR", &json::to_vec(&status)),
+            Pending::Bookmark(revision) => self.bookmark(*revision, false),
+            Pending::InitialEventsEnd(revision) => self.bookmark(*revision, true),
+            Pending::Error(status) => self.form.write("ERROR", &json::to_vec(status)),
         };
         out.extend_from_slice(&written.unwrap_or_default());
     }

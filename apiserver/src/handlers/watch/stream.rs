@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use api::status::Status;
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use rehearsal::{OpenWatch, Order, WatchEnd};
 use storage::Revision;
 use storage::cache::{Event, ReadError};
 use tokio::time::Instant;
 
+use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
 use super::{Framing, Pending, Watcher, refusal};
 use crate::flow_state::{Seats, Sending};
-use crate::transport::Abort;
+use crate::transport::{Abort, when_woken};
 use registry::objects::Object;
 
 /// The delay before retrying a bookmark that was skipped because events were waiting.
@@ -22,9 +24,6 @@ const BOOKMARK_RETRY: Duration = Duration::from_millis(100);
 /// The capacity that the queue of pending events keeps while it is empty.
 const PENDING_ROOM: usize = 4;
 
-/// Events that are ready go out together, up to this size: a write to the socket costs far more
-/// than the bytes in it.
-const BATCH_BYTES: usize = 64 * 1024;
 /// How many changes are taken from the cache for one batch.
 const BATCH_EVENTS: usize = 32;
 
@@ -54,6 +53,31 @@ impl Initial {
     }
 }
 
+/// What a watch waits for besides changes.
+enum Alarm {
+    End,
+    Bookmark,
+    Shutdown,
+}
+
+impl Alarm {
+    fn next(watcher: &Watcher, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
+        let (server, user) = (Arc::clone(&watcher.server), Arc::clone(&watcher.user));
+        let Watcher { ends_at, is_ending, .. } = *watcher;
+        let (due, alarm) = match bookmark {
+            Some(due) if due < ends_at => (due, Self::Bookmark),
+            _ => (ends_at, Self::End),
+        };
+        Box::pin(when_woken(Box::pin(async move {
+            tokio::select! {
+                () = tokio::time::sleep_until(due) => alarm,
+                () = server.health.following.ends_watch_of(&user) => Self::End,
+                () = server.draining.refuses(), if !is_ending => Self::Shutdown,
+            }
+        })))
+    }
+}
+
 /// The state of a running watch.
 pub(super) struct Stream {
     watcher: Watcher,
@@ -64,6 +88,8 @@ pub(super) struct Stream {
     live: Option<Live>,
     /// The injected Faults, with `--enable-rehearsal`.
     faults: Option<Box<OpenWatch>>,
+    /// Kept between changes, because setting it takes locks that all watches share.
+    alarm: Option<BoxFuture<'static, Alarm>>,
 }
 
 impl Stream {
@@ -78,7 +104,7 @@ impl Stream {
         let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
         let left = pending.len();
         let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
-        Self { watcher, pending, initial, live, faults }
+        Self { watcher, pending, initial, live, faults, alarm: None }
     }
 
     /// Ends the watch with an error event.
@@ -88,7 +114,7 @@ impl Stream {
     }
 
     /// Encodes the next batch of pending events; empty if none of them can be encoded.
-    fn batch(&mut self, order: Order) -> Vec<u8> {
+    fn batch(&mut self, order: Order) -> Bytes {
         let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
         let room = if is_single { 0 } else { BATCH_BYTES };
         let (mut count, mut bytes) = (0, 0);
@@ -98,7 +124,7 @@ impl Stream {
             }
             (count, bytes) = (count + 1, bytes + pending.size());
         }
-        let mut out = Vec::with_capacity(bytes);
+        let out = batches::encode(&mut self.watcher, &self.pending.make_contiguous()[..count]);
         for pending in self.pending.drain(..count) {
             if let (Some(faults), Order::Count, Pending::Object(..) | Pending::Unselected(..)) =
                 (&self.faults, order, &pending)
@@ -109,12 +135,7 @@ impl Stream {
                 let Watcher { server, resource, scope, received, .. } = &self.watcher;
                 server.metrics.watch_listed(resource, scope, received.elapsed());
             }
-            let before = out.len();
-            self.watcher.push(pending, &mut out);
             self.initial = self.initial.take().and_then(Initial::after_one);
-            if out.len() > before {
-                self.watcher.metrics.sent(out.len() - before);
-            }
         }
         out
     }
@@ -182,12 +203,13 @@ impl Stream {
                 if batch.is_empty() {
                     continue;
                 }
-                return Some(Ok(batch.into()));
+                return Some(Ok(batch));
             }
             // Free the capacity that the initial events needed, since watches are long-lived.
             self.pending.shrink_to(PENDING_ROOM);
             let live = self.live.as_mut()?;
-            let bookmark = live.next_bookmark.unwrap_or(self.watcher.ends_at);
+            let alarm =
+                self.alarm.get_or_insert_with(|| Alarm::next(&self.watcher, live.next_bookmark));
             tokio::select! {
                 () = order_changed(&mut self.faults) => {}
                 event = live.changes.next() => match event {
@@ -198,30 +220,38 @@ impl Stream {
                         self.end_with(refusal(&ReadError::TooOld { requested, oldest }));
                     }
                 },
-                () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
-                () = tokio::time::sleep_until(bookmark), if live.next_bookmark.is_some() => {
-                    // Read before checking that the channel is empty, so the bookmark cannot
-                    // overtake an event.
-                    let progress = self.watcher.store.cache.progress();
-                    let now = Instant::now();
-                    if let Some(revision) = live.changes.complete_up_to(progress) {
-                        self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
-                        live.next_bookmark = Some(self.watcher.bookmark_after(now));
-                    } else {
-                        live.next_bookmark = Some(now + BOOKMARK_RETRY);
-                    }
-                }
-                () = self.watcher.server.health.following.ends_watch_of(&self.watcher.user) => return None,
-                () = self.watcher.server.draining.refuses(), if !self.watcher.is_ending => {
-                    let rest = self.watcher.server.draining.watch_may_last();
-                    if rest.is_zero() {
-                        return None;
-                    }
-                    self.watcher.is_ending = true;
-                    self.watcher.ends_at = self.watcher.ends_at.min(Instant::now() + rest);
-                }
+                alarm = alarm => self.answer(&alarm)?,
             }
         }
+    }
+
+    /// Acts on an alarm; `None` if the watch ends.
+    fn answer(&mut self, alarm: &Alarm) -> Option<()> {
+        self.alarm = None;
+        let (live, now) = (self.live.as_mut()?, Instant::now());
+        match alarm {
+            Alarm::End => return None,
+            Alarm::Bookmark => {
+                // Read before checking that the channel is empty, so the bookmark cannot overtake
+                // an event.
+                let progress = self.watcher.store.cache.progress();
+                if let Some(revision) = live.changes.complete_up_to(progress) {
+                    self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
+                    live.next_bookmark = Some(self.watcher.bookmark_after(now));
+                } else {
+                    live.next_bookmark = Some(now + BOOKMARK_RETRY);
+                }
+            }
+            Alarm::Shutdown => {
+                let rest = self.watcher.server.draining.watch_may_last();
+                if rest.is_zero() {
+                    return None;
+                }
+                self.watcher.is_ending = true;
+                self.watcher.ends_at = self.watcher.ends_at.min(now + rest);
+            }
+        }
+        Some(())
     }
 }
 

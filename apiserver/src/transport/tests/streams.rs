@@ -57,3 +57,16 @@ async fn the_connection_outlasts_rounds_of_rejections_whose_bodies_were_not_read
         }
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_response_that_fills_the_socket_arrives_whole_without_a_frame_from_the_client() {
+    let made = make();
+    let stream = shake_hands(&made.connector("h2", None), serve_pipe(&made).0).await;
+    let mut builder = h2::client::Builder::new();
+    builder.initial_window_size(1 << 30).initial_connection_window_size(1 << 30);
+    let (client, connection) = builder.handshake(stream).await.unwrap();
+    tokio::spawn(connection);
+    let read = read_body(post(&client, "/large", 0).await);
+    let body = tokio::time::timeout(Duration::from_secs(1), read).await.unwrap();
+    assert_eq!(body.len(), LARGE_BYTES);
+}

@@ -1,0 +1,101 @@
+//! Encodes events that go out together. The watches of a thread mostly send the same events one
+//! after the other, so they share the bytes.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
+
+use bytes::Bytes;
+use codec::MediaType;
+use codec::accept::Transform;
+use registry::objects::Object;
+use registry::resources::Resource;
+use storage::cache::Entry;
+
+use super::{Framing, Pending, Watcher};
+
+/// Events that are ready go out together, up to this size: a write to the socket costs far more
+/// than the bytes in it.
+pub(super) const BATCH_BYTES: usize = 64 * 1024;
+
+/// How many batches a thread remembers. The changes of one commit can fill several.
+const RECENT_MAX: usize = 4;
+
+thread_local! {
+    /// The newest is first.
+    static RECENT: RefCell<VecDeque<Batch>> = const { RefCell::new(VecDeque::new()) };
+}
+
+/// Encoded events, with all that their bytes depend on. A `Weak` keeps its address from being
+/// reused, but not its object alive.
+struct Batch {
+    resource: Weak<Resource>,
+    media_type: MediaType,
+    events: Vec<Encoded>,
+    bytes: Bytes,
+}
+
+struct Encoded {
+    event_type: &'static str,
+    entry: Weak<Entry<Object>>,
+    length: usize,
+}
+
+impl Batch {
+    fn is_of(&self, watcher: &Watcher, events: &[Pending]) -> bool {
+        let is_same = |(own, event): (&Encoded, &Pending)| {
+            matches!(event, Pending::Object(event_type, entry)
+                if own.entry.as_ptr() == Arc::as_ptr(entry) && own.event_type == *event_type)
+        };
+        self.resource.as_ptr() == Arc::as_ptr(&watcher.resource)
+            && self.media_type == watcher.form.accepted.media_type
+            && self.events.len() == events.len()
+            && self.events.iter().zip(events).all(is_same)
+    }
+}
+
+/// Encodes events and counts them as sent. The result is empty if none of them can be encoded.
+pub(super) fn encode(watcher: &mut Watcher, events: &[Pending]) -> Bytes {
+    let form = watcher.form;
+    // A Table depends on the time and on the events before it.
+    let is_shared = form.accepted.transform == Transform::None && form.framing == Framing::Stream;
+    if is_shared && let Some(bytes) = reuse(watcher, events) {
+        return bytes;
+    }
+    let mut out = Vec::with_capacity(events.iter().map(Pending::size).sum());
+    let mut encoded = Vec::with_capacity(events.len());
+    for event in events {
+        let before = out.len();
+        watcher.push(event, &mut out);
+        let length = out.len() - before;
+        if length == 0 {
+            continue;
+        }
+        watcher.metrics.sent(length);
+        if let Pending::Object(event_type, entry) = event {
+            encoded.push(Encoded { event_type, entry: Arc::downgrade(entry), length });
+        }
+    }
+    let bytes = Bytes::from(out);
+    if is_shared && encoded.len() == events.len() && bytes.len() <= BATCH_BYTES {
+        let (resource, media_type) = (Arc::downgrade(&watcher.resource), form.accepted.media_type);
+        RECENT.with_borrow_mut(|recent| {
+            recent.truncate(RECENT_MAX - 1);
+            recent.push_front(Batch {
+                resource,
+                media_type,
+                events: encoded,
+                bytes: bytes.clone(),
+            });
+        });
+    }
+    bytes
+}
+
+fn reuse(watcher: &Watcher, events: &[Pending]) -> Option<Bytes> {
+    RECENT.with_borrow(|recent| {
+        let batch = recent.iter().find(|batch| batch.is_of(watcher, events))?;
+        batch.events.iter().for_each(|event| watcher.metrics.sent(event.length));
+        Some(batch.bytes.clone())
+    })
+}

@@ -1,0 +1,98 @@
+//! Joins the frames of an HTTP/2 connection into few socket writes.
+//!
+//! h2 flushes after each DATA frame, which has 16 KiB at most. Here frames are encrypted at once,
+//! and sent when the connection has nothing more to do or rustls' buffer is full.
+
+use std::future::poll_fn;
+use std::io::{self, IoSlice, Write as _};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use parking_lot::Mutex;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_rustls::server::TlsStream;
+
+/// A TLS stream whose flushes are left to its [`Cork`].
+pub(super) struct Corked<IO> {
+    stream: Arc<Mutex<TlsStream<IO>>>,
+    /// HTTP/1 is not corked: hyper joins its writes, and an upgrade outlives the cork.
+    is_http_2: bool,
+}
+
+/// Sends what a [`Corked`] stream holds. Both belong to one task, so their lock is never contended.
+pub(super) struct Cork<IO>(Option<Arc<Mutex<TlsStream<IO>>>>);
+
+pub(super) fn cork<IO>(stream: TlsStream<IO>) -> (Corked<IO>, Cork<IO>) {
+    let is_http_2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+    let stream = Arc::new(Mutex::new(stream));
+    let cork = Cork(is_http_2.then(|| Arc::clone(&stream)));
+    (Corked { stream, is_http_2 }, cork)
+}
+
+impl<IO: AsyncRead + AsyncWrite + Unpin> Cork<IO> {
+    /// Polls a connection and sends what it wrote, until it ends or the socket fails. Cancel-safe.
+    pub(super) async fn drive(&self, mut connection: Pin<&mut impl Future>) {
+        poll_fn(|context| {
+            let ended = connection.as_mut().poll(context).map(drop);
+            let flush =
+                |stream: &Mutex<TlsStream<IO>>| Pin::new(&mut *stream.lock()).poll_flush(context);
+            match self.0.as_deref().map(flush) {
+                Some(Poll::Ready(Err(_))) => Poll::Ready(()),
+                _ => ended,
+            }
+        })
+        .await;
+    }
+}
+
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for Corked<IO> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.stream.lock()).poll_read(context, buffer)
+    }
+}
+
+impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Corked<IO> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let stream = &mut *self.stream.lock();
+        if !self.is_http_2 {
+            return Pin::new(stream).poll_write_vectored(context, slices);
+        }
+        match stream.get_mut().1.writer().write_vectored(slices)? {
+            0 => ready!(Pin::new(&mut *stream).poll_flush(context))?,
+            written => return Poll::Ready(Ok(written)),
+        }
+        Poll::Ready(stream.get_mut().1.writer().write_vectored(slices))
+    }
+
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.is_http_2 {
+            return Poll::Ready(Ok(()));
+        }
+        Pin::new(&mut *self.stream.lock()).poll_flush(context)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut *self.stream.lock()).poll_shutdown(context)
+    }
+}
