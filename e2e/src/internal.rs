@@ -1,5 +1,7 @@
 //! Items for this crate's program and tests. They may change in any commit.
 
+pub use crate::bench::cluster::comparison::Comparison;
+pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::diff::oracle::Oracle;
 
 /// `e2e diff --metrics`.

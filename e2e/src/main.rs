@@ -25,6 +25,9 @@ enum Command {
     Ratchet(ratchet::Ratchet),
     /// Measure start-up, memory, requests per second and latencies.
     Bench(bench::Bench),
+    /// The process that `bench --only floor` starts.
+    #[command(hide = true)]
+    BenchFloor,
     /// Send mutants of valid objects to the server and to kube-apiserver, and compare.
     Diff(diff::Diff),
     Suite(suite::Suite),
@@ -43,6 +46,7 @@ fn main() -> ExitCode {
         Command::Replay(replay) => replay.run(),
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
+        Command::BenchFloor => e2e::internal::serve_floor().map(|()| ExitCode::SUCCESS),
         Command::Diff(diff) => diff.run(),
         Command::Suite(suite) => suite.run(),
         Command::Crash(crash) => crash.run(),

@@ -1,5 +1,6 @@
 //! System calls that the standard library lacks, and all code that differs between Linux and macOS.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -78,6 +79,17 @@ pub(crate) fn processor_time(process: u32) -> Option<Duration> {
     let mut parts = std::str::from_utf8(&output.stdout).ok()?.trim().split(':');
     let seconds = parts.try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?;
     Duration::try_from_secs_f64(seconds).ok()
+}
+
+/// The processor time of each live thread of a process, in nanoseconds. Empty except on Linux.
+pub(crate) fn thread_times(process: u32) -> BTreeMap<u32, Duration> {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten();
+    let read = |thread: std::fs::DirEntry| {
+        let stat = std::fs::read_to_string(thread.path().join("schedstat")).ok()?;
+        let time = Duration::from_nanos(stat.split(' ').next()?.parse().ok()?);
+        Some((thread.file_name().to_str()?.parse().ok()?, time))
+    };
+    threads.flatten().filter_map(read).collect()
 }
 
 /// How many files a process has open. Linux only.

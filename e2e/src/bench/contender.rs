@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::common::allow;
 use super::process::{self, Process};
+use super::processor_time::Stopwatch;
 use super::{Baseline, Plan};
 use crate::case::Call;
 use crate::clock::poll;
@@ -137,15 +138,14 @@ impl Running {
         self.kilobytes("VmHWM")
     }
 
-    /// The processor time that all its processes have used.
-    pub(super) fn processor_time(&self) -> Result<Duration, Error> {
-        let times = self.pids().into_iter().map(os::processor_time);
-        times.sum::<Option<_>>().ok_or_else(|| Error::program("the server", "it has ended"))
+    /// Starts to measure the processor time of all its processes.
+    pub(super) fn stopwatch(&self) -> Result<Stopwatch, Error> {
+        Stopwatch::start(self.pids())
     }
 
-    /// The part of [`Self::processor_time`] that is etcd's.
-    pub(super) fn etcd_time(&self) -> Duration {
-        self.etcd.as_ref().and_then(|etcd| os::processor_time(etcd.id())).unwrap_or_default()
+    /// Like [`Self::stopwatch`], for etcd alone.
+    pub(super) fn etcd_stopwatch(&self) -> Result<Stopwatch, Error> {
+        Stopwatch::start(self.etcd.as_ref().map(Process::id))
     }
 
     /// The part of [`Self::resident_kilobytes`] that is etcd's.

@@ -10,6 +10,7 @@ mod lanes;
 mod lists;
 mod load;
 pub(crate) mod process;
+mod processor_time;
 mod report;
 mod turns;
 

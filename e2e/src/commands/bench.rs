@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use e2e::bench::cluster::{self, Encoding, Size};
 use e2e::bench::{self, Baseline, Plan};
+use e2e::internal::Comparison;
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -51,7 +52,7 @@ pub(crate) struct Bench {
     only: Vec<Part>,
 }
 
-/// The flags of the parts `cluster`, `scale` and `etcd`.
+/// The flags of the parts `cluster`, `floor`, `scale` and `etcd`.
 #[derive(Debug, clap::Args)]
 struct Cluster {
     /// Number of pods in the cluster; also the small size that `scale` compares with.
@@ -75,6 +76,19 @@ struct Cluster {
     /// Replica counts for the part `etcd`; one run for each.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     replicas: Vec<NonZeroUsize>,
+    /// Another binary of this server for `cluster` and `floor`, as a column NAME; may be repeated.
+    #[arg(long, value_name = "NAME=PATH", value_parser = column)]
+    also: Vec<(&'static str, PathBuf)>,
+    /// Number of runs of `cluster` and `floor`, whose medians are printed.
+    #[arg(long, default_value = "1")]
+    runs: NonZeroUsize,
+}
+
+fn column(flag: &str) -> Result<(&'static str, PathBuf), String> {
+    let (name, path) = flag.split_once('=').ok_or("expected NAME=PATH")?;
+    // Checked now, because its turn comes after minutes.
+    std::fs::metadata(path).map_err(|why| format!("{path}: {why}"))?;
+    Ok((name.to_owned().leak(), path.into()))
 }
 
 /// A part of the benchmark that can run alone.
@@ -90,6 +104,8 @@ enum Part {
     FanOut,
     /// CPU time and memory under a cluster workload.
     Cluster,
+    /// The cost of 100 watches, beside a process that only sends their bytes.
+    Floor,
     /// Memory and the cost of a write in a large cluster.
     Scale,
     /// The cluster workload on replicas that share an etcd.
@@ -122,6 +138,7 @@ impl Bench {
 impl Part {
     fn measure(self, plan: &Plan, flags: &Cluster) -> Result<(), Error> {
         let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
+        let comparison = Comparison { others: flags.also.clone(), runs: flags.runs };
         match self {
             Self::Load => {
                 let reports = bench::run(plan)?;
@@ -142,9 +159,10 @@ impl Part {
             Self::Cluster => {
                 let rest = Duration::from_secs(flags.rest_seconds);
                 for &encoding in &flags.encodings {
-                    print_line(&cluster::workload(plan, small, encoding, rest)?.to_string());
+                    print_line(&comparison.workload(plan, small, encoding, rest)?.to_string());
                 }
             }
+            Self::Floor => print_line(&comparison.floor(plan, small)?.to_string()),
             Self::Etcd => {
                 for &encoding in &flags.encodings {
                     for &replicas in &flags.replicas {

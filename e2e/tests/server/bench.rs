@@ -43,7 +43,10 @@ fn the_workload_runs_in_both_encodings() {
                 "patch a pod's status",
                 "a patch under 5 watches by node",
                 "a patch under 100 watches of all pods",
+                "a patch under 100 watches over HTTP/2",
                 "apply a custom resource",
+                "update a custom resource's status",
+                "create objects of mixed shapes",
                 "delete a pod",
             ]
         );
@@ -67,4 +70,19 @@ fn writes_are_measured_at_two_sizes() {
         ]
     );
     assert!(cluster::scale(&plan(), SIZE, SIZE.pods, Encoding::Json).is_err());
+}
+
+#[test]
+fn the_floor_is_measured_for_each_binary() {
+    let server = plan().server.display().to_string();
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"))
+        .args(["bench", "--only=floor", "--pods=2", "--nodes=1"])
+        .args([format!("--server-binary={server}"), format!("--also=second={server}")])
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    let table = String::from_utf8(output.stdout).unwrap();
+    let floors = table.lines().filter(|line| line.contains("at a time: the floor"));
+    assert_eq!(floors.map(|line| line.matches(" ms").count()).collect::<Vec<_>>(), [2, 2]);
+    assert!(table.contains("second  times better"), "{table}");
 }

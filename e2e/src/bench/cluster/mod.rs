@@ -1,8 +1,13 @@
 //! A simulated cluster workload, and its cost to a server in CPU time and memory.
 
+pub(crate) mod comparison;
+mod floor;
+mod http_2;
+mod manifests;
 mod objects;
 mod protobuf;
 mod scale;
+pub(crate) mod sender;
 mod session;
 mod table;
 mod watchers;
@@ -64,7 +69,7 @@ pub fn workload(
     encoding: Encoding,
     rest: Duration,
 ) -> Result<Table, Error> {
-    side_by_side(Program::all(plan), size, encoding, rest)
+    side_by_side(Program::all(plan).map(named), size, encoding, rest)
 }
 
 /// Runs the workload on `replicas` replicas of each server, which share a new etcd. Connections are
@@ -84,7 +89,7 @@ pub fn on_etcd(
     let ours =
         Program::OursOnEtcd { binary: plan.server.clone(), etcd: baseline.etcd.clone(), replicas };
     let table = side_by_side(
-        [ours, Program::KubeApiserver { baseline, replicas }],
+        [ours, Program::KubeApiserver { baseline, replicas }].map(named),
         size,
         encoding,
         Duration::ZERO,
@@ -92,8 +97,12 @@ pub fn on_etcd(
     Ok(Table { title: format!("{}, replicas: {replicas}", table.title), ..table })
 }
 
+fn named(program: Program) -> (&'static str, Program) {
+    (program.name(), program)
+}
+
 fn side_by_side(
-    programs: impl IntoIterator<Item = Program>,
+    programs: impl IntoIterator<Item = (&'static str, Program)>,
     size: Size,
     encoding: Encoding,
     rest: Duration,
@@ -102,9 +111,9 @@ fn side_by_side(
     // One server idles until its last memory sample while the next one runs the workload.
     let columns = std::thread::scope(|scope| {
         let mut resting = Vec::new();
-        for program in programs {
+        for (name, program) in programs {
             let emptied = workload::run(&program, size, encoding)?;
-            resting.push(scope.spawn(move || (program.name(), emptied.rest(rest))));
+            resting.push(scope.spawn(move || (name, emptied.rest(rest))));
         }
         let panicked = |_| Error::program("the benchmark", "a thread panicked");
         resting.into_iter().map(|thread| thread.join().map_err(panicked)).collect::<Result<_, _>>()

@@ -79,7 +79,7 @@ fn json_pod(name: &str, app: &str, node: &str) -> Value {
     })
 }
 
-fn json_container(name: &str, port: u16) -> Value {
+pub(super) fn json_container(name: &str, port: u16) -> Value {
     let [stage, zone] = ENV.map(|(name, value)| json!({ "name": name, "value": value }));
     let own_name = json!({ "fieldRef": { "fieldPath": "metadata.name" } });
     json!({
@@ -173,8 +173,8 @@ pub(super) fn crd() -> Value {
             },
         },
     });
-    let status = json!({ "type": "object", "properties": { "replicas": { "type": "integer" } } });
-    let schema = json!({ "type": "object", "properties": { "spec": spec, "status": status } });
+    let properties = json!({ "spec": spec, "status": status_schema() });
+    let schema = json!({ "type": "object", "properties": properties });
     json!({
         "apiVersion": "apiextensions.k8s.io/v1",
         "kind": "CustomResourceDefinition",
@@ -192,6 +192,43 @@ pub(super) fn crd() -> Value {
             }],
         },
     })
+}
+
+fn status_schema() -> Value {
+    let condition = json!({
+        "type": "object",
+        "required": ["type", "status", "reason", "lastTransitionTime"],
+        "properties": {
+            "type": { "type": "string", "maxLength": 316 },
+            "status": { "type": "string", "enum": ["True", "False", "Unknown"] },
+            "reason": { "type": "string", "pattern": "^[A-Za-z]+$" },
+            "message": { "type": "string" },
+            "lastTransitionTime": { "type": "string", "format": "date-time" },
+        },
+    });
+    let conditions = json!({
+        "type": "array",
+        "x-kubernetes-list-type": "map",
+        "x-kubernetes-list-map-keys": ["type"],
+        "items": condition,
+    });
+    let properties = json!({ "replicas": { "type": "integer" }, "conditions": conditions });
+    json!({ "type": "object", "properties": properties })
+}
+
+/// The path and the body of an operator's status update: the whole site as it was read.
+pub(super) fn site_with_status(mut site: Value, replicas: usize) -> (String, Value) {
+    let ready = json!({
+        "type": "Ready",
+        "status": "True",
+        "reason": "Reconciled",
+        "message": format!("{replicas} replicas are ready"),
+        "lastTransitionTime": "2026-01-01T00:00:00Z",
+    });
+    site["status"] = json!({ "replicas": replicas, "conditions": [ready] });
+    let [namespace, name] =
+        ["namespace", "name"].map(|field| site["metadata"][field].as_str().unwrap_or_default());
+    (format!("/apis/example.test/v1/namespaces/{namespace}/sites/{name}/status"), site)
 }
 
 /// The path and the content of a custom resource of [`crd`].

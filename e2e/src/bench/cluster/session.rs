@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 
 use super::objects::{self, NAMESPACES, POD_MARK, Pod};
-use super::watchers::{Watcher, receive_during};
+use super::watchers::{Http, Mark, Watcher, receive_during};
 use super::{Encoding, Size};
 use crate::bench::common::{call, version};
 use crate::bench::contender::{Program, Running};
@@ -17,9 +17,12 @@ use crate::error::Error;
 use crate::target::Target;
 
 /// The number of concurrent requests.
-const CONNECTIONS: usize = 16;
+pub(super) const CONNECTIONS: usize = 16;
 
-/// Reads are repeated until they have used this much CPU time, which is counted in 10 ms steps.
+/// The number of unfiltered pod watches, like those that controllers keep.
+pub(super) const FULL_WATCHES: usize = 100;
+
+/// Reads are repeated until they have used this much CPU time.
 const READ_TIME: Duration = Duration::from_millis(500);
 
 /// No controller manager runs to create the service accounts that this plugin requires.
@@ -86,12 +89,12 @@ impl Session {
     pub(super) fn read(&self, count: usize, path: impl Fn(usize) -> String) -> Result<f64, Error> {
         let mut lanes = self.lanes()?;
         let request = |number| self.request("GET", path(number));
-        let before = self.running.processor_time()?;
+        let stopwatch = self.running.stopwatch()?;
         let mut sent = 0;
         loop {
             let mut requests = Requests { target: self.target(), calls: (0..count).map(request) };
             sent += lanes::run(&mut lanes, 200, &mut requests)?.len();
-            let used = self.running.processor_time()?.saturating_sub(before);
+            let used = stopwatch.used()?;
             if used >= READ_TIME {
                 return Ok(each(used, sent));
             }
@@ -113,20 +116,35 @@ impl Session {
         count: usize,
         watchers: &mut [Watcher],
     ) -> Result<f64, Error> {
+        let (mark, mut lanes) = (self.next_round()?, self.lanes()?);
+        let stopwatch = self.running.stopwatch()?;
+        receive_during(watchers, &mark, || self.send_patches(&mut lanes, 0..count, &mark))?;
+        Ok(each(stopwatch.used()?, count))
+    }
+
+    /// A mark that no patch has had yet.
+    pub(super) fn next_round(&mut self) -> Result<Mark, Error> {
         self.rounds += 1;
-        let message = format!("round {}", self.rounds);
-        let calls = (0..count).map(|number| {
+        Mark::new(&format!("round {}", self.rounds)).map_err(|why| Error::Http(why.to_string()))
+    }
+
+    pub(super) fn send_patches(
+        &self,
+        lanes: &mut [Lane],
+        pods: Range<usize>,
+        mark: &Mark,
+    ) -> Result<(), Error> {
+        let calls = pods.map(|number| {
             self.request("PATCH", format!("{}/status", self.pod(number).path()))
                 .with_header("Content-Type", "application/strategic-merge-patch+json")
-                .with_body(Body::Json(objects::status_patch(&message)))
+                .with_body(Body::Json(objects::status_patch(mark.as_str())))
         });
-        let mut lanes = self.lanes()?;
-        let mut requests = Requests { target: self.target(), calls };
-        let before = self.running.processor_time()?;
-        receive_during(watchers, &message, || {
-            lanes::run(&mut lanes, 200, &mut requests).map(drop)
-        })?;
-        Ok(each(self.running.processor_time()?.saturating_sub(before), count))
+        lanes::run(lanes, 200, &mut Requests { target: self.target(), calls }).map(drop)
+    }
+
+    /// Opens [`FULL_WATCHES`] watches, each of which expects `events` events.
+    pub(super) fn watch_all(&self, events: usize, http: Http) -> Result<Vec<Watcher>, Error> {
+        self.watch(std::iter::repeat_n(("/api/v1/pods?".to_owned(), events), FULL_WATCHES), http)
     }
 
     /// Opens a watch per node. Each expects an event for each of its pods among the first
@@ -134,19 +152,20 @@ impl Session {
     pub(super) fn watch_nodes(&self, patched: usize) -> Result<Vec<Watcher>, Error> {
         let mut events = vec![0; self.size.nodes];
         (0..patched).for_each(|number| events[self.pod(number).node] += 1);
-        self.watch((0..).map(objects::pods_of_node).zip(events))
+        self.watch((0..).map(objects::pods_of_node).zip(events), Http::One)
     }
 
     /// Opens a watch at the current resourceVersion for each pair of URI and expected event count.
-    pub(super) fn watch(
+    fn watch(
         &self,
         watches: impl Iterator<Item = (String, usize)>,
+        http: Http,
     ) -> Result<Vec<Watcher>, Error> {
         let list = call(self.target(), &Call::of("GET", "/api/v1/pods?limit=1"))?;
         let now = version(&list).unwrap_or_default();
         let open = |((path, events), target)| {
             let path = format!("{path}&watch=1&resourceVersion={now}");
-            Watcher::open(target, &path, self.encoding, events)
+            Watcher::open(target, &path, self.encoding, http, events)
         };
         watches.zip(self.running.targets().cycle()).map(open).collect()
     }
@@ -165,7 +184,7 @@ impl Session {
     }
 
     /// Connections, spread over the replicas.
-    fn lanes(&self) -> Result<Vec<Lane>, Error> {
+    pub(super) fn lanes(&self) -> Result<Vec<Lane>, Error> {
         self.running.targets().cycle().take(CONNECTIONS).map(Lane::open).collect()
     }
 
@@ -177,9 +196,9 @@ impl Session {
     ) -> Result<Duration, Error> {
         let mut lanes = self.lanes()?;
         let mut requests = Requests { target: self.target(), calls: numbers.map(request) };
-        let before = self.running.processor_time()?;
+        let stopwatch = self.running.stopwatch()?;
         lanes::run(&mut lanes, status, &mut requests)?;
-        Ok(self.running.processor_time()?.saturating_sub(before))
+        stopwatch.used()
     }
 }
 

@@ -1,4 +1,4 @@
-//! The figures of one or two servers, side by side.
+//! The figures of several servers, side by side.
 
 use std::fmt;
 
@@ -67,12 +67,17 @@ impl fmt::Display for Table {
         self.columns.iter().try_for_each(|(server, _)| write!(f, "{server:>25}"))?;
         writeln!(f, "{}", if others.is_empty() { "" } else { "  times better" })?;
         for (row, own) in ours.iter().enumerate() {
-            write!(f, "  {:width$}{:>25}", own.name, own.text())?;
-            for other in others.iter().filter_map(|(_, figures)| figures.get(row)) {
-                write!(f, "{:>25}", other.text())?;
-                if own.value > 0.0 && own.unit != Unit::Ratio {
-                    write!(f, "{:>14.1}", other.value / own.value)?;
-                }
+            write!(f, "  {:width$}", own.name)?;
+            let cells: Vec<_> =
+                self.columns.iter().filter_map(|(_, figures)| figures.get(row)).collect();
+            cells.iter().try_for_each(|cell| write!(f, "{:>25}", cell.text()))?;
+            // Each server is compared with the last one.
+            if let [first @ .., last] = &cells[..]
+                && !first.is_empty()
+                && first.iter().all(|cell| cell.value > 0.0 && cell.unit != Unit::Ratio)
+            {
+                let times = first.iter().map(|cell| format!("{:.1}", last.value / cell.value));
+                write!(f, "  {:>12}", times.collect::<Vec<_>>().join(", "))?;
             }
             writeln!(f)?;
         }
@@ -97,5 +102,8 @@ mod tests {
             text.lines().skip(1).map(words).collect::<Vec<_>>(),
             ["ours theirs times better", "get 0.250 ms 2.000 ms 8.0", "memory 0 MB 2 MB"]
         );
+        let columns = [0.25, 0.5, 2.0].map(|time| ("a server", column(time, 0))).into();
+        let text = Table { title: "a run".to_owned(), columns }.to_string();
+        assert_eq!(words(text.lines().nth(2).unwrap()), "get 0.250 ms 0.500 ms 2.000 ms 8.0, 4.0");
     }
 }

@@ -1,13 +1,14 @@
 //! Watches that stay open during a measurement, each of which must get exactly its events.
 
-use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::io::{self, BufRead as _, BufReader, Read};
+use std::ops::Range;
 use std::time::Duration;
 
-use super::Encoding;
+use super::{Encoding, http_2};
 use crate::case::Call;
 use crate::error::Error;
 use crate::http::Timeouts;
-use crate::target::{OpenBody, Target};
+use crate::target::Target;
 
 /// How long a watcher waits for its next event, which may be the last of a phase.
 const EVENT_WAIT: Duration = Duration::from_secs(600);
@@ -15,8 +16,19 @@ const EVENT_WAIT: Duration = Duration::from_secs(600);
 /// The stack size of a watcher thread. Each watcher that expects events gets one.
 const STACK_BYTES: usize = 256 << 10;
 
+/// The version of HTTP. client-go uses HTTP/2, and most other clients HTTP/1.1.
+#[derive(Clone, Copy)]
+pub(super) enum Http {
+    One,
+    Two,
+}
+
+/// A text without special characters that the events of one phase contain.
+pub(super) type Mark = regex::bytes::Regex;
+
 pub(super) struct Watcher {
-    body: BufReader<OpenBody>,
+    body: BufReader<Box<dyn Read + Send>>,
+    event: Vec<u8>,
     encoding: Encoding,
     events: usize,
 }
@@ -27,33 +39,43 @@ impl Watcher {
         target: &Target,
         path: &str,
         encoding: Encoding,
+        http: Http,
         events: usize,
     ) -> Result<Self, Error> {
         let call = Call::of("GET", path).with_header("Accept", encoding.media_type());
-        let (head, body) = target.open(&call, Timeouts { each: EVENT_WAIT, whole: None })?;
-        let media_type = head.header("content-type").unwrap_or_default();
-        if head.status != 200 || !media_type.starts_with(encoding.media_type()) {
-            return Err(Error::Http(format!("{} {media_type} for {path}", head.status)));
-        }
-        Ok(Self { body: BufReader::new(body), encoding, events })
+        let timeouts = Timeouts { each: EVENT_WAIT, whole: None };
+        let body: Box<dyn Read + Send> = match http {
+            Http::One => {
+                let (head, body) = target.open(&call, timeouts)?;
+                let media_type = head.header("content-type").unwrap_or_default();
+                if head.status != 200 || !media_type.starts_with(encoding.media_type()) {
+                    return Err(Error::Http(format!("{} {media_type} for {path}", head.status)));
+                }
+                Box::new(body)
+            }
+            Http::Two => Box::new(http_2::Body::open(target, &call, timeouts)?),
+        };
+        Ok(Self { body: BufReader::new(body), event: Vec::new(), encoding, events })
     }
 
-    /// Reads its events, each of which must contain `mark`.
-    fn receive(&mut self, mark: &str) -> Result<(), Error> {
-        let mark = regex::bytes::Regex::new(&regex::escape(mark));
-        let mark = mark.map_err(|why| Error::Http(why.to_string()))?;
-        let mut event = Vec::new();
-        for number in 0..self.events {
-            self.next(&mut event).map_err(Error::io("reading an event"))?;
-            if !mark.is_match(&event) {
-                let event = String::from_utf8_lossy(&event);
+    /// Reads its next events, each of which must contain `mark`.
+    pub(super) fn receive(&mut self, numbers: Range<usize>, mark: &Mark) -> Result<(), Error> {
+        for number in numbers {
+            self.next().map_err(Error::io("reading an event"))?;
+            if !mark.is_match(&self.event) {
+                let event = String::from_utf8_lossy(&self.event);
                 return Err(Error::Http(format!("expected event {number}, got {event:?}")));
             }
         }
         Ok(())
     }
 
-    fn next(&mut self, event: &mut Vec<u8>) -> io::Result<usize> {
+    pub(super) fn last_event(&self) -> &[u8] {
+        &self.event
+    }
+
+    fn next(&mut self) -> io::Result<usize> {
+        let event = &mut self.event;
         event.clear();
         match self.encoding {
             Encoding::Json => self.body.read_until(b'\n', event),
@@ -69,14 +91,14 @@ impl Watcher {
 /// Runs `write` while the watchers read, and returns once each has all its events.
 pub(super) fn receive_during(
     watchers: &mut [Watcher],
-    mark: &str,
+    mark: &Mark,
     write: impl FnOnce() -> Result<(), Error>,
 ) -> Result<(), Error> {
     std::thread::scope(|scope| {
         let mut threads = Vec::new();
         for watcher in watchers.iter_mut().filter(|watcher| watcher.events > 0) {
             let thread = std::thread::Builder::new().stack_size(STACK_BYTES);
-            let thread = thread.spawn_scoped(scope, || watcher.receive(mark));
+            let thread = thread.spawn_scoped(scope, || watcher.receive(0..watcher.events, mark));
             threads.push(thread.map_err(Error::io("starting a watcher"))?);
         }
         write()?;

@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+use super::manifests::manifest;
 use super::objects::{self, Pod, pods_of_app, pods_of_node};
-use super::session::{self, Session, count_pods, each};
+use super::session::{self, FULL_WATCHES, Session, count_pods, each};
 use super::table::{Figure, Unit};
+use super::watchers::Http;
 use super::{Encoding, Size};
 use crate::bench::common::{SETTLED_WAIT, call, folder};
 use crate::bench::contender::Program;
@@ -18,20 +20,23 @@ use crate::error::Error;
 
 /// The maximum number of requests in each phase. A small cluster gets one per pod.
 const PATCHES: usize = 2_000;
-const PATCHES_UNDER_NODE_WATCHES: usize = 500;
+const PATCHES_UNDER_NODE_WATCHES: usize = 2_000;
 const PATCHES_UNDER_FULL_WATCHES: usize = 300;
-const APPLIES: usize = 1_000;
+const MIXED_CREATES: usize = 3_000;
+const SITES: usize = 1_500;
 const GETS: usize = 2_000;
 const LISTS: usize = 200;
 
-/// The number of unfiltered pod watches, like those that controllers keep.
-const FULL_WATCHES: usize = 100;
+/// The patches under full watches are repeated with new watches, because in one long phase
+/// kube-apiserver would end those that fall behind.
+const FULL_WATCH_ROUNDS: usize = 3;
 
 /// Makes lists come from the watch cache. With etcd 3.4, kube-apiserver reads other lists from
 /// etcd.
 const CACHED: &str = "&resourceVersion=0";
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const ALL_SITES: &str = "/apis/example.test/v1/sites";
 
 /// A server whose pods were all deleted.
 pub(super) struct Emptied {
@@ -63,6 +68,8 @@ pub(super) fn run(program: &Program, size: Size, encoding: Encoding) -> Result<E
     let at_the_end = session.running.resident_kilobytes();
     let of_etcd = session.running.etcd_kilobytes();
     let restart = restart(program, &session, folder.path())?;
+    figures.push(time("update a custom resource's status", status_updates(&session)?));
+    figures.push(time("create objects of mixed shapes", mixed_creates(&session)?));
     figures.push(time("delete a pod", deletions(&session)?));
     let for_a_pod = with_pods.saturating_sub(idle) as f64 / size.pods as f64;
     figures.extend([
@@ -81,9 +88,9 @@ fn time(name: impl Into<String>, milliseconds: f64) -> Figure {
 }
 
 fn creates(session: &Session) -> Result<Vec<Figure>, Error> {
-    let (pods, before) = (session.size.pods, session.running.etcd_time());
+    let (pods, etcd) = (session.size.pods, session.running.etcd_stopwatch()?);
     let whole = session.create_pods(0..pods)?;
-    let of_etcd = each(session.running.etcd_time().saturating_sub(before), pods);
+    let of_etcd = each(etcd.used()?, pods);
     Ok(vec![time("create a pod", whole), time("create a pod, without etcd", whole - of_etcd)])
 }
 
@@ -120,7 +127,7 @@ fn reads(session: &Session) -> Result<[Figure; 3], Error> {
     ])
 }
 
-fn patches(session: &mut Session) -> Result<[Figure; 3], Error> {
+fn patches(session: &mut Session) -> Result<[Figure; 4], Error> {
     let Size { pods, nodes } = session.size;
     let unwatched = session.patch_pods(PATCHES.min(pods), &mut [])?;
 
@@ -128,12 +135,17 @@ fn patches(session: &mut Session) -> Result<[Figure; 3], Error> {
     let by_nodes = session.patch_pods(count, &mut session.watch_nodes(count)?)?;
 
     let count = PATCHES_UNDER_FULL_WATCHES.min(pods);
-    let all_pods = std::iter::repeat_n(("/api/v1/pods?".to_owned(), count), FULL_WATCHES);
-    let by_all = session.patch_pods(count, &mut session.watch(all_pods)?)?;
+    let rounds = FULL_WATCH_ROUNDS.min(pods / count);
+    let mut under_full_watches = |http| {
+        let round = |_| session.patch_pods(count, &mut session.watch_all(count, http)?);
+        (0..rounds).map(round).sum::<Result<f64, Error>>().map(|sum| sum / rounds as f64)
+    };
+    let (by_all, over_http_2) = (under_full_watches(Http::One)?, under_full_watches(Http::Two)?);
     Ok([
         time("patch a pod's status", unwatched),
         time(format!("a patch under {nodes} watches by node"), by_nodes),
         time(format!("a patch under {FULL_WATCHES} watches of all pods"), by_all),
+        time(format!("a patch under {FULL_WATCHES} watches over HTTP/2"), over_http_2),
     ])
 }
 
@@ -141,7 +153,7 @@ fn patches(session: &mut Session) -> Result<[Figure; 3], Error> {
 fn applies(session: &Session) -> Result<f64, Error> {
     let target = session.target();
     call(target, &Call::of("POST", CRDS).with_body(Body::Json(objects::crd())))?;
-    let list = Call::of("GET", "/apis/example.test/v1/sites");
+    let list = Call::of("GET", ALL_SITES);
     let is_served = || session.running.targets().all(|target| call(target, &list).is_ok());
     poll(SETTLED_WAIT, Duration::from_millis(50), || is_served().then_some(()))
         .ok_or_else(|| Error::Http("the CRD is not served".to_owned()))?;
@@ -153,9 +165,29 @@ fn applies(session: &Session) -> Result<f64, Error> {
                 .with_body(Body::Json(site))
         }
     };
-    let count = APPLIES.min(session.size.pods);
+    let count = SITES.min(session.size.pods);
     session.write(0..count, 201, apply(5))?;
     session.write(0..count, 200, apply(6))
+}
+
+/// Measures the first status of each custom resource that was applied, and a change of it.
+fn status_updates(session: &Session) -> Result<f64, Error> {
+    let round = |replicas| {
+        let sites = call(session.target(), &Call::of("GET", ALL_SITES))?;
+        session.write(0..SITES.min(session.size.pods), 200, |number| {
+            let (path, site) = objects::site_with_status(sites["items"][number].clone(), replicas);
+            Call::of("PUT", path).with_body(Body::Json(site))
+        })
+    };
+    Ok(round(1)?.midpoint(round(2)?))
+}
+
+/// Manifests are sent as JSON in either encoding.
+fn mixed_creates(session: &Session) -> Result<f64, Error> {
+    session.write(0..MIXED_CREATES.min(session.size.pods), 201, |number| {
+        let (path, object) = manifest(number);
+        session.request("POST", path).with_body(Body::Json(object))
+    })
 }
 
 /// Measures a restart: starts a second server on a copy of the files, as a kill would leave them.

@@ -1,0 +1,92 @@
+//! Compares the cost of watches with its floor: a process that only encrypts and sends their bytes.
+//!
+//! Both work in steps. A step is a few concurrent patches, and ends when every watch has read their
+//! events. The floor sends a step to a connection in one write, which no server can beat. The
+//! patches' own cost is measured at the same pace without watches, and subtracted.
+
+use std::ops::Range;
+
+use super::sender::Sender;
+use super::session::{self, FULL_WATCHES, Session, each};
+use super::table::{Figure, Unit};
+use super::watchers::{Http, Mark, Watcher};
+use super::{Encoding, Size};
+use crate::bench::common::folder;
+use crate::bench::contender::Program;
+use crate::bench::processor_time::Stopwatch;
+use crate::error::Error;
+
+/// The patches of one step, and of a whole measurement.
+const PACES: [(usize, usize); 2] = [(1, 300), (session::CONNECTIONS, PODS)];
+const PODS: usize = 800;
+
+pub(super) fn title() -> String {
+    format!("an event to {FULL_WATCHES} watches, without its patch")
+}
+
+pub(super) fn run(program: &Program, size: Size) -> Result<Vec<Figure>, Error> {
+    let (folder, size) = (folder()?, Size { pods: size.pods.min(PODS), ..size });
+    let running = session::start(program, folder.path(), size)?;
+    let mut session = Session::new(running, size, Encoding::Json)?;
+    session.create_pods(0..size.pods)?;
+    // The first patch of a pod adds a manager, and so costs more than the later ones.
+    session.patch_pods(size.pods, &mut [])?;
+    let mut figures = Vec::new();
+    for (step, count) in PACES {
+        let pace = Pace { step, count: count.min(size.pods) };
+        let name = |what: &str| format!("{step} at a time: {what}");
+        let time = |what: &str, value| Figure::new(name(what), value, Unit::ProcessorMilliseconds);
+        let (patch, _) = pace.patch(&mut session, &mut [])?;
+        let mut watched = |http| {
+            let mut watchers = session.watch_all(pace.count, http)?;
+            let (cost, mark) = pace.patch(&mut session, &mut watchers)?;
+            Ok::<_, Error>((cost - patch, mark, watchers[0].last_event().to_vec()))
+        };
+        let (http_1, mark, event) = watched(Http::One)?;
+        let floor = pace.send(Sender::start(&event)?, &mark)?;
+        let (http_2, ..) = watched(Http::Two)?;
+        figures.extend([time("the patch alone", patch), time("the floor", floor)]);
+        for (http, cost) in [("HTTP/1.1", http_1), ("HTTP/2", http_2)] {
+            let ratio = name(&format!("{http} over the floor"));
+            figures.extend([time(http, cost), Figure::new(ratio, cost / floor, Unit::Ratio)]);
+        }
+    }
+    Ok(figures)
+}
+
+#[derive(Clone, Copy)]
+struct Pace {
+    step: usize,
+    count: usize,
+}
+
+impl Pace {
+    /// The cost of a patch with its events, and what these contain.
+    fn patch(self, session: &mut Session, watchers: &mut [Watcher]) -> Result<(f64, Mark), Error> {
+        let (mark, mut lanes) = (session.next_round()?, session.lanes()?);
+        let patch = |pods| session.send_patches(&mut lanes, pods, &mark);
+        Ok((self.measure(&session.running.stopwatch()?, watchers, &mark, patch)?, mark))
+    }
+
+    fn send(self, mut sender: Sender, mark: &Mark) -> Result<f64, Error> {
+        let target = sender.target()?;
+        let open = |_| Watcher::open(&target, "/", Encoding::Json, Http::One, self.count);
+        let mut watchers = (0..FULL_WATCHES).map(open).collect::<Result<Vec<_>, _>>()?;
+        self.measure(&sender.stopwatch()?, &mut watchers, mark, |events| sender.send(events.len()))
+    }
+
+    fn measure(
+        self,
+        stopwatch: &Stopwatch,
+        watchers: &mut [Watcher],
+        mark: &Mark,
+        mut cause: impl FnMut(Range<usize>) -> Result<(), Error>,
+    ) -> Result<f64, Error> {
+        for first in (0..self.count).step_by(self.step) {
+            let events = first..self.count.min(first + self.step);
+            cause(events.clone())?;
+            watchers.iter_mut().try_for_each(|watcher| watcher.receive(events.clone(), mark))?;
+        }
+        Ok(each(stopwatch.used()?, self.count))
+    }
+}

@@ -1,0 +1,117 @@
+//! The process that is the floor of a fan-out: one thread, blocking sockets, no HTTP framing, and the
+//! server's TLS library and cipher.
+//!
+//! It prints its URL. Its first line of input is an event, and each later one says how many copies
+//! to send to every connection.
+
+use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
+
+use rustls::crypto::{CryptoProvider, aws_lc_rs};
+use rustls::pki_types::PrivatePkcs8KeyDer;
+use rustls::{ServerConfig, ServerConnection, StreamOwned};
+
+use super::session::FULL_WATCHES;
+use crate::bench::processor_time::Stopwatch;
+use crate::error::Error;
+use crate::http::Address;
+use crate::target::{TOKENS, Target};
+
+/// The running process, which is killed on drop.
+pub(super) struct Sender(Child);
+
+impl Sender {
+    /// `event` ends with a newline.
+    pub(super) fn start(event: &[u8]) -> Result<Self, Error> {
+        let e2e = std::env::current_exe().map_err(Error::io("finding the running program"))?;
+        let mut command = Command::new(&e2e);
+        command.arg("bench-floor").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut sender = Self(command.spawn().map_err(Error::file(e2e))?);
+        sender.tell(event).map(|()| sender)
+    }
+
+    /// Waits until it listens.
+    pub(super) fn target(&mut self) -> Result<Target, Error> {
+        let url = self.0.stdout.take().and_then(|out| BufReader::new(out).lines().next()?.ok());
+        let url = url.ok_or_else(|| Error::program("the floor", "it printed no URL"))?;
+        Ok(Target::new(Address::parse(&url)?, TOKENS))
+    }
+
+    pub(super) fn stopwatch(&self) -> Result<Stopwatch, Error> {
+        Stopwatch::start([self.0.id()])
+    }
+
+    pub(super) fn send(&mut self, events: usize) -> Result<(), Error> {
+        self.tell(format!("{events}\n").as_bytes())
+    }
+
+    fn tell(&mut self, line: &[u8]) -> Result<(), Error> {
+        let written = self.0.stdin.iter_mut().try_for_each(|input| input.write_all(line));
+        written.map_err(Error::io("writing to the floor"))
+    }
+}
+
+impl Drop for Sender {
+    fn drop(&mut self) {
+        let _killed = self.0.kill();
+        let _reaped = self.0.wait();
+    }
+}
+
+/// Runs as that process until its input ends.
+///
+/// # Errors
+///
+/// If a connection fails or the input is malformed.
+pub fn serve_floor() -> Result<(), Error> {
+    serve(&Arc::new(tls()?)).map_err(Error::io("sending events"))
+}
+
+fn serve(tls: &Arc<ServerConfig>) -> io::Result<()> {
+    let mut lines = io::stdin().lines();
+    let event = lines.next().ok_or(io::ErrorKind::UnexpectedEof)?? + "\n";
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    writeln!(io::stdout(), "https://{}", listener.local_addr()?)?;
+    let streams = listener.incoming().take(FULL_WATCHES).map(|socket| answer(socket?, tls));
+    let mut streams = streams.collect::<io::Result<Vec<_>>>()?;
+    for count in lines {
+        let events = event.repeat(count?.parse().map_err(io::Error::other)?);
+        for stream in &mut streams {
+            stream.write_all(events.as_bytes())?;
+            stream.flush()?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads a request, and begins a response that lasts until the connection closes.
+fn answer(
+    socket: TcpStream,
+    tls: &Arc<ServerConfig>,
+) -> io::Result<StreamOwned<ServerConnection, TcpStream>> {
+    socket.set_nodelay(true)?;
+    let mut connection = ServerConnection::new(Arc::clone(tls)).map_err(io::Error::other)?;
+    connection.set_buffer_limit(None);
+    let mut stream = StreamOwned::new(connection, socket);
+    for line in BufReader::new(&mut stream).lines() {
+        if line?.is_empty() {
+            break;
+        }
+    }
+    stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\n\r\n")?;
+    stream.flush().map(|()| stream)
+}
+
+fn tls() -> Result<ServerConfig, Error> {
+    let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]);
+    let made = made.map_err(|why| Error::program("the floor", why.to_string()))?;
+    let key = PrivatePkcs8KeyDer::from(made.signing_key.serialize_der());
+    let cipher_suites = vec![aws_lc_rs::cipher_suite::TLS13_AES_128_GCM_SHA256];
+    let provider = CryptoProvider { cipher_suites, ..aws_lc_rs::default_provider() };
+    Ok(ServerConfig::builder_with_provider(Arc::new(provider))
+        .with_safe_default_protocol_versions()?
+        .with_no_client_auth()
+        .with_single_cert(vec![made.cert.der().clone()], key.into())?)
+}
