@@ -103,7 +103,7 @@ fn disturb(value: &mut Value, source: &mut Source, rarity: usize) {
         (1, Value::Object(fields)) => fields.retain(|_, _| source.below(2) == 0),
         (2, Value::Object(fields)) => drop(fields.insert("unknown".to_owned(), json!(1))),
         (0..3, Value::String(text)) => {
-            *text = ["", "1000m", "0001-01-01T00:00:00Z"][source.below(3)].to_owned()
+            *text = ["", "1000m", "0001-01-01T00:00:00Z"][source.below(3)].to_owned();
         }
         (3, value) => *value = json!([null, null, null, 0, false, [], {}])[source.below(7)].take(),
         _ => {}

@@ -103,7 +103,7 @@ impl PathElement {
                 key.push_str("k:");
                 let fields = fields.iter().map(|(name, value)| (name, &value.0));
                 push_object(&mut key, fields, Order::Kept, |key, _, value| {
-                    push_value(key, value, Order::Kept)
+                    push_value(key, value, Order::Kept);
                 });
             }
             Self::Value(value) => {

@@ -26,7 +26,7 @@ impl<'s> Reader<'s> {
         match (shape, &mut *value) {
             (Shape::Json(_), _) | (Shape::String(_), Value::String(_)) => {}
             (Shape::Struct(type_def), Value::Object(_)) => {
-                self.structure_in_place(type_def, value)?
+                self.structure_in_place(type_def, value)?;
             }
             (Shape::List(list), Value::Array(items)) => {
                 for (index, item) in items.iter_mut().enumerate() {
