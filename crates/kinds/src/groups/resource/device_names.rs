@@ -146,7 +146,7 @@ pub(super) fn binding_conditions(errors: &mut Errors, device: &Value, path: &Pat
 
 #[cfg(test)]
 mod tests {
-    use features::Features;
+    use features::{Features, Release};
     use serde_json::json;
 
     use super::*;
@@ -154,11 +154,11 @@ mod tests {
     #[test]
     fn a_huge_list_is_rejected_without_checking_all_its_items() {
         for (release, length, expected) in [("1.34", 33, 33), ("1.34", 4000, 64), ("1.37", 33, 0)] {
-            let mut errors =
-                Errors::new(Features::from_flag(release.parse().unwrap(), []).unwrap());
+            let release = Release::all().find(|each| each.to_string() == release).unwrap();
+            let mut errors = Errors::new(Features::from_flag(release, []).unwrap());
             let (parent, mut checked) = (json!({"selectors": vec![0; length]}), 0);
             each(&mut errors, &parent, &Path::new("spec"), ("selectors", 32), |_, _, _| {
-                checked += 1
+                checked += 1;
             });
             assert_eq!((checked, errors.iter().count()), (expected, 1), "{release}");
         }
