@@ -2,6 +2,7 @@
 
 pub use crate::bench::cluster::comparison::Comparison;
 pub use crate::bench::cluster::sender::serve_floor;
+pub use crate::bench::kind::measure as measure_kind;
 pub use crate::diff::oracle::Oracle;
 
 /// `e2e diff --metrics`.

@@ -6,6 +6,7 @@ pub(crate) mod contender;
 mod cost;
 mod fan_out;
 mod full_level;
+pub(crate) mod kind;
 mod lanes;
 mod lists;
 mod load;

@@ -61,7 +61,8 @@ struct Cluster {
     /// Number of nodes in the cluster.
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u32).range(1..))]
     nodes: u32,
-    /// Seconds between the deletion of all pods and the last measurement of memory.
+    /// Seconds between the deletion of all pods and the last measurement of memory; also how long
+    /// the cluster of `kind` is idle.
     #[arg(long, default_value_t = 120)]
     rest_seconds: u64,
     /// Number of pods in the large cluster of `scale`.
@@ -110,6 +111,9 @@ enum Part {
     Scale,
     /// The cluster workload on replicas that share an etcd.
     Etcd,
+    /// `kind create cluster`, and an idle cluster. kube-controller-manager and kube-scheduler must
+    /// lie beside `--kube-apiserver`.
+    Kind,
 }
 
 impl Bench {
@@ -163,6 +167,10 @@ impl Part {
                 }
             }
             Self::Floor => print_line(&comparison.floor(plan, small)?.to_string()),
+            Self::Kind => {
+                let idle = Duration::from_secs(flags.rest_seconds);
+                print_line(&e2e::internal::measure_kind(plan, idle)?);
+            }
             Self::Etcd => {
                 for &encoding in &flags.encodings {
                     for &replicas in &flags.replicas {

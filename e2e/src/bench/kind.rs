@@ -1,0 +1,184 @@
+//! `kind create cluster` beside the start of Kubernetes' control plane, and what an idle cluster uses.
+
+use std::fs;
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::common::{call, folder, version};
+use super::contender::Program;
+use super::process::{Process, free_port};
+use super::report::{megabytes, milliseconds, percentile};
+use super::{Baseline, Plan};
+use crate::case::{Call, Sender};
+use crate::clock::{now, poll};
+use crate::error::Error;
+use crate::http::Address;
+use crate::server::{Backend, Launch};
+use crate::target::{TOKENS, Target};
+use crate::{binary, usage};
+
+const CONFIG: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n\
+                      nodes: [{role: control-plane}, {role: worker}, {role: worker}]";
+const RUNNING: &str = "/api/v1/namespaces/kube-system/pods?fieldSelector=status.phase=Running";
+/// Four of the control plane, two of CoreDNS, and two on each node.
+const SYSTEM_PODS: usize = 12;
+
+/// Measures the starts in turns, then a cluster that is idle for that long, and returns a report.
+///
+/// # Errors
+///
+/// If a program does not start, or a new cluster lacks a running system pod.
+pub fn measure(plan: &Plan, idle: Duration) -> Result<String, Error> {
+    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
+    for _ in 0..plan.starts {
+        ours.push(Home::new(&plan.server)?.create()?.took);
+        theirs.extend(plan.baseline.as_ref().map(start_control_plane).transpose()?);
+    }
+    let [ours, theirs] = [ours, theirs].map(|mut times| {
+        times.sort();
+        percentile(&times, 50)
+    });
+    let mut report = format!(
+        "kind create cluster, 3 nodes and {SYSTEM_PODS} running pods, median of {}: {}\n",
+        plan.starts,
+        milliseconds(ours)
+    );
+    if plan.baseline.is_some() {
+        report += &format!(
+            "etcd, kube-apiserver, controller manager and scheduler ready: {}, {:.1} times as long\n",
+            milliseconds(theirs),
+            theirs.div_duration_f64(ours)
+        );
+    }
+    Ok(report + &measure_idle(&plan.server, idle)?)
+}
+
+fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
+    let (home, data) = (Home::new(program)?, folder()?);
+    let cluster = home.create()?;
+    let plain = Launch::new(program, data.path(), Backend::Memory).start()?;
+    // All resources share one revision, which each write raises by one.
+    let revision = |target: &Target| {
+        let found = version(&call(target, &Call::of("GET", RUNNING))?);
+        let found = found.and_then(|text| text.parse::<u64>().ok());
+        found.ok_or_else(|| Error::Http("a list has no resourceVersion".to_owned()))
+    };
+    // Events and endpoints follow the pods.
+    std::thread::sleep(idle / 10);
+    let before = [revision(&cluster.target)?, revision(plain.target())?];
+    std::thread::sleep(idle);
+    let memory = |id| usage::kilobytes(id, "VmRSS").map_or("unknown".to_owned(), megabytes);
+    Ok(format!(
+        "idle for {idle:?}: {} writes, {}; a plain server in memory: {} writes, {}",
+        revision(&cluster.target)? - before[0],
+        memory(cluster.process),
+        revision(plain.target())? - before[1],
+        memory(plain.pid())
+    ))
+}
+
+/// An empty home directory. Its cluster is deleted on drop.
+struct Home<'a> {
+    program: &'a Path,
+    directory: TempDir,
+}
+
+struct Created {
+    took: Duration,
+    target: Target,
+    process: u32,
+}
+
+impl<'a> Home<'a> {
+    fn new(program: &'a Path) -> Result<Self, Error> {
+        let directory = folder()?;
+        let [config, tokens] = ["config", "tokens"].map(|name| directory.path().join(name));
+        fs::write(&config, CONFIG).map_err(Error::file(&config))?;
+        fs::copy(binary::home().join("data/tokens.csv"), &tokens).map_err(Error::file(&tokens))?;
+        Ok(Self { program, directory })
+    }
+
+    fn run(&self, name: &str, arguments: &str) -> Result<String, Error> {
+        let program = std::path::absolute(self.program).map_err(Error::file(self.program))?;
+        let output = Command::new(program)
+            .arg0(name)
+            .args(arguments.split(' '))
+            .current_dir(&self.directory)
+            .env_clear()
+            .env("HOME", self.directory.path())
+            .env("APISERVER_FLAGS", "--token-auth-file=tokens")
+            .output()
+            .map_err(Error::file(self.program))?;
+        match output.status.success() {
+            true => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+            false => Err(Error::program("kind", String::from_utf8_lossy(&output.stderr))),
+        }
+    }
+
+    fn create(&self) -> Result<Created, Error> {
+        let start = now();
+        self.run("kind", "create cluster --config=config")?;
+        let took = now() - start;
+        let list = self.run("apiserver", "cluster list")?;
+        let mut cells = list.split_whitespace().rev();
+        let process = cells.next().and_then(|id| id.parse().ok());
+        let process =
+            process.ok_or_else(|| Error::program("kind", "the cluster is not running"))?;
+        let target = Target::new(Address::parse(cells.next().unwrap_or_default())?, TOKENS);
+        match call(&target, &Call::of("GET", RUNNING))?["items"].as_array().map(Vec::len) {
+            Some(SYSTEM_PODS) => Ok(Created { took, target, process }),
+            _ => Err(Error::program("kind", "not all system pods are running")),
+        }
+    }
+}
+
+impl Drop for Home<'_> {
+    fn drop(&mut self) {
+        // If this fails, the server ends when the directory is gone.
+        drop(self.run("kind", "delete cluster"));
+    }
+}
+
+/// The time until all four programs, started together, pass their health checks. There is no
+/// leader election, and no node or pod is waited for.
+fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
+    let (folder, start) = (folder()?, now());
+    let program = Program::KubeApiserver { baseline: baseline.clone(), replicas: 1 };
+    let running = program.start(folder.path())?;
+    let (server, path) = (running.target(), folder.path().join("kubeconfig"));
+    let cluster = json!({ "server": server.address.url(), "insecure-skip-tls-verify": true });
+    let token = server.token(&Sender::Named("admin".to_owned()))?;
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "a",
+        "clusters": [{ "name": "a", "cluster": cluster }],
+        "users": [{ "name": "a", "user": { "token": token } }],
+        "contexts": [{ "name": "a", "context": { "cluster": "a", "user": "a" } }],
+    });
+    fs::write(&path, kubeconfig.to_string()).map_err(Error::file(&path))?;
+    let mut others = Vec::new();
+    for (name, check) in [("kube-controller-manager", "/healthz"), ("kube-scheduler", "/readyz")] {
+        let port = free_port()?;
+        let flags = [
+            format!("--kubeconfig={}", path.display()),
+            format!("--secure-port={port}"),
+            "--bind-address=127.0.0.1".to_owned(),
+            "--leader-elect=false".to_owned(),
+        ];
+        let binary = baseline.apiserver.with_file_name(name);
+        let process = Process::start(&binary, &folder.path().join(name), &flags)?;
+        let target = Target::new(Address::parse(&format!("https://127.0.0.1:{port}"))?, "");
+        others.push((name, target, Call::of("GET", check).sent_by(Sender::Anonymous), process));
+    }
+    running.wait_until_ready()?;
+    for (name, target, check, _) in &others {
+        let passes = || target.call(check).ok().filter(|response| response.head.status == 200);
+        poll(Duration::from_secs(120), Duration::from_millis(10), passes)
+            .ok_or_else(|| Error::program(*name, "did not become ready"))?;
+    }
+    Ok(now() - start)
+}
