@@ -240,12 +240,13 @@ impl Constraints {
     fn parse(schema: &Value, release: Release) -> Result<Self, SchemaError> {
         let float = |name| schema.member(name).as_f64();
         let whole = |name| schema.member(name).as_i64();
+        // A loop, because iterator adapters would add a dozen stack frames to each level of a schema.
         let nodes = |name| {
-            schema
-                .items(name)
-                .iter()
-                .map(|each| Node::parse(each, release))
-                .collect::<Result<_, _>>()
+            let mut nodes = Vec::new();
+            for item in schema.items(name) {
+                nodes.push(Node::parse(item, release)?);
+            }
+            Ok::<_, SchemaError>(nodes)
         };
         let pattern = match schema.text("pattern") {
             "" => None,
