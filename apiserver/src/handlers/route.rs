@@ -105,6 +105,11 @@ impl Place {
     }
 }
 
+/// Whether the group has resources that no CRD defines.
+pub(crate) fn is_built_in_group(resources: &Resources, group: &str) -> bool {
+    Review::has_group(group) || resources.is_typed_group(group)
+}
+
 /// Resolves a path, which must be decoded and begin with a slash.
 pub(crate) fn route(resources: &Resources, path: &str) -> Route {
     let path = match path.trim_end_matches('/') {
@@ -121,7 +126,7 @@ pub(crate) fn route(resources: &Resources, path: &str) -> Route {
         _ => return Route::Other,
     };
     // An unknown path in a custom resource's group is treated as a non-resource path.
-    let is_typed = || Review::has_group(group) || resources.is_typed_group(group);
+    let is_typed = || is_built_in_group(resources, group);
     let unknown = || if is_typed() { Route::UnknownInGroup } else { Route::Other };
     match rest[..] {
         [] if group.is_empty() || !(resources.has_group(group) || Review::has_group(group)) => {

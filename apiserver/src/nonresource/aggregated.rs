@@ -1,12 +1,13 @@
-//! Paths below `/apis` and `/openapi/v3` that are not served here, and may be an aggregated API server's.
+//! Paths below `/apis` and `/openapi/v3` that may be an aggregated API server's.
 
+use std::slice::IterMut;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
 use api::status::Status;
 use axum::body::Body;
-use delegation::aggregation::{ForwardError, Sender};
+use delegation::aggregation::{ForwardError, Listing, Sender};
 use features::Gate;
 use futures_util::{StreamExt as _, stream};
 use http::Request;
@@ -18,6 +19,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::audit::Waiting;
+use crate::handlers::{Place, Route, is_built_in_group};
 use crate::request::{Authorized, read_body};
 use crate::response::{Failure, Reply};
 use crate::state::Server;
@@ -28,14 +30,18 @@ const DISCOVERY_MAX: Duration = Duration::from_secs(5);
 /// `/apis`, with the aggregated groups.
 pub(super) fn groups(server: &Server) -> Value {
     let mut groups = server.served().documents.groups();
-    server.aggregator.listing().add_to_groups(&mut groups);
+    let listing = server.aggregator.listing();
+    remove_taken_over(server, &listing, groups.items_mut("groups"), "/name");
+    listing.add_to_groups(&mut groups);
     groups
 }
 
 /// `/apis` as aggregated discovery; `None` if the server's own document is all there is.
 pub(super) fn all_groups(server: &Server) -> Option<Aggregated> {
     let listing = Some(server.aggregator.listing()).filter(|listing| !listing.is_empty())?;
-    let mut groups = serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
+    let mut groups: Value =
+        serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
+    remove_taken_over(server, &listing, groups.items_mut("items"), "/metadata/name");
     listing.add_to_aggregated(&mut groups);
     Some(Aggregated::new(&groups))
 }
@@ -47,6 +53,40 @@ pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
     Some(
         json!({"kind": "APIGroup", "apiVersion": "v1", "name": name, "versions": group["versions"], "preferredVersion": group["preferredVersion"]}),
     )
+}
+
+/// Takes the versions that other servers have taken over out of a discovery document's groups.
+fn remove_taken_over(
+    server: &Server,
+    listing: &Listing,
+    groups: IterMut<'_, Value>,
+    name_at: &str,
+) {
+    for group in groups {
+        let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
+        if let Some(versions) = group["versions"].as_array_mut() {
+            versions.retain(|it| !takes_over(server, listing, &name, it.text("version")));
+        }
+    }
+}
+
+/// Whether the route leads to custom resources whose group version another server has taken over.
+pub(crate) fn is_taken_over(server: &Server, route: &Route) -> bool {
+    let (group, version) = match route {
+        Route::Objects(Place::Stored { resource, .. }) if !resource.is_typed() => {
+            (&resource.kind.group, &resource.kind.version)
+        }
+        Route::GroupVersion { group, version } => (group, version),
+        _ => return false,
+    };
+    takes_over(server, &server.aggregator.listing(), group, version)
+}
+
+/// An APIService that names a Service comes before a CRD, but not before a built-in group.
+fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
+    !listing.is_empty()
+        && listing.remote(&format!("{version}.{group}")).is_some()
+        && !is_built_in_group(&server.catalog.peek().resources, group)
 }
 
 /// The name of the APIService that hands this path to another server.

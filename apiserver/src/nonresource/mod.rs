@@ -21,6 +21,7 @@ use codec::json;
 
 #[doc(hidden)]
 pub use crate::health::Health;
+pub(crate) use aggregated::is_taken_over;
 pub(crate) use documents::build_info;
 #[doc(hidden)]
 pub use registry::documents::{AboutServer, Documents};

@@ -254,6 +254,42 @@ async fn an_aggregated_server_gets_the_request_that_was_authorized() {
 }
 
 #[tokio::test]
+async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
+    let mock = Mock::start(|_| response("200 OK", r#"{"kind": "Remote"}"#)).await;
+    let version = |name| json!({"name": name, "served": true, "storage": name == "v1", "schema": {"openAPIV3Schema": {"type": "object"}}});
+    let crd = json!({"metadata": {"name": "as.a.example.com"}, "spec": {"group": "a.example.com", "scope": "Cluster",
+        "names": {"plural": "as", "kind": "A"}, "versions": [version("v1"), version("v2")]}});
+    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    wait_for_code(&mut admin, ROOT, 200).await;
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    assert_eq!(admin.call("POST", crds, &crd).await.0, 201);
+    wait_for_code(&mut admin, "/apis/a.example.com/v2/as", 200).await;
+    let objects = format!("{ROOT}/as");
+    for path in [ROOT, &objects] {
+        assert_eq!(admin.get(path).await.1["kind"], "Remote", "{path}");
+    }
+
+    admin.call("DELETE", "/api/v1/namespaces/default/services/hook", &Value::Null).await;
+    wait_for_code(&mut admin, &objects, 503).await;
+    admin
+        .headers
+        .push(("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
+    let groups = admin.get("/apis").await.1;
+    admin.headers.pop();
+    let mut groups = groups["items"].as_array().unwrap().iter();
+    let versions =
+        &groups.find(|it| it["metadata"]["name"] == "a.example.com").unwrap()["versions"];
+    assert_eq!(versions[0]["resources"][0]["resource"], "as");
+    assert_eq!(versions[1]["version"], "v1");
+    assert_eq!(versions[1]["resources"][0], Value::Null);
+
+    admin.call("DELETE", API_SERVICE, &Value::Null).await;
+    wait_for_code(&mut admin, &objects, 200).await;
+    assert_eq!(admin.get(&objects).await.1["kind"], "AList");
+}
+
+#[tokio::test]
 async fn the_availability_check_follows_no_redirect() {
     let mock = Mock::start(|_| response("302 Found\r\nLocation: /elsewhere", "")).await;
     let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
