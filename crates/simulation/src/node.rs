@@ -50,16 +50,16 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
     status.add_missing("capacity", &resources);
     status.add_missing("allocatable", &status["capacity"].clone());
     status.set_absent("addresses", json!([{ "type": "InternalIP", "address": address }, { "type": "Hostname", "address": name }]));
-    for (kind, reason) in [
-        ("MemoryPressure", "KubeletHasSufficientMemory"),
-        ("DiskPressure", "KubeletHasNoDiskPressure"),
-        ("PIDPressure", "KubeletHasSufficientPID"),
-        ("Ready", "KubeletReady"),
+    for (kind, reason, message) in [
+        ("MemoryPressure", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
+        ("DiskPressure", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
+        ("PIDPressure", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
+        ("Ready", "KubeletReady", "kubelet is posting ready status"),
     ] {
         let present = conditions::find(status, kind);
         // kube-controller-manager writes this reason if the server was down for a while.
         if present.is_null() || present["reason"] == "NodeStatusUnknown" {
-            let mut condition = conditions::new(kind, kind == "Ready", reason, "");
+            let mut condition = conditions::new(kind, kind == "Ready", reason, message);
             condition.set("lastHeartbeatTime", now.clone());
             conditions::set(status, condition, now);
         }

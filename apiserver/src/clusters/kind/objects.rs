@@ -66,7 +66,10 @@ fn node(cluster: &str, node: &Node, is_alone: bool, release: Release) -> Value {
     }
     json!({
         "apiVersion": "v1", "kind": "Node",
-        "metadata": { "name": name, "labels": labels },
+        "metadata": { "name": name, "labels": labels, "annotations": {
+            "node.alpha.kubernetes.io/ttl": "0",
+            "volumes.kubernetes.io/controller-managed-attach-detach": "true",
+        } },
         "spec": spec,
         "status": { "nodeInfo": {
             "operatingSystem": "linux", "architecture": "amd64",

@@ -84,6 +84,8 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     assert_eq!(said, "This cluster is a simulation by apiserver. It runs no containers.\n");
     let node = get("/api/v1/nodes/kind-control-plane");
     assert_eq!(node["spec"], json!({ "providerID": "kind://docker/kind/kind-control-plane" }));
+    assert_eq!(node["metadata"]["annotations"]["node.alpha.kubernetes.io/ttl"], "0");
+    assert_eq!(node["status"]["conditions"][3]["message"], "kubelet is posting ready status");
     assert!(node["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap().starts_with("v1.35."));
     assert_eq!(get("/apis/storage.k8s.io/v1/storageclasses/standard")["kind"], "StorageClass");
     if let Some(kubectl) = e2e::replay::Tool::find() {
