@@ -246,12 +246,18 @@ pub(crate) fn release_orphan(pass: &mut Pass<'_>) {
     }
 }
 
+/// No Job expires sooner after its creation. A real pod takes seconds, and Helm relies on that: it
+/// waits in vain for a hook that is gone before its watch begins.
+const LIFETIME_SECONDS_MIN: i64 = 5;
+
 /// Deletes a Job `ttlSecondsAfterFinished` after its end.
 /// Upstream: `ttlafterfinished.Controller.processJob`.
 pub(crate) fn expire(pass: &mut Pass<'_>) {
     let job = pass.object;
     let expiry = ending(job).and_then(|end| {
-        time::after(&end["lastTransitionTime"], job.spec().int("ttlSecondsAfterFinished"))
+        let ttl = job.spec().int("ttlSecondsAfterFinished");
+        let due = time::after(&end["lastTransitionTime"], ttl)?;
+        time::after(&job.metadata()["creationTimestamp"], Some(LIFETIME_SECONDS_MIN)).max(Some(due))
     });
     if !job.is_deleted && expiry.is_some_and(|expiry| pass.has_reached(expiry)) {
         pass.delete(Verb::DeleteForeground, job);

@@ -103,6 +103,20 @@ fn a_timed_state_outlasts_a_restart_and_its_crash_loop_slows_down() {
 }
 
 #[test]
+fn a_job_that_expires_at_its_end_stays_long_enough_to_be_seen() {
+    let mut model = Model::new(5);
+    let pod = json!({ "restartPolicy": "Never", "containers": [{ "name": "c" }] });
+    let spec = json!({ "ttlSecondsAfterFinished": 0, "selector": {}, "template": { "spec": pod } });
+    let id = model.add(Resource::Job, "a", &spec);
+    let is_kept = |model: &Model| model.cluster.list(Resource::Job, "").any(|job| !job.is_deleted);
+    model.wait(4000);
+    assert!(is_kept(&model));
+    assert_eq!(model.status(&id)["succeeded"], 1);
+    model.wait(2000);
+    assert!(!is_kept(&model));
+}
+
+#[test]
 fn autoscalers_do_not_fight() {
     let mut model = Model::new(4);
     let id = model.workload(Resource::ReplicaSet, json!({ "replicas": 1 }));
