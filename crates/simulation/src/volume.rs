@@ -218,11 +218,12 @@ pub(crate) fn reclaim(pass: &mut Pass<'_>) {
 /// The volume that the claim names or that names the claim, if the two can be bound.
 fn own_volume<'a>(cluster: &'a Cluster, claim: &Object) -> Option<&'a Object> {
     let is_for_claim = |volume: &&Object| match volume.spec()["claimRef"].text("uid") {
-        "" => {
-            claim_of(volume)
-                .map_or(class_name(volume) == class_name(claim), |named| named == claim.id)
-                && fits(volume, claim)
-        }
+        "" => match claim_of(volume) {
+            // Two that name each other are bound even if they do not fit.
+            Some(named) if claim.spec().has("volumeName") => named == claim.id,
+            Some(named) => named == claim.id && fits(volume, claim),
+            None => class_name(volume) == class_name(claim) && fits(volume, claim),
+        },
         uid => uid == claim.uid(),
     };
     match claim.spec().text("volumeName") {

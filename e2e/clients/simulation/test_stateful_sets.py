@@ -112,6 +112,15 @@ def test_a_claim_takes_the_smallest_volume_that_fits(cluster: Cluster) -> None:
     assert cluster.phase(f"{CLAIMS}/greedy") == "Pending"
 
 
+def test_a_claim_and_a_volume_that_name_each_other_need_not_fit(cluster: Cluster) -> None:
+    volume, reference = cluster.namespace, {"namespace": cluster.namespace, "name": "disk"}
+    offer = {"accessModes": ["ReadWriteMany"], "capacity": {"storage": "1Gi"}}
+    cluster.create("persistentvolumes", volume, spec={**offer, "claimRef": reference, "hostPath": {"path": "/unused"}})
+    cluster.await_status(f"persistentvolumes/{volume}", phase="Available")
+    cluster.create(CLAIMS, "disk", spec=claim("2Gi", volumeName=volume))
+    cluster.await_status(f"{CLAIMS}/disk", phase="Bound", **offer)
+
+
 def test_a_provisioned_volume_goes_with_its_claim(cluster: Cluster) -> None:
     volume = "pvc-" + cluster.create(CLAIMS, "disk", spec=claim())["metadata"]["uid"]
     cluster.await_status(f"{CLAIMS}/disk", phase="Bound")
