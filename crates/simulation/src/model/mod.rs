@@ -45,6 +45,8 @@ struct Model {
     running: BTreeMap<Key, Run>,
     memories: BTreeMap<Key, Memory>,
     admission: Admission,
+    /// Whether every twentieth write fails as if another had come first.
+    has_conflicts: bool,
     /// The size of all that controllers have created.
     created: usize,
 }
@@ -61,6 +63,7 @@ impl Model {
             running: BTreeMap::new(),
             memories: BTreeMap::new(),
             admission: |_| true,
+            has_conflicts: true,
             created: 0,
         };
         for index in 0..4 {
@@ -205,7 +208,7 @@ impl Model {
         Ok(Value::Null)
     }
 
-    /// Makes one plan or one write, of which every twentieth fails. Returns false if nothing is left.
+    /// Makes one plan or one write. Returns false if nothing is left.
     fn step(&mut self) -> bool {
         let choices = self.due.len() + self.running.len();
         if choices == 0 {
@@ -227,7 +230,7 @@ impl Model {
         };
         let response = match self.rng.u8(..20) {
             // A deletion has only the uid as its precondition.
-            0 if step.write.verb != Verb::Delete => Err(Refusal::Outdated),
+            0 if self.has_conflicts && step.write.verb != Verb::Delete => Err(Refusal::Outdated),
             _ => self.write(&mut step.write, step.is_dry_run),
         };
         if matches!(response, Err(Refusal::Outdated)) {
