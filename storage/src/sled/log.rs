@@ -27,6 +27,13 @@ const SEGMENT_BYTES: usize = 2 << 20;
 /// Small, because records are read only to be removed. sled still caches a page per shard (256).
 const CACHE_BYTES: u64 = 1 << 20;
 
+/// The largest group that is written without a batch. sled takes each segment that it has written
+/// for durable, before [`Log::sync`] makes it so, and its recovery looks for gaps only after those.
+/// A batch keeps it from that. Without one, a group must stay within two segments together with the
+/// leaves that it splits or moves, or a power failure can ruin the log.
+const UNBATCHED_RECORDS_MAX: usize = 16;
+const UNBATCHED_BYTES_MAX: usize = SEGMENT_BYTES / 8;
+
 /// A dropped sled can hold its lock for a moment.
 const OPEN_TRIES: u32 = 20;
 const OPEN_PAUSE: Duration = Duration::from_millis(50);
@@ -164,9 +171,11 @@ impl Log {
             }
             stored.push(written);
         }
-        // A batch costs sled a second write and wait for the disk. Only a record of several chunks
-        // needs one: a crash keeps single inserts whole and in order.
-        if chunks.len() == records.len() {
+        // A batch costs sled a second write and wait for the disk. A few records of one chunk each
+        // need none: a crash keeps single inserts whole and in order.
+        let bytes: usize = chunks.iter().map(|(_, chunk)| chunk.len()).sum();
+        let is_small = records.len() <= UNBATCHED_RECORDS_MAX && bytes <= UNBATCHED_BYTES_MAX;
+        if is_small && chunks.len() == records.len() {
             for (key, chunk) in chunks {
                 self.records.insert(key, chunk).map_err(io::Error::other)?;
             }

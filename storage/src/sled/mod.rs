@@ -1,6 +1,6 @@
 //! The disk backend, which uses sled as an append-only log.
 //!
-//! Reads are served from memory. One thread owns sled: it writes the waiting changes as one batch
+//! Reads are served from memory. One thread owns sled: it writes the waiting changes together
 //! and syncs the file, and only then makes them visible and acknowledges them. To avoid sled's weak
 //! spots, no key is overwritten, and values are split into chunks too small to become blob files.
 

@@ -209,3 +209,38 @@ async fn opening_waits_for_a_store_that_is_just_being_closed() {
     let store = opening.join().unwrap().unwrap();
     assert_eq!(keys(&store).await, [("/a".to_owned(), 2, 2)]);
 }
+
+/// Until a sync has ended, the disk may have any of its blocks and lack the others.
+#[test]
+fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
+    const BLOCK_BYTES: usize = 4096;
+    let records = |revisions: std::ops::Range<u64>, bytes: usize| -> Vec<_> {
+        let record = |revision: Revision| {
+            let key = Key::new(&format!("/{revision}"));
+            layout::Record::new(revision, revision, key, Some(&vec![b'x'; bytes]))
+        };
+        revisions.map(Revision).map(record).collect()
+    };
+    for (count, bytes) in [(16, 16_000), (256, 26_000)] {
+        let directory = tempfile::tempdir().unwrap();
+        let read = |name| std::fs::read(directory.path().join(name)).unwrap();
+        let (mut log, _) = log::Log::open(directory.path()).unwrap();
+        log.append(&records(2..50, 1000)).unwrap();
+        let (mut before, old_tip) = (read("db"), read(tip::NAME));
+        log.append(&records(50..50 + count, bytes)).unwrap();
+        let (after, conf) = (read("db"), read("conf"));
+        before.resize(after.len(), 0);
+        let blocks = before.chunks(BLOCK_BYTES).zip(after.chunks(BLOCK_BYTES)).enumerate();
+        for (index, (old, _)) in blocks.filter(|(_, (old, new))| old != new).step_by(20).take(3) {
+            let mut db = after.clone();
+            db[index * BLOCK_BYTES..][..old.len()].copy_from_slice(old);
+            let failed = tempfile::tempdir().unwrap();
+            for (name, content) in [("db", &db), ("conf", &conf), (tip::NAME, &old_tip)] {
+                std::fs::write(failed.path().join(name), content).unwrap();
+            }
+            let (_, recovered) = Disk::open(failed.path()).unwrap();
+            assert!(recovered.revision >= Revision(49), "{count} records, block {index}");
+            assert_eq!(recovered.entries.len() as u64, recovered.revision.0 - 1, "no gap");
+        }
+    }
+}
