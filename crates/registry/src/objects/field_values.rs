@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use api::json::find;
+use api::json::{find, parse};
 use codec::json::Members;
 use serde_json::Value;
 
@@ -74,7 +74,7 @@ impl Reader<'_, '_> {
             }
             text = self.section.1.get(second)?;
         }
-        let field: Value = serde_json::from_str(text).ok()?;
+        let field = parse(text.as_bytes())?;
         steps.try_fold(&field, child).cloned()
     }
 }
@@ -83,5 +83,26 @@ fn child<'v>(parent: &'v Value, step: &str) -> Option<&'v Value> {
     match parent {
         Value::Array(items) => items.get(step.parse::<usize>().ok()?),
         _ => parent.get(step),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_neighbour_with_a_name_that_serde_json_reserves_changes_no_value() {
+        let names: Arc<[String]> = ["spec.a.c".to_owned()].into();
+        for neighbour in [json!(1), json!(r#"{"c":"other"}"#)] {
+            let object =
+                json!({"spec": {"a": {"$serde_json::private::RawValue": neighbour, "c": "own"}}});
+            let text = object.to_string();
+            let read = FieldValues::read(&names, &Members::parse(&text).unwrap());
+            for values in [read, FieldValues::of(&names, &object)] {
+                assert_eq!(values.unwrap().get("spec.a.c"), Some("own"));
+            }
+        }
     }
 }
