@@ -30,6 +30,8 @@ pub(crate) enum ConfigError {
     Decode(String),
     #[error("the config must have kind: Cluster and apiVersion: {API_VERSION}")]
     OtherKind,
+    #[error("unable to decode config: the value of {0:?} would be read as {1}: put it in quotes")]
+    Unquoted(String, String),
     #[error("must have at least one control-plane node")]
     NoControlPlane,
     #[error(
@@ -65,6 +67,7 @@ pub(super) struct Node {
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Role {
     #[default]
+    #[serde(alias = "")]
     ControlPlane,
     Worker,
 }
@@ -90,7 +93,7 @@ pub(super) struct Config {
 struct NodeConfig {
     role: Role,
     image: String,
-    labels: BTreeMap<String, Value>,
+    labels: BTreeMap<String, String>,
     extra_mounts: Vec<Value>,
     extra_port_mappings: Vec<Value>,
     kubeadm_config_patches: Vec<String>,
@@ -120,6 +123,7 @@ impl Config {
         }
         value.take_member("kind");
         value.take_member("apiVersion");
+        scalars_to_text(&mut value, &api::text::decode_lossy(bytes))?;
         remove_nulls(&mut value);
         serde_json::from_value(value).map_err(|error| ConfigError::Decode(error.to_string()))
     }
@@ -132,8 +136,7 @@ impl Config {
                 0 => format!("{cluster}-{role}"),
                 before => format!("{cluster}-{role}{}", before + 1),
             };
-            let labels = config.labels.iter().map(|(key, value)| (key.clone(), text(value)));
-            let mut labels: BTreeMap<_, _> = labels.collect();
+            let mut labels = config.labels.clone();
             for patch in &config.kubeadm_config_patches {
                 let patch = yaml(patch.as_bytes())?;
                 let pairs = node_labels(&patch).split(',').filter_map(|it| it.split_once('='));
@@ -256,6 +259,31 @@ fn yaml(bytes: &[u8]) -> Result<Value, ConfigError> {
 /// kind takes any scalar as a string.
 fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}
+
+/// kind takes the name and the labels as they are written. The parsed value has lost that for
+/// some, such as `1.10` and `yes`, so each must be found in the source.
+fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> {
+    let words = source.split(|letter: char| letter.is_whitespace() || "{},:\"'".contains(letter));
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
+    let to_text = |key: &str, value: &mut Value| {
+        let read = if value.is_null() { String::new() } else { text(value) };
+        let is_intact = match value {
+            Value::String(_) | Value::Null => true,
+            _ => words.windows(2).any(|pair| pair == [key, read.as_str()]),
+        };
+        if !is_intact {
+            return Err(ConfigError::Unquoted(key.to_owned(), read));
+        }
+        *value = read.into();
+        Ok(())
+    };
+    if let Some(name) = config.get_mut("name") {
+        to_text("name", name)?;
+    }
+    let nodes = config.get_mut("nodes").and_then(Value::as_array_mut).into_iter().flatten();
+    let labels = nodes.filter_map(|node| node.get_mut("labels")?.as_object_mut());
+    labels.flatten().try_for_each(|(key, value)| to_text(key, value))
 }
 
 /// A key without a value is as good as none.

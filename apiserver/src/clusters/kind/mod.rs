@@ -66,10 +66,23 @@ fn long_version() -> String {
 }
 
 impl Name {
+    /// As in kind, even an empty `--name` overrides the variable.
+    fn text(&self, configured: Option<String>) -> String {
+        let given = self.name.clone().or_else(|| std::env::var("KIND_CLUSTER_NAME").ok());
+        let name = given.into_iter().chain(configured).find(|name| !name.is_empty());
+        name.unwrap_or_else(|| "kind".to_owned())
+    }
+
     fn cluster(&self, configured: Option<String>) -> Result<Cluster, Error> {
-        let names = [self.name.clone(), std::env::var("KIND_CLUSTER_NAME").ok(), configured];
-        let name = names.into_iter().flatten().find(|name| !name.is_empty());
-        Cluster::named(name.as_deref().unwrap_or("kind"))
+        Cluster::named(&self.text(configured))
+    }
+}
+
+/// `None` for a name that no cluster can have. kind checks names only when it creates one.
+fn if_valid(name: &str) -> Result<Option<Cluster>, Error> {
+    match Cluster::named(name) {
+        Err(Error::Name(_)) => Ok(None),
+        cluster => cluster.map(Some),
     }
 }
 
@@ -118,17 +131,20 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
 fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
     match command {
         Delete::Cluster(Target { name, kubeconfig }) => {
-            let cluster = name.cluster(None)?;
-            note(&format!("Deleting cluster {:?} ...", cluster.name));
-            delete_one(&cluster, &Files::find(kubeconfig.as_deref())?, note).map(drop)
+            let name = name.text(None);
+            note(&format!("Deleting cluster {name:?} ..."));
+            delete_one(&name, &Files::find(kubeconfig.as_deref())?, note).map(drop)
         }
         Delete::Clusters { names, all, kubeconfig } => {
             let files = Files::find(kubeconfig.as_deref())?;
-            let named = names.iter().map(|name| Cluster::named(name));
+            let names = match all {
+                true => Cluster::all()?.into_iter().map(|cluster| cluster.name).collect(),
+                false => names,
+            };
             let (mut deleted, mut result) = (Vec::new(), Ok(()));
-            for cluster in if all { Cluster::all() } else { named.collect() }? {
-                match delete_one(&cluster, &files, note) {
-                    Ok(existed) => deleted.extend(existed.then_some(cluster.name)),
+            for name in names {
+                match delete_one(&name, &files, note) {
+                    Ok(existed) => deleted.extend((existed || !all).then_some(name)),
                     Err(error) => result = result.and(Err(error)),
                 }
             }
@@ -139,8 +155,9 @@ fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
 }
 
 /// Returns whether the cluster existed.
-fn delete_one(cluster: &Cluster, files: &Files, note: Note<'_>) -> Result<bool, Error> {
-    if let Some(record) = lifecycle::delete(cluster, is_kind, files, note)? {
+fn delete_one(name: &str, files: &Files, note: Note<'_>) -> Result<bool, Error> {
+    let Some(cluster) = if_valid(name)? else { return Ok(false) };
+    if let Some(record) = lifecycle::delete(&cluster, is_kind, files, note)? {
         note(&format!("Deleted nodes: {}", quoted(&node_names(&record))));
         return Ok(true);
     }
@@ -152,7 +169,7 @@ fn delete_one(cluster: &Cluster, files: &Files, note: Note<'_>) -> Result<bool, 
 
 fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
     let nodes = |cluster: &Cluster| running(cluster).map_or(Vec::new(), |it| node_names(&it.0));
-    let (names, if_none) = match command {
+    let (names, if_none): (Vec<String>, _) = match command {
         Get::Kubeconfig { name, .. } => return Ok(running(&name.cluster(None)?)?.1.to_yaml()),
         // Callers create a cluster unless it is listed, so a stopped one is not.
         Get::Clusters => {
@@ -164,8 +181,9 @@ fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
             (names, "No kind nodes for any cluster.".to_owned())
         }
         Get::Nodes { name, .. } => {
-            let cluster = name.cluster(None)?;
-            (nodes(&cluster), format!("No kind nodes found for cluster {:?}.", cluster.name))
+            let name = name.text(None);
+            let names = if_valid(&name)?.iter().flat_map(nodes).collect();
+            (names, format!("No kind nodes found for cluster {name:?}."))
         }
     };
     if names.is_empty() {

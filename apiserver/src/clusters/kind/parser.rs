@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{ArgAction, Args, Parser, Subcommand};
 
 /// The release of kind whose command line this is.
 pub(super) const VERSION: &str = "0.32.0";
@@ -12,7 +12,8 @@ pub(super) const VERSION: &str = "0.32.0";
 #[command(name = "kind", args_override_self = true)]
 pub(super) struct Kind {
     /// Print no progress and no warnings
-    #[arg(short, long, global = true)]
+    #[arg(short, long, global = true, action = ArgAction::Set, default_value = "false")]
+    #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     pub(super) quiet: bool,
     /// No effect
     #[arg(short, long, global = true, alias = "loglevel")]
@@ -91,7 +92,8 @@ pub(super) enum Delete {
         #[arg(required_unless_present = "all")]
         names: Vec<String>,
         /// All that were created as kind
-        #[arg(short = 'A', long)]
+        #[arg(short = 'A', long, action = ArgAction::Set, default_value = "false")]
+        #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         all: bool,
         /// The file to change; by default the one that kubectl would
         #[arg(long)]
@@ -108,7 +110,8 @@ pub(super) enum Get {
         #[command(flatten)]
         name: Name,
         /// Those of every cluster
-        #[arg(short = 'A', long)]
+        #[arg(short = 'A', long, action = ArgAction::Set, default_value = "false")]
+        #[arg(num_args = 0..=1, require_equals = true, default_missing_value = "true")]
         all_clusters: bool,
     },
     /// Print a kubeconfig

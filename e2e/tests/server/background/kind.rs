@@ -20,7 +20,7 @@ nodes:
   kubeadmConfigPatches:
   - '{kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {node-labels: edge=yes}}}'
 - role: worker
-- {role: worker, labels: {fast: true}}
+- {role: worker, labels: {fast: true, size: 1.5, spot: null}}
 ";
 
 /// Returns what the command printed, and a function that gets a path.
@@ -52,7 +52,8 @@ fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
     let taint = json!({ "key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule" });
     assert_eq!(nodes[0]["spec"]["taints"], json!([taint]));
     assert_eq!(nodes[0]["metadata"]["labels"]["edge"], "yes");
-    assert_eq!(nodes[2]["metadata"]["labels"]["fast"], "true");
+    let label = |key: &str| nodes[2]["metadata"]["labels"][key].clone();
+    assert_eq!(["fast", "size", "spot"].map(label), ["true", "1.5", ""]);
     let version = get("/version")["gitVersion"].take();
     assert!(version.as_str().unwrap().starts_with("v1.34."), "{version}");
     assert_eq!(nodes[1]["status"]["nodeInfo"]["kubeletVersion"], version);
@@ -106,6 +107,8 @@ fn a_config_that_is_wrong_or_would_change_access_is_refused() {
         ("kubeadmConfigPatchesJSON6902: [{patch: '[{path: /apiServer/a}]'}]", "sets \"apiServer\""),
         (r#"kubeadmConfigPatches: ["dns: {}\n---\napiServer: {}"]"#, "more than one document"),
         ("nodes: [{role: worker}]", "at least one control-plane"),
+        ("nodes: [{labels: {release: 1.10}}]", "\"release\" would be read as 1.1: put it in"),
+        ("nodes: [{labels: {spot: yes}}]", "\"spot\" would be read as true"),
         ("node: []", "unknown field `node`"),
         ("featureGates: {Nope: true}", "Nope"),
     ] {
@@ -113,6 +116,24 @@ fn a_config_that_is_wrong_or_would_change_access_is_refused() {
         home.fails("kind create cluster --config config", error);
     }
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}
+
+#[test]
+fn names_and_flags_are_read_as_by_kind() {
+    let home = Home::new();
+    home.write("config", &format!("{HEAD}name: 135\nnodes: [{{role: ''}}]"));
+    home.ok("KIND_CLUSTER_NAME=other kind create cluster --name '' --config config");
+    assert_eq!(home.ok("kind get nodes --all-clusters=true"), "135-control-plane\n");
+    assert_eq!(
+        home.ok(
+            "exec 2>&1; kind get nodes -n A_; kind delete cluster -n A_; kind delete clusters A_ b"
+        ),
+        "No kind nodes found for cluster \"A_\".\nDeleting cluster \"A_\" ...\n\
+         Deleted clusters: [\"A_\" \"b\"]\n"
+    );
+    home.fails("kind delete clusters", "required");
+    assert_eq!(home.ok("kind delete clusters --all=false -q; kind get clusters"), "135\n");
+    assert_eq!(home.ok("exec 2>&1; kind delete clusters -Aq; kind --quiet=true get clusters"), "");
 }
 
 #[test]
