@@ -9,7 +9,10 @@ use std::process::Child;
 use std::time::Duration;
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::fs::{Access, FlockOperation, Mode, OFlags, access, fcntl_lock, fstat, open, stat};
+use rustix::fs::{
+    Access, FlockOperation, Mode, OFlags, XattrFlags, access, fcntl_lock, fremovexattr, fsetxattr,
+    fstat, getxattr, open, stat,
+};
 use rustix::process::{
     FlockType, Pid, Resource, Rlimit, Signal, fcntl_getlk, geteuid, getrlimit, kill_process,
     setrlimit, setsid,
@@ -72,6 +75,21 @@ pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
 /// Whether a file belongs to this process's user.
 pub(crate) fn is_own(file: &Metadata) -> bool {
     file.uid() == geteuid().as_raw()
+}
+
+/// Gives a file the access control list of another, or none if that has none. Without its list,
+/// a file's mode would give the group what the list gave to others. No effect on macOS.
+pub(crate) fn copy_access_list(from: &Path, to: &File) -> io::Result<()> {
+    const NAME: &str = "system.posix_acl_access";
+    let mut list = vec![0_u8; 1 << 16];
+    match getxattr(from, NAME, &mut list[..]) {
+        Ok(length) => fsetxattr(to, NAME, &list[..length], XattrFlags::empty())?,
+        Err(_) => {
+            // A new file may have its directory's default list.
+            let _removed = fremovexattr(to, NAME);
+        }
+    }
+    Ok(())
 }
 
 /// Leaves the terminal and the process group of the parent.

@@ -95,7 +95,8 @@ fn end_unless_created(cluster: &Cluster, id: &str) {
 }
 
 fn end_when_removed(cluster: &Cluster, id: &str) {
-    while cluster.server_lock(id).try_exists().unwrap_or(true) {
+    let is_listed = || !matches!(cluster.record(), Ok(None));
+    while cluster.server_lock(id).try_exists().unwrap_or(true) && is_listed() {
         drop(rotate_log(cluster));
         thread::sleep(CHECK_INTERVAL);
     }

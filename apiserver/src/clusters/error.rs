@@ -38,8 +38,12 @@ pub(crate) enum Error {
     System(crate::load::ManifestFault),
     #[error("kubeconfig {path} is left as it is: {source}")]
     Kubeconfig { path: PathBuf, source: TextError },
-    #[error("kubeconfig {0} is read-only or no regular file: name another with --kubeconfig")]
+    #[error("kubeconfig {0} is read-only or no regular file, and is left as it is")]
     Unwritable(PathBuf),
+    #[error("kubeconfig {0} is in the cluster's own directory: name another with --kubeconfig")]
+    InState(PathBuf),
+    #[error("{0}\nThe cluster has stopped. Mend or remove that file, and run the command again.")]
+    EntriesStay(Box<Self>),
     #[error("the kubeconfig is locked: if no program is changing it, remove {0}")]
     Locked(PathBuf),
     #[error("another program keeps {0} locked")]

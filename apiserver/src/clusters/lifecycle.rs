@@ -2,6 +2,7 @@
 //! after a killed command can undo it.
 
 use std::fs::{self, File};
+use std::os::fd::RawFd;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
@@ -15,6 +16,7 @@ use super::kind::Topology;
 use super::kubeconfig::{self, Entries, Files};
 use super::state::{Cluster, Record, Status};
 use super::{background, holds_within};
+use crate::options::variable;
 use crate::os;
 
 /// How long a server may take to end after each signal.
@@ -36,7 +38,7 @@ pub(super) fn create(
     if let Status::Running(_) = cluster.status(&earlier)? {
         return Err(Error::Taken(cluster.name.clone()));
     }
-    stop(cluster, &earlier)?;
+    stop(cluster)?;
     forget(cluster, &earlier, &files.all, &|_| ())?;
 
     let program = if topology.is_some() { "kind" } else { "apiserver" };
@@ -49,7 +51,7 @@ pub(super) fn create(
     let created = start(cluster, &mut record, flags, files, note);
     if created.is_err() {
         // The first error is the one to report. What stays is listed as stopped.
-        drop(stop(cluster, &record).and_then(|()| remove(cluster, &record, &[], note)));
+        drop(stop(cluster).and_then(|()| remove(cluster, &record, &[], note)));
     }
     created
 }
@@ -94,11 +96,17 @@ fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, 
         File::options().create(true).append(true).mode(0o600).open(path).map_err(Error::file(path))
     };
     open(&cluster.server_lock(&record.id))?;
-    let named = flags.iter().filter_map(|flag| {
-        flag.split_once("=/dev/fd/").or(flag.split_once("=/proc/self/fd/"))?.1.parse().ok()
-    });
-    os::inherit_only(&named.collect::<Vec<_>>());
-    let reads_input = flags.iter().any(|flag| flag == "--load=-" || flag.ends_with("=/dev/stdin"));
+    let added = std::env::var(variable::NAME).ok().and_then(|text| shlex::split(&text));
+    let words = flags.iter().chain(added.iter().flatten()).flat_map(|flag| flag.splitn(2, '='));
+    let words: Vec<_> = words.collect();
+    let descriptor = |word: &&str| {
+        word.strip_prefix("/dev/fd/").or(word.strip_prefix("/proc/self/fd/"))?.parse().ok()
+    };
+    let named: Vec<RawFd> = words.iter().filter_map(descriptor).collect();
+    os::inherit_only(&named);
+    let reads_input = named.contains(&0)
+        || words.contains(&"/dev/stdin")
+        || words.windows(2).any(|pair| pair == ["--load", "-"]);
     let program = std::env::current_exe().map_err(Error::file(Path::new("this program")))?;
     Command::new(&program)
         .arg0(background::NAME)
@@ -119,7 +127,13 @@ pub(super) fn add_entries(
     files: &Files,
 ) -> Result<(), Error> {
     files.check(&record.context, Some(entries))?;
-    let is_new = record.written.insert(files.target.clone(), files.all.clone()).is_none();
+    // The lock of the kubeconfig's directory would be the one that the caller holds.
+    if files.target.parent().is_some_and(|it| kubeconfig::is_same(it, &cluster.directory)) {
+        return Err(Error::InState(files.target.clone()));
+    }
+    let is_new = !record.written.contains_key(&files.target);
+    let merged = record.written.entry(files.target.clone()).or_default();
+    merged.extend(kubeconfig::merged_with(&files.target));
     cluster.set_record(record)?;
     let added = kubeconfig::add(&files.target, entries);
     if added.is_err() && is_new {
@@ -137,22 +151,24 @@ pub(super) fn delete(
     note: Note<'_>,
 ) -> Result<Option<Record>, Error> {
     let Some(_lock) = cluster.lock()? else { return Ok(None) };
-    match cluster.record()? {
-        None => remove(cluster, &Record::default(), &files.all, note).map(|()| None),
-        Some(record) if !is_meant(&record) => Ok(None),
-        Some(record) => {
-            stop(cluster, &record)?;
-            remove(cluster, &record, &files.all, note).map(|()| Some(record))
-        }
+    let record = cluster.record()?;
+    if record.as_ref().is_some_and(|record| !is_meant(record)) {
+        return Ok(None);
     }
+    stop(cluster)?;
+    remove(cluster, record.as_ref().unwrap_or(&Record::default()), &files.all, note)?;
+    Ok(record)
 }
 
-fn stop(cluster: &Cluster, record: &Record) -> Result<(), Error> {
-    let path = cluster.server_lock(&record.id);
-    let Some(lock) = if_found(File::open(&path), &path)? else { return Ok(()) };
+fn stop(cluster: &Cluster) -> Result<(), Error> {
+    cluster.server_locks()?.iter().try_for_each(|path| stop_holder(cluster, path))
+}
+
+fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
+    let Some(lock) = if_found(File::open(path), path)? else { return Ok(()) };
     // This ends a server that has yet to take its lock, or that no signal reaches.
-    fs::remove_file(&path).map_err(Error::file(&path))?;
-    let holder = || os::lock_holder(&lock).map_err(Error::file(&path));
+    fs::remove_file(path).map_err(Error::file(path))?;
+    let holder = || os::lock_holder(&lock).map_err(Error::file(path));
     for signal in [SIGTERM, SIGKILL] {
         if let Some(holder) = holder()? {
             holder.signal(signal);
@@ -177,7 +193,7 @@ pub(super) fn remove(
     Ok(())
 }
 
-/// If a kubeconfig cannot be changed, the record stays for another attempt.
+/// If a kubeconfig cannot be changed, the others still are. The record stays for another attempt.
 fn forget(
     cluster: &Cluster,
     record: &Record,
@@ -186,13 +202,13 @@ fn forget(
 ) -> Result<(), Error> {
     if let Some(entries) = cluster.entries()? {
         let copies = present.iter().filter(|path| kubeconfig::has(path, &entries));
+        let mut result = Ok(());
         for path in record.written.keys().chain(copies) {
-            let mut merged = record.written.get(path).cloned().unwrap_or_default();
-            if present.contains(path) {
-                merged.extend_from_slice(present);
-            }
-            kubeconfig::remove(path, &entries, &merged, note)?;
+            let mut merged = kubeconfig::merged_with(path);
+            merged.extend(record.written.get(path).into_iter().flatten().cloned());
+            result = result.and(kubeconfig::remove(path, &entries, &merged, note));
         }
+        result.map_err(|error| Error::EntriesStay(Box::new(error)))?;
     }
     cluster.clear()
 }

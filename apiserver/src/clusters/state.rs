@@ -28,8 +28,8 @@ pub(super) struct Record {
     pub(super) context: String,
     /// Set if it was created as `kind`.
     pub(super) topology: Option<Topology>,
-    /// The kubeconfigs that may have its entries, each with the list that it was part of.
-    pub(super) written: BTreeMap<PathBuf, Vec<PathBuf>>,
+    /// The kubeconfigs that may have its entries, each with the files that kubectl read with it.
+    pub(super) written: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
     /// Whether `create` came to its end.
     pub(super) is_complete: bool,
 }
@@ -98,6 +98,20 @@ impl Cluster {
         self.directory.join(format!("{id}.lock"))
     }
 
+    /// The servers' locks, whichever ID they have: the record may be lost.
+    pub(super) fn server_locks(&self) -> Result<Vec<PathBuf>, Error> {
+        self.files(|name| {
+            name.strip_suffix(".lock").is_some_and(|id| uuid::Uuid::try_parse(id).is_ok())
+        })
+    }
+
+    fn files(&self, is_meant: impl Fn(&str) -> bool) -> Result<Vec<PathBuf>, Error> {
+        let entries = if_found(fs::read_dir(&self.directory), &self.directory)?;
+        let files = entries.into_iter().flatten().flatten().filter(|it| it.path().is_file());
+        let meant = files.filter(|file| file.file_name().to_str().is_some_and(&is_meant));
+        Ok(meant.map(|file| file.path()).collect())
+    }
+
     pub(super) fn log(&self) -> PathBuf {
         self.directory.join(LOGS[0])
     }
@@ -140,16 +154,21 @@ impl Cluster {
 
     /// Removes our own files by name, because a flag such as `--data-dir` may point here.
     pub(super) fn clear(&self) -> Result<(), Error> {
-        let mut paths = LOGS.into_iter().chain([ENTRIES, RECORD]).map(|it| self.directory.join(it));
+        // A process that is killed in `write` leaves its draft.
+        let drafts =
+            self.files(|name| name.starts_with(".tmp") && name.len() == ".tmpXXXXXX".len())?;
+        let named = LOGS.into_iter().chain([ENTRIES, RECORD]).map(|it| self.directory.join(it));
+        let mut paths = drafts.into_iter().chain(named);
         paths.try_for_each(|path| if_found(fs::remove_file(&path), &path).map(drop))
     }
 
-    /// A file that a power failure has left empty counts as missing.
+    /// A file that a power failure has left empty, cut short or full of zeros counts as missing.
     fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Error> {
         let path = self.directory.join(name);
-        let bytes = if_found(fs::read(&path), &path)?.filter(|bytes| !bytes.is_empty());
-        let parsed = bytes.map(|bytes| serde_json::from_slice(&bytes)).transpose();
-        parsed.map_err(|error| Error::file(&path)(error.into()))
+        match if_found(fs::read(&path), &path)?.map(|bytes| serde_json::from_slice(&bytes)) {
+            Some(Err(error)) if error.is_data() => Err(Error::file(&path)(error.into())),
+            parsed => Ok(parsed.and_then(Result::ok)),
+        }
     }
 
     fn write(&self, name: &str, content: &impl Serialize) -> Result<(), Error> {

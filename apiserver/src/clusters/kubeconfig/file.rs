@@ -4,7 +4,7 @@
 //! link with a known text, made while the kernel locks the directory for us. So whoever has the
 //! directory and finds such a link knows that it is stale. No other lock file is ever removed.
 
-use std::fs::{self, File, Metadata, TryLockError};
+use std::fs::{self, File, TryLockError};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown, symlink};
 use std::path::{Path, PathBuf};
@@ -50,12 +50,11 @@ impl Locked {
     }
 
     pub(super) fn replace(self, text: &str) -> Result<(), Error> {
-        let before = if_found(fs::metadata(&self.target), &self.target)?;
         if os::is_read_only(&self.target) {
             return Err(Error::Unwritable(self.target.clone()));
         }
         let draft = self.draft();
-        write(&draft, text, before)
+        write(&draft, text, &self.target)
             .and_then(|()| fs::rename(&draft, &self.target))
             .inspect_err(|_| drop(fs::remove_file(&draft)))
             .map_err(Error::file(&self.target))
@@ -96,14 +95,15 @@ fn try_lock(lock: &Path) -> io::Result<bool> {
     }
 }
 
-fn write(draft: &Path, text: &str, before: Option<Metadata>) -> io::Result<()> {
+fn write(draft: &Path, text: &str, original: &Path) -> io::Result<()> {
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(draft)?;
     file.write_all(text.as_bytes())?;
-    if let Some(before) = before {
-        let now = file.metadata()?;
+    if original.try_exists()? {
+        let (before, now) = (original.metadata()?, file.metadata()?);
         if (now.uid(), now.gid()) != (before.uid(), before.gid()) {
             fchown(&file, Some(before.uid()), Some(before.gid()))?;
         }
+        os::copy_access_list(original, &file)?;
         file.set_permissions(before.permissions())?;
     }
     file.sync_all()

@@ -28,13 +28,10 @@ pub(super) struct Files {
 
 impl Files {
     pub(super) fn find(flag: Option<&str>) -> Result<Self, Error> {
-        let listed = match flag.filter(|path| !path.is_empty()) {
-            Some(path) => vec![PathBuf::from(path)],
-            None => std::env::var_os("KUBECONFIG").iter().flat_map(std::env::split_paths).collect(),
+        let all = match flag.filter(|path| !path.is_empty()) {
+            Some(path) => vec![absolute(Path::new(path))?],
+            None => listed()?,
         };
-        let listed = listed.iter().filter(|path| !path.as_os_str().is_empty());
-        let absolute = listed.map(|path| std::path::absolute(path).map_err(Error::file(path)));
-        let all = absolute.collect::<Result<Vec<_>, _>>()?;
         if let Some(target) = all.iter().find(|path| path.exists()).or(all.last()).cloned() {
             return Ok(Self { all, target });
         }
@@ -46,6 +43,32 @@ impl Files {
     pub(super) fn check(&self, name: &str, ours: Option<&Entries>) -> Result<(), Error> {
         self.all.iter().try_for_each(|path| check_owner(path, &read(path)?, name, ours))
     }
+}
+
+fn absolute(path: &Path) -> Result<PathBuf, Error> {
+    std::path::absolute(path).map_err(Error::file(path))
+}
+
+/// The files of `KUBECONFIG`.
+fn listed() -> Result<Vec<PathBuf>, Error> {
+    let variable = std::env::var_os("KUBECONFIG").unwrap_or_default();
+    let paths = std::env::split_paths(&variable).filter(|path| !path.as_os_str().is_empty());
+    paths.map(|path| absolute(&path)).collect()
+}
+
+/// The files that kubectl reads together with one, whether or not `--kubeconfig` has named that.
+pub(super) fn merged_with(path: &Path) -> Vec<PathBuf> {
+    let all = listed().unwrap_or_default();
+    if all.iter().any(|other| is_same(other, path)) { all } else { Vec::new() }
+}
+
+/// Whether two paths lead to one file, which need not exist.
+pub(super) fn is_same(one: &Path, other: &Path) -> bool {
+    let real = |path: &Path| {
+        let new = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
+        path.canonicalize().ok().or_else(new).unwrap_or_else(|| path.to_owned())
+    };
+    real(one) == real(other)
 }
 
 /// A cluster, a user and a context of one name.
@@ -134,7 +157,11 @@ pub(super) fn remove(
     if !path.parent().is_some_and(Path::exists) {
         return Ok(());
     }
-    let locked = Locked::new(path)?;
+    // Also without a file, because the lock clears what a killed command has left.
+    let locked = match Locked::new(path) {
+        Err(_) if path.try_exists().is_ok() && !path.is_file() => return Ok(()),
+        locked => locked?,
+    };
     let (mut document, name) = (read(path)?, &entries.name);
     if !entries.are_in(&document) {
         if check_owner(path, &document, name, None).is_err() {

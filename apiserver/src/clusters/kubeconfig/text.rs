@@ -1,7 +1,7 @@
 //! Changes a kubeconfig and keeps its comments, order and spelling.
 //!
 //! Each change is made twice: to the parsed value, and to the lines. The lines are used only if they
-//! parse to that value. Otherwise, as with JSON or flow style, the value is written anew.
+//! parse to that value. Otherwise, as with JSON, the value is written anew below the comment lines.
 
 use std::ops::Range;
 
@@ -30,6 +30,7 @@ pub(crate) enum TextError {
 
 pub(super) struct Document {
     value: Value,
+    /// Each with its own line end.
     lines: Vec<String>,
     prefix: &'static str,
     line_end: &'static str,
@@ -39,15 +40,21 @@ pub(super) struct Document {
 impl Document {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         let text = api::text::decode(bytes)?;
+        let mut lines: Vec<_> = text.split_inclusive('\n').map(str::to_owned).collect();
+        let is_windows = lines.first().is_some_and(|line| line.ends_with("\r\n"));
+        let line_end = if is_windows { "\r\n" } else { "\n" };
+        if let Some(last) = lines.last_mut().filter(|last| !last.ends_with('\n')) {
+            last.push_str(line_end);
+        }
         Ok(Self {
             value: value_of(&text)?,
-            lines: text.lines().map(str::to_owned).collect(),
+            lines,
             prefix: if bytes.starts_with(BYTE_ORDER_MARK.as_bytes()) {
                 BYTE_ORDER_MARK
             } else {
                 ""
             },
-            line_end: if text.contains("\r\n") { "\r\n" } else { "\n" },
+            line_end,
             is_json: text.trim_start().starts_with('{'),
         })
     }
@@ -70,17 +77,19 @@ impl Document {
     }
 
     pub(super) fn push(&mut self, list: &str, entry: &Value) {
-        let (end, indent) = match self.items(list).last() {
+        let (end, indent) = match self.block_items(list).last() {
             Some(last) => (last.end, indent_of(&self.lines[last.start])),
             None => (self.set_line(list, "") + 1, 0),
         };
-        let text = yaml(&json!([entry]));
-        self.lines.splice(end..end, text.lines().map(|line| " ".repeat(indent) + line));
+        self.insert(end, indent, &json!([entry]));
         self.value[list] = self.value.items(list).iter().chain([entry]).cloned().collect();
     }
 
     pub(super) fn remove(&mut self, list: &str, name: &str) {
-        let items = self.items(list);
+        if self.named(list, name).is_empty() {
+            return;
+        }
+        let items = self.block_items(list);
         let Some(Value::Array(entries)) = self.value.get_mut(list) else { return };
         let removed = items.into_iter().zip(&*entries).filter(|(_, entry)| entry["name"] == name);
         for (lines, _) in removed.rev() {
@@ -94,7 +103,10 @@ impl Document {
 
     pub(super) fn into_text(self) -> Result<String, TextError> {
         let anew = if self.is_json { format!("{:#}\n", self.value) } else { yaml(&self.value) };
-        let texts = [self.lines.join("\n") + "\n", anew].map(|it| it.replace('\n', self.line_end));
+        let lines = self.lines.iter().flat_map(|line| line.split(['\r', '\n']));
+        let comments = lines.map(str::trim).filter(|line| line.starts_with('#'));
+        let anew = comments.chain([anew.as_str()]).collect::<Vec<_>>().join("\n");
+        let texts = [self.lines.concat(), anew.replace('\n', self.line_end)];
         let right = texts.iter().find(|text| value_of(text).is_ok_and(|read| read == self.value));
         right.map(|text| [self.prefix, text].concat()).ok_or(TextError::Lossy)
     }
@@ -104,16 +116,32 @@ impl Document {
         self.lines.iter().position(|line| line.split_once(':').is_some_and(|it| is_key(it.0)))
     }
 
-    /// Replaces or adds the line of a top-level key, and returns its index.
+    /// Replaces or adds a top-level key, keeps its comments, and returns the index of its line.
     fn set_line(&mut self, key: &str, value: &str) -> usize {
         let at = self.line_of(key).unwrap_or_else(|| {
-            self.lines.push(String::new());
+            self.lines.push(self.line_end.to_owned());
             self.lines.len() - 1
         });
         let line = &mut self.lines[at];
-        let comment = line.find(" #").map_or("", |start| &line[line[..start].trim_end().len()..]);
-        *line = [format!("{key}: {value}").trim_end(), comment].concat();
+        *line = [format!("{key}: {value}").trim_end(), after_value(line)].concat();
+        let goes_on = |line: &&String| is_remark(line) || line.starts_with([' ', ']']);
+        let end = at + 1 + self.lines[at + 1..].iter().take_while(goes_on).count();
+        self.lines.extract_if(at + 1..end, |line| !is_remark(line)).for_each(drop);
         at
+    }
+
+    fn insert(&mut self, at: usize, indent: usize, value: &Value) {
+        let (text, line_end) = (yaml(value), self.line_end);
+        self.lines.splice(at..at, text.lines().map(|line| " ".repeat(indent) + line + line_end));
+    }
+
+    /// Like [`Self::items`], but first writes a list of another style as a block.
+    fn block_items(&mut self, list: &str) -> Vec<Range<usize>> {
+        if self.items(list).is_empty() && !self.value.items(list).is_empty() {
+            let (at, entries) = (self.set_line(list, "") + 1, self.value[list].clone());
+            self.insert(at, 0, &entries);
+        }
+        self.items(list)
     }
 
     /// The lines of each item of a list in block style, without the comments after it.
@@ -134,6 +162,21 @@ impl Document {
     }
 }
 
+/// Whether a line is empty or a comment.
+fn is_remark(line: &str) -> bool {
+    line.trim_start().chars().next().is_none_or(|first| first == '#')
+}
+
+/// A line's comment, the space before that, and its end.
+fn after_value(line: &str) -> &str {
+    let mut befores = line.match_indices('#').map(|(at, _)| &line[..at]);
+    let before = befores.find(|before| {
+        let is_closed = |quote: char| before.matches(quote).count().is_multiple_of(2);
+        before.ends_with([' ', '\t']) && is_closed('"') && is_closed('\'')
+    });
+    &line[before.unwrap_or(line).trim_end().len()..]
+}
+
 fn indent_of(line: &str) -> usize {
     line.len() - line.trim_start_matches(' ').len()
 }
@@ -149,7 +192,7 @@ fn value_of(text: &str) -> Result<Value, TextError> {
         // That advice is for manifests.
         TextError::Syntax(error.line + 1, why.trim_end_matches(": put --- before it").to_owned())
     })?;
-    if let Some(first) = repeated.first() {
+    if let Some(first) = repeated.iter().find(|key| !key.is_merged) {
         return Err(TextError::RepeatedKey(first.line + 1, first.key.clone()));
     }
     let value = Some(tree.into_value()).filter(|value| !value.is_null()).unwrap_or(json!({}));

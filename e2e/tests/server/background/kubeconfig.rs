@@ -31,12 +31,93 @@ fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
     assert_eq!(home.read("windows"), without_current(&windows));
     json["current-context"] = "".into();
     assert_eq!(serde_json::from_str::<Value>(&home.read("json")).unwrap(), json);
-    assert!(home.read("flow").ends_with("- name: \"1e3\"\n  user:\n    token: \"yes\"\n"));
+    assert_eq!(
+        home.read("flow"),
+        "users:\n- name: \"1e3\"\n  user:\n    token: \"yes\"\n\
+         clusters: []\ncontexts: []\ncurrent-context: \"\"\n"
+    );
     assert!(!home.read("empty").contains("kind-kind"));
     let mode = |file| fs::metadata(home.path(file)).unwrap().mode() & 0o777;
     assert_eq!((mode("real"), mode("new/file")), (0o640, 0o600));
     assert!(home.path(CONFIG).is_symlink());
     assert_eq!(home.files(".kube"), ["config"]);
+}
+
+#[test]
+fn comments_and_spelling_outlast_unusual_layouts() {
+    let (home, none) = (Home::new(), "current-context: \"\"");
+    let current = |text| PRODUCTION.replace("current-context: prod", text);
+    let mixed = PRODUCTION.replace("Config\n", "Config\r\n");
+    let merged = PRODUCTION
+        .replace("\ncontexts:", "  - {name: b, cluster: {<<: *prod, server: b}}\ncontexts:");
+    let cases = [
+        (mixed.clone(), without_current(&mixed)),
+        (merged.clone(), without_current(&merged)),
+        (current("current-context: 'a #2'"), without_current(PRODUCTION)),
+        (
+            PRODUCTION.replace(": prod  # the usual one", ":  # the usual one\n  prod"),
+            without_current(PRODUCTION),
+        ),
+        (
+            "x: 0123\nusers: [\n  # old\n  {name: a}\n]\n".to_owned(),
+            format!("x: 0123\nusers:\n- name: a\n  # old\nclusters: []\ncontexts: []\n{none}\n"),
+        ),
+        (
+            "# token: old\n{users: [{name: a}]}".to_owned(),
+            format!("# token: old\nclusters: []\ncontexts: []\n{none}\nusers:\n- name: a\n"),
+        ),
+    ];
+    home.ok("kind create cluster");
+    for (index, (before, _)) in cases.iter().enumerate() {
+        home.write(&index.to_string(), before);
+        home.ok(&format!("kind export kubeconfig --kubeconfig {index}"));
+    }
+    home.ok("kind delete cluster");
+    for (index, (_, after)) in cases.iter().enumerate() {
+        assert_eq!(&home.read(&index.to_string()), after);
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn an_access_control_list_is_neither_lost_nor_gained() {
+    use rustix::fs::{XattrFlags, getxattr, setxattr};
+
+    // Tag, permissions and ID: the owner may write, user 1234 may read, and the group may not.
+    let entries = [(1_u16, 6_u16, !0_u32), (2, 4, 1234), (4, 0, !0), (16, 4, !0), (32, 0, !0)];
+    let entries = entries.map(|(tag, may, id)| [u32::from(tag) | (u32::from(may) << 16), id]);
+    let words = std::iter::once(2).chain(entries.into_iter().flatten());
+    let (home, list) = (Home::new(), words.flat_map(u32::to_le_bytes).collect::<Vec<_>>());
+    home.ok("mkdir shared; touch shared/config");
+    for (file, name) in
+        [(CONFIG, "system.posix_acl_access"), ("shared", "system.posix_acl_default")]
+    {
+        match setxattr(home.path(file), name, &list, XattrFlags::empty()) {
+            Err(rustix::io::Errno::NOTSUP) => return,
+            set => set.unwrap(),
+        }
+    }
+    home.ok("kind create cluster; kind export kubeconfig --kubeconfig shared/config");
+    home.ok("kind delete cluster");
+    let read = |file| {
+        let mut found = [0_u8; 100];
+        let length = getxattr(home.path(file), "system.posix_acl_access", &mut found).ok()?;
+        Some(found[..length].to_vec())
+    };
+    assert_eq!([CONFIG, "shared/config"].map(read), [Some(list), None]);
+}
+
+#[test]
+fn one_file_that_cannot_be_changed_keeps_no_entries_in_the_others() {
+    let home = Home::new();
+    home.ok("kind create cluster; for file in .a .b; do kind export kubeconfig --kubeconfig $file; done");
+    home.fails("chmod 400 .a; rm .b; mkdir .b; kind delete cluster", "Mend or remove that file");
+    assert_eq!(home.read(CONFIG), without_current(PRODUCTION));
+    home.ok("chmod 600 .a; kind delete cluster");
+    assert!(!home.read(".a").contains("kind-kind"));
+
+    home.fails(&format!("kind create cluster --kubeconfig {STATE}/kind/a"), "own directory");
+    assert_eq!(home.files(STATE).len(), 0);
 }
 
 #[test]
@@ -91,6 +172,14 @@ fn delete_does_not_uncover_the_current_context_of_another_file() {
     assert!(home.read("first").contains("client-key-data") && !home.path("missing").exists());
     home.ok("apiserver cluster delete a");
     assert!(home.read("first").ends_with("users: []\ncurrent-context: apiserver-a\n"));
+
+    // The flag names a file of the list by another path, and one of the commands lacks the list.
+    let list = "KUBECONFIG=bin/../second:.kube/config";
+    for (create, delete) in [(list, ""), ("", list)] {
+        home.ok(&format!("rm -f second; {create} kind create cluster --kubeconfig second"));
+        home.ok(&format!("{delete} kind delete cluster --kubeconfig second"));
+        assert!(home.read("second").ends_with("users: []\ncurrent-context: kind-kind\n"));
+    }
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
 

@@ -52,6 +52,36 @@ fn a_killed_cluster_is_listed_as_stopped_and_can_be_created_again() {
 }
 
 #[test]
+fn a_server_whose_record_is_damaged_or_lost_is_not_stranded() {
+    let home = Home::new();
+    home.ok("apiserver cluster create a");
+    let server = home.server();
+    home.write(&format!("{STATE}/a/cluster.json"), "\0\0\0");
+    home.write(&format!("{STATE}/a/.tmpAb12Cd"), "the draft of a killed command");
+    assert_eq!(home.listed("NAME"), "");
+    home.ok("apiserver cluster delete a");
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (without_current(PRODUCTION), 0));
+    eventually(|| !os::is_running(server));
+
+    home.ok("apiserver cluster create a");
+    let server = home.server();
+    fs::remove_file(home.path(&format!("{STATE}/a/cluster.json"))).unwrap();
+    eventually(|| !os::is_running(server));
+    home.ok("apiserver cluster create a; apiserver cluster delete a");
+    assert_eq!(home.files(STATE).len(), 0);
+}
+
+#[test]
+fn the_variable_can_name_standard_input_and_other_descriptors() {
+    let home = Home::new();
+    home.write("ns", "{apiVersion: v1, kind: Namespace, metadata: {name: a}}");
+    for input in ["-", "/dev/fd/0"] {
+        let flags = format!("APISERVER_FLAGS='--load {input} --load=/dev/fd/4'");
+        home.ok(&format!("{flags} kind create cluster <ns 4<ns; kind delete cluster"));
+    }
+}
+
+#[test]
 fn a_create_that_fails_or_is_killed_leaves_nothing() {
     let home = Home::new();
     for name in ["..", "../a", "/a", "a/b", "''", "A", &"a".repeat(64)] {
