@@ -146,9 +146,9 @@ impl<'a> Definitions<'a> {
     fn struct_reference(&mut self, type_def: &TypeDef) -> Value {
         let name = &type_def.openapi_name;
         if !self.schemas.contains_key(name) {
-            // A field may hold a modified copy of a recorded type; publish the original.
+            // A field may hold a granular copy of an atomic type; publish the original.
             let original =
-                recorded::type_def(name).filter(|original| original.atomic != type_def.atomic);
+                recorded::type_def(name).filter(|original| original.atomic && !type_def.atomic);
             let type_def = original.map_or(type_def, |recorded| &**recorded);
             // Insert a placeholder first, so that a recursive type terminates.
             self.schemas.insert(name.clone(), Value::Null);
