@@ -293,7 +293,7 @@ gates! {
     StaleControllerConsistencyReplicaSet: Other, 36 BETA;
     StaleControllerConsistencyStatefulSet: Other, 36 BETA;
     StatefulSetAutoDeletePVC: Other, 33 GA_LOCKED, 35 REMOVED;
-    StatefulSetRecreateStrategy: Acts, 37 ALPHA;
+    StatefulSetRecreateStrategy: Acts, 37 ALPHA, 38 BETA;
     StatefulSetSemanticRevisionComparison: Other, 34 BETA;
     StatefulSetStartOrdinal: Other, 33 GA_LOCKED, 34 REMOVED;
     StorageCapacityScoring: Other, 33 ALPHA, 37 BETA;
@@ -361,6 +361,7 @@ gates! {
     ManagedFieldsOptOutClient: Other, 38 ALPHA;
     NetworkIsolatedPods: Acts, 38 ALPHA;
     OpenAPIV2LazyBuild: Other, 38 BETA;
+    PerPodPIDLimit: Missing, 38 ALPHA;
     PodCertificateMLDSA: Missing, 38 BETA_OFF;
     PodFailurePolicyName: Acts, 38 ALPHA;
     RequestCostAggregation: Missing, 38 ALPHA;

@@ -1,4 +1,4 @@
-//! The Status responses that 1.38 changed.
+//! The responses that 1.38 changed.
 
 use serde_json::{Value, json};
 
@@ -39,4 +39,26 @@ fn writes_return_their_resource_version_and_unknown_paths_a_status() {
             assert_eq!((code, body["reason"] == "NotFound"), (404, is_changed), "{path}");
         }
     }
+}
+
+#[test]
+fn a_type_is_published_as_atomic_from_the_release_that_makes_it_so() {
+    for (release, is_atomic) in [("1.37", false), ("1.38", true)] {
+        let document = get(start(release, &[]).0.target(), "/openapi/v3/api/v1");
+        let map_type = |name: &str| {
+            &document["components"]["schemas"][format!("io.k8s.api.core.v1.{name}")]["x-kubernetes-map-type"]
+        };
+        assert_eq!(map_type("EventSeries") == "atomic", is_atomic, "{release}");
+        assert_eq!(map_type("ObjectReference"), "atomic", "{release}");
+    }
+}
+
+#[test]
+fn the_error_for_a_changed_pod_shows_a_new_field() {
+    let (server, _folder) = start("1.38", &["--feature-gates=NetworkIsolatedPods=true"]);
+    let spec = json!({"podNetwork": "Isolated", "containers": [{"name": "c", "image": "i"}]});
+    send(server.target(), "POST", PODS, &json!({"metadata": {"name": "a"}, "spec": spec}));
+    let patch = json!({"spec": {"podNetwork": "Default"}});
+    let (_, error) = send(server.target(), "PATCH", &format!("{PODS}/a"), &patch);
+    assert!(error["message"].as_str().unwrap().contains(r#"+ "PodNetwork": "Default""#), "{error}");
 }

@@ -136,6 +136,19 @@ mod tests {
     }
 
     #[test]
+    fn the_fields_of_later_releases_are_listed() {
+        let is_later =
+            |row: &&FieldHistory| row.is_in(Release::LATEST) && !row.is_in(Release::default());
+        for name in FieldHistory::all().iter().filter(is_later).map(FieldHistory::name) {
+            let Some(fields) = name.split('.').nth(2).and_then(|it| TYPES.get(it)) else {
+                continue;
+            };
+            let mut listed = fields.iter().filter_map(|field| field.history);
+            assert!(listed.any(|row| row.name() == name), "types.txt lacks {name}");
+        }
+    }
+
+    #[test]
     fn all_fields_appear_under_their_go_names() {
         let template = json!({
             "metadata": { "creationTimestamp": null, "labels": { "a": "b" } },
