@@ -49,6 +49,13 @@ fn check_json_path(mut text: &str) -> Result<(), String> {
                 }
                 rest
             }
+            '.' if rest.starts_with("...") => {
+                return Err("invalid multiple recursive descent".to_owned());
+            }
+            // Only a name that starts like an identifier is part of a recursive descent.
+            '.' if rest.starts_with('.') && !rest[1..].starts_with(char::is_alphanumeric) => {
+                &rest[1..]
+            }
             _ if first.is_alphanumeric() || matches!(first, '.' | '_') => {
                 rest.trim_start_matches(|c| !WORD_ENDS.contains(&c))
             }
