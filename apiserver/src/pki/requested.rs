@@ -6,17 +6,18 @@
 use std::ops::Range;
 use std::time::Duration;
 
-use auth::pkix::{Request, RequestError};
+use auth::pkix::{Certificate, Request, RequestError};
 use auth::user::MASTERS_GROUP;
 use rcgen::{PKCS_ECDSA_P256_SHA256, PublicKeyData as _, SigningKey as _};
 use yasna::models::{GeneralizedTime, ObjectIdentifier, UTCTime};
-use yasna::{DERWriter, Tag, construct_der};
+use yasna::{Tag, construct_der};
 
 use super::{Authority, inspect};
 
 const ECDSA_WITH_SHA256: &[u64] = &[1, 2, 840, 10045, 4, 3, 2];
 const KEY_USAGE: &[u64] = &[2, 5, 29, 15];
 const BASIC_CONSTRAINTS: &[u64] = &[2, 5, 29, 19];
+const AUTHORITY_KEY_ID: &[u64] = &[2, 5, 29, 35];
 const EXTENDED_KEY_USAGE: &[u64] = &[2, 5, 29, 37];
 const CLIENT_AUTH: &[u64] = &[1, 3, 6, 1, 5, 5, 7, 3, 2];
 
@@ -53,7 +54,8 @@ impl Authority {
             return Err(SigningError::FrontProxy);
         }
         let key = self.issuer.key();
-        let issuer = inspect::first(&self.certificate, |ca| ca.subject.der.to_vec())
+        let read = |ca: &Certificate<'_>| (ca.subject.der.to_vec(), extensions(ca));
+        let (issuer, extensions) = inspect::first(&self.certificate, read)
             .filter(|_| key.algorithm() == &PKCS_ECDSA_P256_SHA256)
             .ok_or(rcgen::Error::UnsupportedSignatureAlgorithm)?;
         let algorithm = sequence(&[&oid(ECDSA_WITH_SHA256)]);
@@ -65,7 +67,9 @@ impl Authority {
             &sequence(&[&time(valid.start), &time(valid.end)]),
             request.subject.der,
             request.key_info.der,
-            &construct_der(|out| out.write_tagged(Tag::context(3), write_extensions)),
+            &construct_der(|out| {
+                out.write_tagged(Tag::context(3), |out| out.write_der(&extensions))
+            }),
         ]);
         let signature = key.sign(&content)?;
         let signature =
@@ -75,16 +79,24 @@ impl Authority {
 }
 
 /// The key may sign, for a client, and is no CA.
-fn write_extensions(out: DERWriter<'_>) {
+fn extensions(ca: &Certificate<'_>) -> Vec<u8> {
     let critical = construct_der(|out| out.write_bool(true));
-    let extension = |id, value: &[u8]| {
-        sequence(&[&oid(id), &critical, &construct_der(|out| out.write_bytes(value))])
+    let extension = |id, critical: &[u8], value: &[u8]| {
+        sequence(&[&oid(id), critical, &construct_der(|out| out.write_bytes(value))])
     };
-    out.write_der(&sequence(&[
-        &extension(KEY_USAGE, &construct_der(|out| out.write_bitvec_bytes(&[0x80], 1))),
-        &extension(EXTENDED_KEY_USAGE, &sequence(&[&oid(CLIENT_AUTH)])),
-        &extension(BASIC_CONSTRAINTS, &sequence(&[])),
-    ]));
+    // Strict verifiers, such as Python's, reject a certificate without it.
+    let authority = ca.extensions.key_id.map(|id| {
+        let id = construct_der(|out| {
+            out.write_tagged_implicit(Tag::context(0), |out| out.write_bytes(id));
+        });
+        extension(AUTHORITY_KEY_ID, &[], &sequence(&[&id]))
+    });
+    sequence(&[
+        &extension(KEY_USAGE, &critical, &construct_der(|out| out.write_bitvec_bytes(&[0x80], 1))),
+        &extension(EXTENDED_KEY_USAGE, &[], &sequence(&[&oid(CLIENT_AUTH)])),
+        &extension(BASIC_CONSTRAINTS, &critical, &sequence(&[])),
+        &authority.unwrap_or_default(),
+    ])
 }
 
 fn sequence(items: &[&[u8]]) -> Vec<u8> {

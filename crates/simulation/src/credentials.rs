@@ -24,6 +24,11 @@ const USAGES: [&str; 3] = [CLIENT_USAGE, "digital signature", "key encipherment"
 const VALID_SECONDS_MAX: i64 = 365 * 86_400;
 /// For clients whose clocks are behind.
 const BACKDATED_SECONDS: i64 = 300;
+/// A certificate that lasts at least so long ends as much earlier as it begins.
+const LONG_SECONDS: i64 = 8 * 3600;
+/// Kubernetes deletes a request that has waited so long. A store that had no signer may hold such
+/// requests, and nobody expects them to let their authors in.
+const REQUEST_SECONDS_MAX: i64 = 86_400;
 
 /// A token or a certificate in PEM, or why there is none.
 pub type Signed = Result<String, Box<dyn Error>>;
@@ -48,10 +53,11 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
         return;
     }
     let [name, uid] = [ACCOUNT_NAME, ACCOUNT_UID].map(|key| secret.annotation(key).unwrap_or(""));
+    // Suites for envtest write the token themselves, and often create no account.
+    let is_handmade = uid.is_empty() && !secret.value["data"].is_blank("token");
     let account = pass.sibling(Resource::ServiceAccount, name);
     let Some(account) = account.filter(|account| uid.is_empty() || uid == account.uid()) else {
-        let end = time::after(&secret.metadata()["creationTimestamp"], Some(GRACE_SECONDS));
-        if !uid.is_empty() || end.is_none_or(|end| pass.has_reached(end)) {
+        if !uid.is_empty() || (!is_handmade && is_older(pass, GRACE_SECONDS)) {
             pass.delete(Verb::Delete, secret);
         }
         return;
@@ -60,8 +66,9 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
     let mut data = secret.value["data"].clone();
     for key in ["ca.crt", "namespace", "token"] {
         let value = match key {
+            // The CA may have changed since the Secret was filled.
+            "ca.crt" if !is_handmade || data.is_blank(key) => Ok(signer.root_ca().to_owned()),
             _ if !data.is_blank(key) => continue,
-            "ca.crt" => Ok(signer.root_ca().to_owned()),
             "namespace" => Ok(namespace.to_owned()),
             _ => signer.token(namespace, secret.name(), name, account.uid()),
         };
@@ -76,6 +83,11 @@ pub(crate) fn fill_secret(pass: &mut Pass<'_>) {
             secret["metadata"]["annotations"].set(ACCOUNT_UID, account.uid());
         });
     }
+}
+
+fn is_older(pass: &mut Pass<'_>, seconds: i64) -> bool {
+    let end = time::after(&pass.object.metadata()["creationTimestamp"], Some(seconds));
+    end.is_none_or(|end| pass.has_reached(end))
 }
 
 /// Upstream: `signer.handle`.
@@ -94,10 +106,13 @@ pub(crate) fn sign_request(pass: &mut Pass<'_>) {
         Err(format!("invalid usage for client certificate: {usage}"))
     } else if !usages.iter().any(|usage| usage == CLIENT_USAGE) {
         Err(format!("missing required usage for client certificate: {CLIENT_USAGE}"))
+    } else if is_older(pass, REQUEST_SECONDS_MAX) {
+        Err("a request that is older than 24 hours is never signed".to_owned())
     } else {
         let seconds = spec.int("expirationSeconds").unwrap_or(i64::MAX).min(VALID_SECONDS_MAX);
         let request = STANDARD.decode(spec.text("request")).unwrap_or_default();
-        let valid = now - BACKDATED_SECONDS..now + seconds;
+        let start = now - BACKDATED_SECONDS;
+        let valid = start..seconds + if seconds < LONG_SECONDS { now } else { start };
         signer.certificate(&request, valid).map_err(|why| why.to_string())
     };
     match signed {

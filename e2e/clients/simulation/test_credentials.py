@@ -7,15 +7,16 @@ from pathlib import Path
 
 import pytest
 from cluster import Cluster, eventually, serving, settles
+from objects import Json
 
 AUTHENTICATION = "/apis/authentication.k8s.io/v1"
 REQUESTS = "certificatesigningrequests"
 FAILED = ("True", "SignerValidationFailure")
 
 
-def add_secret(cluster: Cluster, name: str, **account: str) -> None:
+def add_secret(cluster: Cluster, name: str, data: Json | None = None, **account: str) -> None:
     annotations = {f"kubernetes.io/service-account.{key}": value for key, value in {"name": name, **account}.items()}
-    cluster.create("secrets", name, {"annotations": annotations}, type="kubernetes.io/service-account-token")
+    cluster.create("secrets", name, {"annotations": annotations}, data=data, type="kubernetes.io/service-account-token")
 
 
 def new_token(cluster: Cluster, name: str) -> str:
@@ -59,19 +60,41 @@ def test_a_token_outlasts_a_restart(tmp_path: Path) -> None:
         assert user_of(cluster, token) == "system:serviceaccount:default:a"
 
 
-def test_an_approved_request_gives_a_client_certificate(signing: Cluster, tmp_path: Path) -> None:
-    target = ask(signing, tmp_path / "key", "/O=a/O=b/O=c/CN=builder", expirationSeconds=3600)
+def test_an_outdated_ca_is_replaced(signing: Cluster) -> None:
+    new_token(signing, "rotated")
+    data = signing.get("secrets/rotated")["data"]
+    signing.patch("secrets/rotated", data={"ca.crt": "b2xk"})
+    eventually(lambda: signing.get("secrets/rotated")["data"], data)
+    signing.delete("secrets/rotated")
+
+
+def test_a_handmade_token_secret_stays(simulation: Cluster) -> None:
+    data = dict.fromkeys(["ca.crt", "namespace", "token"], "b3du")
+    add_secret(simulation, "default", data)
+    add_secret(simulation, "nobody", data)
+    add_secret(simulation, "empty")
+    settles(lambda: [secret.get("data") for secret in simulation.items("secrets")], [data] * 2)
+
+
+@pytest.mark.parametrize(("seconds", "span"), [(3600, 3900), (28_800, 28_800), (2**31 - 1, 365 * 86_400)])
+def test_an_approved_request_gives_a_client_certificate(
+    signing: Cluster, tmp_path: Path, seconds: int, span: int
+) -> None:
+    key = tmp_path / f"key-{seconds}"
+    target = ask(signing, key, "/O=a/O=b/O=c/CN=builder", expirationSeconds=seconds)
     eventually(lambda: "certificate" in signing.get(target)["status"])
     path = tmp_path / "certificate"
     path.write_bytes(b64decode(signing.get(target)["status"]["certificate"]))
     client = Cluster(signing.kubeconfig)
-    client.tls.load_cert_chain(path, tmp_path / "key")
+    client.tls.load_cert_chain(path, key)
     user = client.request("POST", f"{AUTHENTICATION}/selfsubjectreviews", {"metadata": {}})["status"]["userInfo"]
     assert (user["username"], user["groups"]) == ("builder", ["a", "b", "c", "system:authenticated"])
     text = subprocess.check_output(["openssl", "x509", "-in", path, "-noout", "-text", "-dates"], text=True)
     assert "CA:FALSE" in text
     start, end = (ssl.cert_time_to_seconds(line.split("=")[1]) for line in text.splitlines() if line.startswith("not"))
-    assert end - start == 300 + 3600
+    assert end - start == span
+    authority = signing.kubeconfig.parent / "pki/ca.crt"
+    subprocess.check_call(["openssl", "verify", "-x509_strict", "-purpose", "sslclient", "-CAfile", authority, path])
 
 
 def test_other_requests_are_not_signed(signing: Cluster, tmp_path: Path) -> None:
