@@ -5,8 +5,8 @@
 use serde_json::Value;
 
 use crate::cluster::{Cluster, Index};
-use crate::node;
 use crate::object::Resource;
+use crate::{Millis, node};
 
 /// The model tests reach each bound with a fiftieth of the pods.
 const SCALE: usize = if cfg!(test) { 50 } else { 1 };
@@ -23,6 +23,7 @@ pub(crate) const PLAN_MAX: usize = 250 / SCALE;
 pub(crate) const ENDED_MAX: usize = 1000 / SCALE;
 /// What an object may create in each second, once it has created [`held_max`] in a row.
 pub(crate) const CREATED_PER_SECOND: usize = 10;
+pub(crate) const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
 /// The pods, claims and EndpointSlices of one object. It may fill the nodes with ordinary pods.
 pub(crate) fn held_max(cluster: &Cluster) -> usize {

@@ -3,15 +3,16 @@
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::bounds::ENDED_MAX;
+use crate::bounds::{self, CREATED_PER_SECOND, ENDED_MAX, MILLIS_PER_UNIT};
+use crate::cluster::Index;
 use crate::object::{Object, Resource, number};
-use crate::timetable::Timetable;
+use crate::timetable::{self, Timetable};
 use crate::{Millis, Pass, Verb, conditions, job, time};
 
 /// A Job from `kubectl create job --from` lacks it, and does not count as active.
 const SCHEDULED: &str = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 const MINUTE: Millis = 60_000;
-/// The unfinished Jobs of one CronJob, in units.
+/// The Jobs of one CronJob that are unfinished or being deleted, in units.
 pub(crate) const ACTIVE_MAX: usize = ENDED_MAX / 10;
 
 /// Upstream: `ControllerV2.syncCronJob`.
@@ -63,24 +64,61 @@ fn start(pass: &mut Pass<'_>, time: Millis, active: &[&Object]) -> bool {
     if pass.sibling(Resource::Job, &name).is_some() {
         return true;
     }
-    match spec.text("concurrencyPolicy") {
-        "Forbid" if !active.is_empty() => return false,
-        "Replace" => active.iter().for_each(|job| delete(pass, job)),
-        _ if active.iter().map(|job| job.units()).sum::<usize>() >= ACTIVE_MAX => {
-            let limit = format!("No more is created: a CronJob may have {ACTIVE_MAX} active Jobs");
-            pass.warn("SimulationLimit", limit);
-            return false;
-        }
-        _ => {}
+    let (policy, template) = (spec.text("concurrencyPolicy"), spec.member("jobTemplate"));
+    if policy == "Forbid" && !active.is_empty() {
+        return false;
     }
-    let template = spec.member("jobTemplate");
+    let pods = planned_pods(pass, template.member("spec"));
+    let pause = Millis::try_from(pods).unwrap_or(0) * MILLIS_PER_UNIT;
+    if time::parse(&pass.object.status()["lastScheduleTime"]).is_some_and(|it| time < it + pause) {
+        let limit =
+            format!("A run is left out: a CronJob may start {CREATED_PER_SECOND} pods a second");
+        pass.warn("SimulationLimit", limit);
+        return false;
+    }
+    if policy == "Replace" {
+        active.iter().for_each(|job| delete(pass, job));
+    }
+    if !has_room(pass) {
+        return false;
+    }
     let mut metadata = pass.child_metadata(&template["metadata"]["labels"]);
     metadata.set("name", name);
     metadata["annotations"] = template["metadata"]["annotations"].clone();
-    metadata["annotations"][SCHEDULED] = time::format(time);
+    metadata["annotations"][SCHEDULED] = timetable::local_time(spec, time).into();
     pass.create(Resource::Job, json!({ "metadata": metadata, "spec": template["spec"] }))
         .event("SuccessfulCreate", "Created job {name}");
     pass.took_last
+}
+
+/// Whether another Job may start. A deleted one counts, because finalizers can keep it and its pods.
+fn has_room(pass: &mut Pass<'_>) -> bool {
+    let jobs = pass.cluster.owned(Resource::Job, pass.object);
+    let jobs: Vec<_> = jobs.filter(|job| job.is_deleted || job::ending(job).is_none()).collect();
+    let most = bounds::held_max(pass.cluster);
+    let has_room = jobs.iter().map(|job| job.units()).sum::<usize>() < ACTIVE_MAX
+        && jobs.iter().map(|job| pods_of(pass, job)).sum::<usize>() < most;
+    if !has_room {
+        let limit = format!(
+            "No more is created: a CronJob may have {ACTIVE_MAX} active Jobs with {most} pods"
+        );
+        pass.warn("SimulationLimit", limit);
+    }
+    has_room
+}
+
+/// The pods that a Job has or will have, in units.
+fn pods_of(pass: &Pass<'_>, job: &Object) -> usize {
+    let mut pods = pass.cluster.find(&Index::Owned(Resource::Pod, job.uid().to_owned()));
+    let present = pods.len() * pods.next().map_or(0, Object::units);
+    present.max(planned_pods(pass, job.spec()))
+}
+
+/// The pods of a Job with this spec if none fails, in units.
+fn planned_pods(pass: &Pass<'_>, spec: &Value) -> usize {
+    let count = spec.int("completions").or(spec.int("parallelism")).unwrap_or(1);
+    let each = bounds::units(spec.member("template"));
+    usize::try_from(count).unwrap_or(0).saturating_mul(each).min(bounds::held_max(pass.cluster))
 }
 
 fn trim_history(pass: &mut Pass<'_>, mut ended: Vec<&Object>) {
@@ -88,13 +126,14 @@ fn trim_history(pass: &mut Pass<'_>, mut ended: Vec<&Object>) {
     for (kind, limit) in
         [("Complete", "successfulJobsHistoryLimit"), ("Failed", "failedJobsHistoryLimit")]
     {
-        let (limit, mut units) = (number(pass.object.spec(), limit), 0);
+        let (limit, mut units, mut pods) = (number(pass.object.spec(), limit), 0, 0);
         let jobs = ended.iter().filter(|job| conditions::holds(job.status(), kind));
         for (newer, job) in (0..).zip(jobs) {
-            if newer >= limit || units >= ENDED_MAX {
+            if newer >= limit || units >= ENDED_MAX || pods >= bounds::held_max(pass.cluster) {
                 delete(pass, job);
             }
             units += job.units();
+            pods += pods_of(pass, job);
         }
     }
 }

@@ -2,31 +2,36 @@
 //!
 //! Each part between stars is taken where it first fits, so no pattern makes the search go back.
 
-/// Longer numbers match nothing, so that a run of digits is not read again from each of them.
-const DIGITS_MAX: usize = 20;
-
 /// The numbers in `text`, if all of it matches.
-pub(crate) fn captures<'a>(glob: &str, mut text: &'a str) -> Option<Vec<&'a str>> {
-    let mut numbers = Vec::new();
+pub(crate) fn captures<'a>(glob: &str, all: &'a str) -> Option<Vec<&'a str>> {
+    let (mut numbers, mut text) = (Vec::new(), all);
     let mut parts = glob.split('*').enumerate().peekable();
     while let Some((index, part)) = parts.next() {
         let (kept, is_last) = (numbers.len(), parts.peek().is_none());
         let literals: Vec<_> = part.split('#').collect();
-        let last_start = if index == 0 { 0 } else { text.len() };
-        text = (0..=last_start).find_map(|start| {
+        let last_start = if index == 0 { 0 } else { all.len() };
+        text = (all.len() - text.len()..=last_start).find_map(|start| {
             numbers.truncate(kept);
-            strip(&literals, text.get(start..)?, &mut numbers)
-                .filter(|rest| !is_last || rest.is_empty())
+            strip(&literals, all, start, &mut numbers).filter(|rest| !is_last || rest.is_empty())
         })?;
     }
     Some(numbers)
 }
 
-/// What follows the literals, which have a number between each two.
-fn strip<'a>(literals: &[&str], text: &'a str, numbers: &mut Vec<&'a str>) -> Option<&'a str> {
-    let digits = |text: &str| text.bytes().take(DIGITS_MAX).take_while(u8::is_ascii_digit).count();
+/// What follows the literals, which begin at `start` and have a number between each two.
+fn strip<'a>(
+    literals: &[&str],
+    all: &'a str,
+    start: usize,
+    numbers: &mut Vec<&'a str>,
+) -> Option<&'a str> {
+    let digits = |text: &str| text.bytes().take_while(u8::is_ascii_digit).count();
     let (first, others) = literals.split_first()?;
-    others.iter().try_fold(text.strip_prefix(first)?, |text, literal| {
+    others.iter().try_fold(all.get(start..)?.strip_prefix(first)?, |text, literal| {
+        // A number is a whole run of digits, which is thus not read again from each of them.
+        if all.as_bytes()[..all.len() - text.len()].last().is_some_and(u8::is_ascii_digit) {
+            return None;
+        }
         let whole = Some(digits(text)).filter(|length| *length > 0)?;
         let fraction = text[whole..].strip_prefix('.').filter(|_| !literal.starts_with('.'));
         let (number, rest) = text.split_at(whole + fraction.map_or(0, |it| 1 + digits(it)));
@@ -50,6 +55,8 @@ mod tests {
             ("*é*:#.#", "x/café:1.25", Some(vec!["1", "25"])),
             ("*sleep #", "sleep 1 sleep 0.5", Some(vec!["0.5"])),
             ("sleep #", "sleep ", None),
+            ("*1#", "v123", None),
+            ("*#s", "a 123456789012345678901s", Some(vec!["123456789012345678901"])),
             (&format!("{}b", "*a".repeat(60)), &"a".repeat(1000), None),
         ] {
             assert_eq!(captures(glob, text), expected, "{glob}");

@@ -12,7 +12,7 @@ use crate::glob;
 use crate::state::{Outcome, State, StateError, single_spaced};
 
 // The product of these bounds the work for one pod.
-const GLOBS_MAX: usize = 256;
+const GLOBS_MAX: usize = 128;
 const GLOB_BYTES_MAX: usize = 256;
 const NUMBERS_MAX: usize = 4;
 const CONTAINERS_MAX: usize = 8;
@@ -200,7 +200,7 @@ mod tests {
             ("ready if name~a", Err(StateError::Condition("name~a".to_owned()))),
             ("exit # if image~*", Err(StateError::Numbers("exit #".to_owned()))),
             (&long, Err(StateError::Limit(256, "bytes in a glob"))),
-            (&"shell-commands;".repeat(1000), Err(StateError::Limit(256, "globs"))),
+            (&"shell-commands;".repeat(1000), Err(StateError::Limit(128, "globs"))),
         ] {
             assert_eq!(outcome(rules, "run"), expected.map(|it| it.map(Outcome::from)), "{rules}");
         }

@@ -7,7 +7,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher, Hash};
 use api::json::Fields;
 use serde_json::{Value, json};
 
-use crate::bounds::{self, CREATED_PER_SECOND, ENDED_MAX};
+use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
 use crate::expected::{Creator, Marks};
 use crate::plan::is_same;
 use crate::{
@@ -21,7 +21,6 @@ pub(crate) const STRAYS_MAX: usize = 5;
 const REPEATS_MAX: usize = 10;
 /// So many characters of a rejection are kept. Each pod may get it, and a webhook's can be huge.
 const MESSAGE_MAX: usize = 4096;
-const MILLIS_PER_UNIT: Millis = 1000 / CREATED_PER_SECOND as Millis;
 
 /// What a controller knows about its earlier runs on one object. Losing it is safe.
 #[derive(Debug, Default, Clone)]

@@ -22,7 +22,7 @@ pub(crate) enum Timetable {
 impl Timetable {
     /// `None` if the CronJob with this spec is never due.
     pub(crate) fn of(spec: &Value) -> Option<Self> {
-        let zone = spec["timeZone"].as_str().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()?;
+        let zone = zone_of(spec)?;
         Some(match Schedule::parse(spec.text("schedule")).ok()? {
             Schedule::Every(nanos) => Self::Every((nanos / 1_000_000_000).max(1) * 1000),
             Schedule::Fields(fields) => {
@@ -48,6 +48,17 @@ impl Timetable {
             }
         }
     }
+}
+
+fn zone_of(spec: &Value) -> Option<TimeZone> {
+    spec["timeZone"].as_str().map_or(Ok(TimeZone::UTC), TimeZone::get).ok()
+}
+
+/// A time as RFC 3339 writes it in the zone of the CronJob with this spec.
+pub(crate) fn local_time(spec: &Value, time: Millis) -> Option<String> {
+    let time = Timestamp::from_second(time / 1000).ok()?;
+    let offset = zone_of(spec)?.to_offset(time);
+    Some(time.display_with_offset(offset).to_string().replace("+00:00", "Z"))
 }
 
 /// `None` for a date such as 30 February, for which `croner` would search thousands of years.

@@ -23,6 +23,8 @@ def test_the_last_missed_run_starts_and_leaves_with_the_history(cluster: Cluster
     eventually(lambda: sorted(cluster.get(REPORT)["status"]), ["lastScheduleTime", "lastSuccessfulTime"])
     assert cluster.get(REPORT)["status"]["lastScheduleTime"].endswith("-12-31T15:00:00Z")
     assert [owners(item) for item in cluster.items("jobs", "team=sales")] == [["CronJob/report"]]
+    annotations = cluster.items("jobs")[0]["metadata"]["annotations"]
+    assert annotations["batch.kubernetes.io/cronjob-scheduled-timestamp"].endswith("-01-01T00:00:00+09:00")
     cluster.patch(REPORT, spec={"successfulJobsHistoryLimit": 0})
     settles(lambda: cluster.names("jobs") + cluster.names("pods"), [])
 

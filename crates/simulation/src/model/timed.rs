@@ -9,7 +9,7 @@ use super::Model;
 use crate::credentials::{ACCOUNT_NAME, Signed, Signer, TOKEN_TYPE};
 use crate::cron_job::ACTIVE_MAX;
 use crate::timetable::Timetable;
-use crate::{Id, Millis, Resource, Verb, time};
+use crate::{Id, Millis, Resource, Verb, conditions, time};
 
 const MINUTE: Millis = 60_000;
 
@@ -66,6 +66,47 @@ fn a_cron_job_keeps_its_policy_its_history_and_its_bound() {
         model.restart();
         model.wait(5 * MINUTE + 5000);
         assert_eq!(model.minutes(), minutes, "{schedule} {policy}");
+    }
+}
+
+#[test]
+fn the_pods_of_a_cron_job_are_bounded_like_those_of_one_job() {
+    for (outcome, pods, minutes) in [("exit 0", 60, vec![3, 4]), ("ready", 100, vec![1])] {
+        let mut model = Model::new(1);
+        let spec = json!({ "schedule": "* * * * *", "successfulJobsHistoryLimit": 1000 });
+        let id = model.cron_job(spec, outcome);
+        model.edit(&id, |it| it["spec"]["jobTemplate"]["spec"]["parallelism"] = pods.into());
+        model.wait(4 * MINUTE + 30_000);
+        assert_eq!(model.minutes(), minutes, "{outcome}");
+    }
+}
+
+#[test]
+fn replaced_jobs_that_finalizers_keep_count_as_active() {
+    let mut model = Model::new(1);
+    model.admission = |request| {
+        if (request.verb, request.resource) == (Verb::Create, Resource::Job) {
+            request.object["metadata"]["finalizers"] = json!(["example.com/keep"]);
+        }
+        true
+    };
+    model.cron_job(json!({ "schedule": "* * * * *", "concurrencyPolicy": "Replace" }), "ready");
+    model.wait(10 * MINUTE);
+    assert_eq!(model.minutes().len(), ACTIVE_MAX);
+}
+
+#[test]
+fn a_cron_job_leaves_out_the_runs_that_exceed_the_rate_of_creation() {
+    for (last_run, minutes) in [(50_000, vec![1]), (55_000, vec![])] {
+        let mut model = Model::new(1);
+        let id = model.cron_job(json!({ "schedule": "* * * * *" }), "ready");
+        let last_run = time::format(model.now + last_run);
+        model.edit(&id, |cron_job| {
+            cron_job["spec"]["jobTemplate"]["spec"]["completions"] = 100.into();
+            cron_job["status"]["lastScheduleTime"] = last_run;
+        });
+        model.wait(MINUTE + 30_000);
+        assert_eq!(model.minutes(), minutes);
     }
 }
 
@@ -158,7 +199,7 @@ impl Signer for Unsigned {
     }
 
     fn certificate(&self, _: &[u8], _: Range<i64>) -> Signed {
-        Err("there is no key".into())
+        Ok("certificate".to_owned())
     }
 }
 
@@ -176,4 +217,21 @@ fn a_new_token_secret_waits_a_moment_for_its_account() {
     model.settle(&|_| ());
     let secrets = model.cluster.list(Resource::Secret, "");
     assert_eq!(Vec::from_iter(secrets.map(|it| &it.value["data"]["token"])), ["bGF0ZQ=="]);
+}
+
+#[test]
+fn a_request_that_has_waited_for_a_day_is_not_signed() {
+    for (hours, is_signed) in [(23, true), (24, false)] {
+        let mut model = Model::new(5);
+        model.cluster.signer.0 = Some(Arc::new(Unsigned));
+        let signer = "kubernetes.io/kube-apiserver-client";
+        let spec = json!({ "signerName": signer, "usages": ["client auth"] });
+        let id = model.add(Resource::CertificateRequest, "a", &spec);
+        let approved = json!([{ "type": "Approved", "status": "True" }]);
+        model.edit(&id, |request| request["status"]["conditions"] = approved);
+        model.now += hours * 60 * MINUTE;
+        model.settle(&|_| ());
+        assert_eq!(model.status(&id)["certificate"].is_string(), is_signed);
+        assert_eq!(conditions::holds(model.status(&id), "Failed"), !is_signed);
+    }
 }
