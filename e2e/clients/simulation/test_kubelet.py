@@ -88,6 +88,15 @@ def test_a_log_is_followed_until_the_pod_goes(simulation: Cluster) -> None:
         assert log.read() == b"c\nd\n"
 
 
+def test_a_followed_log_ends_with_a_phase_that_is_written_by_hand(simulation: Cluster) -> None:
+    simulation.create("pods", "shop", **pod(nodeName="absent"))
+    set_log(simulation, "a\n")
+    with simulation.open("GET", f"{SHOP}/log?follow=true") as log:
+        simulation.patch(f"{SHOP}/status", status={"phase": "Failed"})
+        assert log.read() == b"a\n"
+    assert simulation.kubectl("logs", "shop", "--follow") == "a\n"
+
+
 def test_a_followed_log_ends_with_the_server(tmp_path: Path) -> None:
     with ExitStack() as stack:
         with serving(tmp_path) as cluster:

@@ -49,7 +49,7 @@ pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
         server: Arc::clone(call.server),
         pods: Arc::clone(&call.resource),
         container: container.to_owned(),
-        changes: changes.flatten().filter(|_| may_write(status)),
+        changes: changes.flatten().filter(|_| may_write(&pod, container)),
         sent: text.split_inclusive('\n').rev().skip(limit("tailLines")).map(str::len).sum(),
         text: text.to_owned(),
         stamp: is_set("timestamps").then(|| stamp(started)),
@@ -112,7 +112,7 @@ impl Log {
         let change = self.changes.as_mut()?.events.recv();
         let change = self.server.stop.run_until_cancelled(change).await??;
         let pod = change.current.object.value(&self.pods);
-        if change.kind != EventKind::Put || !may_write(status_of(&pod, &self.container)) {
+        if change.kind != EventKind::Put || !may_write(&pod, &self.container) {
             self.changes = None;
         }
         if !text_of(&pod).starts_with(&self.text) {
@@ -137,8 +137,10 @@ fn status_of<'a>(pod: &'a Value, container: &str) -> &'a Value {
 }
 
 /// Whether a container runs, or is about to.
-fn may_write(status: &Value) -> bool {
-    status.is_null() || status["state"].has("running")
+fn may_write(pod: &Value, container: &str) -> bool {
+    let status = status_of(pod, container);
+    !matches!(pod["status"].text("phase"), "Succeeded" | "Failed")
+        && (status.is_null() || status["state"].has("running"))
 }
 
 fn stamp(time: &str) -> String {
