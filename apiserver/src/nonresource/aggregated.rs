@@ -1,5 +1,6 @@
 //! Paths below `/apis` and `/openapi/v3` that may be an aggregated API server's.
 
+use std::cmp::Reverse;
 use std::slice::IterMut;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use http_body_util::BodyDataStream;
 use https::client::Cause;
 use hyper::body::Incoming;
 use registry::documents::Aggregated;
+use registry::resources::custom::version_order;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
@@ -33,6 +35,7 @@ pub(super) fn groups(server: &Server) -> Value {
     let listing = server.aggregator.listing();
     remove_taken_over(server, &listing, groups.items_mut("groups"), "/name");
     listing.add_to_groups(&mut groups);
+    order_versions(server, &listing, groups.items_mut("groups"), "/name");
     groups
 }
 
@@ -43,6 +46,7 @@ pub(super) fn all_groups(server: &Server) -> Option<Aggregated> {
         serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
     remove_taken_over(server, &listing, groups.items_mut("items"), "/metadata/name");
     listing.add_to_aggregated(&mut groups);
+    order_versions(server, &listing, groups.items_mut("items"), "/metadata/name");
     Some(Aggregated::new(&groups))
 }
 
@@ -68,6 +72,29 @@ fn remove_taken_over(
             versions.retain(|it| !takes_over(server, listing, &name, it.text("version")));
         }
     }
+}
+
+/// Orders the versions of CRDs and of other servers within a group by their APIServices' priorities.
+fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>, name_at: &str) {
+    for group in groups {
+        let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
+        let Some(versions) = group["versions"].as_array_mut() else { continue };
+        if !versions.iter().any(|it| takes_over(server, listing, &name, it.text("version"))) {
+            continue;
+        }
+        versions.sort_by_cached_key(|it| {
+            let version = it.text("version");
+            let stored = stored(server, &format!("{version}.{name}")).unwrap_or_default();
+            (Reverse(stored["spec"].int("versionPriority")), version_order(version))
+        });
+        if group.has("preferredVersion") {
+            group.set("preferredVersion", group["versions"][0].clone());
+        }
+    }
+}
+
+fn stored(server: &Server, api_service: &str) -> Option<Value> {
+    server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
 }
 
 /// Whether the route leads to custom resources whose group version another server has taken over.
@@ -107,7 +134,7 @@ fn owner(server: &Server, path: &str) -> Option<String> {
     let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
     let name = format!("{version}.{group}");
-    let stored = server.served().object("apiregistration.k8s.io", "apiservices", "", &name)?;
+    let stored = stored(server, &name)?;
     // `/apis/b/v1.a` must not reach the server of `/apis/a.b/v1`, for which it was not authorized.
     (stored["spec"].has("service") && stored["spec"].text("group") == group).then_some(name)
 }

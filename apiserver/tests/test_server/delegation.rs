@@ -287,6 +287,36 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     admin.call("DELETE", API_SERVICE, &Value::Null).await;
     wait_for_code(&mut admin, &objects, 200).await;
     assert_eq!(admin.get(&objects).await.1["kind"], "AList");
+
+    // The APIService that the server has made is the CRD's as long as it has its label.
+    wait_for_code(&mut admin, API_SERVICE, 200).await;
+    let mut edited = admin.get(API_SERVICE).await.1;
+    let own = edited["spec"].clone();
+    edited["spec"]["service"] = json!({"namespace": "default", "name": "hook"});
+    edited["spec"]["versionPriority"] = json!(101);
+    let put = async |admin: &mut Client, edited: &Value| loop {
+        let mut edited = edited.clone();
+        let live = admin.get(API_SERVICE).await.1;
+        edited["metadata"]["resourceVersion"] = live["metadata"]["resourceVersion"].clone();
+        match admin.call("PUT", API_SERVICE, &edited).await.0 {
+            409 => {}
+            code => break assert_eq!(code, 200),
+        }
+    };
+    put(&mut admin, &edited).await;
+    let restored = async {
+        while admin.get(API_SERVICE).await.1["spec"] != own {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), restored).await.unwrap();
+    wait_for_code(&mut admin, &objects, 200).await;
+    edited["metadata"]["labels"].take();
+    put(&mut admin, &edited).await;
+    wait_for_code(&mut admin, &objects, 503).await;
+    wait_for_code(&mut admin, &API_SERVICE.replace("v1.a", "v2.a"), 200).await;
+    let group = admin.get("/apis/a.example.com").await.1;
+    assert_eq!(group["preferredVersion"]["version"], "v1");
 }
 
 #[tokio::test]

@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::status::Status;
 use registry::Subresource;
 use registry::options::DeleteOptions;
-use registry::write::Deletion;
+use registry::write::{Deletion, UpdatedObject};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -48,9 +49,16 @@ async fn pass(api_services: &ResourceClient) -> Result<(), String> {
     let (mut missing, mut result) = (wanted(client), Ok(()));
     for entry in store.cache.peek_list().entries.iter() {
         let name = &entry.object.metadata.name;
-        let metadata = || entry.object.value_of_metadata(&store.resource);
-        if missing.remove(name).is_some() || metadata()["metadata"]["labels"][AUTOMANAGED] != "true"
-        {
+        let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
+        if !is_automanaged(&stored) {
+            continue;
+        }
+        if let Some((group, version)) = kept {
+            let spec = api_service(name, &group, &version)["spec"].take();
+            if stored["spec"] != spec {
+                let restored = Box::pin(restore(api_services, name, &spec)).await;
+                result = result.and(unless_rejected(PLURAL, name, restored));
+            }
             continue;
         }
         let deletion = Deletion { registry: client, resource: &store.resource, store };
@@ -68,6 +76,23 @@ async fn pass(api_services: &ResourceClient) -> Result<(), String> {
         result = result.and(unless_rejected(PLURAL, &name, created));
     }
     result
+}
+
+fn is_automanaged(api_service: &Value) -> bool {
+    api_service["metadata"]["labels"][AUTOMANAGED] == "true"
+}
+
+/// Undoes an edit. A Service in the spec would take the group version from its CRDs.
+async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Result<(), Status> {
+    let restored = |live: &Value| {
+        let mut object = live.clone();
+        if is_automanaged(live) {
+            object["spec"] = spec.clone();
+        }
+        Ok(UpdatedObject { object, applied: false, uid: None })
+    };
+    let context = api_services.context(FIELD_MANAGER, "", name, Subresource::NONE);
+    context.update(restored).await.map(drop)
 }
 
 /// The group versions of custom resources, by the name of their APIService.
