@@ -46,6 +46,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         !unavailable.is_null() && unavailable != 1,
         "spec.updateStrategy.rollingUpdate.maxUnavailable",
     );
+    pass.ignores(spec["updateStrategy"]["type"] == "Recreate", "spec.updateStrategy.type Recreate");
     if !set.is_deleted {
         for pod in pods.iter().filter(|pod| pod.labels().text(POD_NAME) != pod.name()) {
             pass.update(pod, |edited| {

@@ -7,7 +7,7 @@ use serde_json::json;
 
 use super::Model;
 use crate::object::{Object, number};
-use crate::{Id, Resource, conditions};
+use crate::{CONTROLLERS, Id, Resource, conditions};
 
 const SEEDS: u64 = 60;
 
@@ -85,6 +85,18 @@ fn stateful_sets_and_daemon_sets_replace_one_pod_at_a_time() {
         model.roll(&id, &|model| {
             assert!(model.ready() >= 3 && model.pods(|_| true) <= 4, "seed {seed}");
         });
+    }
+}
+
+#[test]
+fn the_recreate_strategy_of_a_stateful_set_gives_a_warning() {
+    for (strategy, expected) in [("Recreate", 1), ("OnDelete", 0)] {
+        let mut model = Model::new(0);
+        let spec = json!({ "updateStrategy": { "type": strategy } });
+        let id = model.workload(Resource::StatefulSet, spec);
+        let controller = CONTROLLERS.iter().find(|it| it.is_named("statefulset")).unwrap();
+        let warnings = controller.plan(&model.cluster, &id, model.now, None).warnings;
+        assert_eq!(warnings.iter().filter(|it| it.reason == "NotSimulated").count(), expected);
     }
 }
 
