@@ -68,7 +68,7 @@ impl Authority {
             request.subject.der,
             request.key_info.der,
             &construct_der(|out| {
-                out.write_tagged(Tag::context(3), |out| out.write_der(&extensions))
+                out.write_tagged(Tag::context(3), |out| out.write_der(&extensions));
             }),
         ]);
         let signature = key.sign(&content)?;
