@@ -94,6 +94,7 @@ fn the_recreate_strategy_of_a_stateful_set_gives_a_warning() {
         let mut model = Model::new(0);
         let spec = json!({ "updateStrategy": { "type": strategy } });
         let id = model.workload(Resource::StatefulSet, spec);
+        model.settle(&|_| ());
         let controller = CONTROLLERS.iter().find(|it| it.is_named("statefulset")).unwrap();
         let warnings = controller.plan(&model.cluster, &id, model.now, None).warnings;
         assert_eq!(warnings.iter().filter(|it| it.reason == "NotSimulated").count(), expected);
