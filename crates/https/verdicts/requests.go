@@ -70,12 +70,14 @@ func requests() (all []verdict) {
 		made("2048 bits", long, algorithm)
 	}
 	made("1024 bits", must(rsa.GenerateKey(rand.Reader, 1024)), x509.SHA256WithRSA)
-	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
+	for _, curve := range []elliptic.Curve{elliptic.P224(), elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		for _, algorithm := range []x509.SignatureAlgorithm{x509.ECDSAWithSHA256, x509.ECDSAWithSHA384, x509.ECDSAWithSHA512} {
 			made(curve.Params().Name, must(ecdsa.GenerateKey(curve, rand.Reader)), algorithm)
 		}
 	}
-	made("!P-224", must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader)), x509.ECDSAWithSHA256)
+	jane := x509.CertificateRequest{Subject: pkix.Name{CommonName: "jane"}}
+	signed := must(x509.CreateCertificateRequest(rand.Reader, &jane, must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))))
+	add("P-224 with a changed name", block(label, []byte(strings.Replace(string(signed), "jane", "root", 1))))
 	made("!P-256", must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), x509.ECDSAWithSHA1)
 	return all
 }

@@ -13,6 +13,8 @@ const RSA: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1, 1];
 const ECDSA: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 2, 1];
 /// 1.3.101.112, for keys and signatures.
 pub(super) const ED25519: &[u8] = &[0x2b, 0x65, 0x70];
+/// 1.3.132.0.33
+const P224: &[u8] = &[0x2b, 0x81, 4, 0, 33];
 
 /// A `SubjectPublicKeyInfo`.
 #[derive(Debug, Clone, Copy)]
@@ -78,6 +80,16 @@ impl<'a> KeyInfo<'a> {
         };
         Ok(Self { der, key })
     }
+
+    /// The key, if it is an uncompressed point on P-224.
+    pub(super) fn on_p224(&self) -> Option<p224::ecdsa::VerifyingKey> {
+        let ((algorithm, curve), point) = Element::only(self.der, SEQUENCE)?
+            .fields(|it| Some((it.algorithm()?, it.next(BIT_STRING)?.bytes()?)))?;
+        match (algorithm, curve?.oid()?, point) {
+            (ECDSA, P224, [4, ..]) => p224::ecdsa::VerifyingKey::from_sec1_bytes(point).ok(),
+            _ => None,
+        }
+    }
 }
 
 impl<'a> Key<'a> {
@@ -101,8 +113,8 @@ impl<'a> Key<'a> {
             [0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7] => (Curve::P256, &ECDSA_P256_SHA256_ASN1),
             [0x2b, 0x81, 4, 0, 34] => (Curve::P384, &ECDSA_P384_SHA384_ASN1),
             [0x2b, 0x81, 4, 0, 35] => (Curve::P521, &ECDSA_P521_SHA512_ASN1),
-            // P-224, which Go reads.
-            [0x2b, 0x81, 4, 0, 33] => return Ok(Self::Other),
+            // Go reads it, but has no TLS on it.
+            P224 => return Ok(Self::Other),
             _ => return Err(Malformed("unsupported elliptic curve")),
         };
         match point.first() == Some(&4) && ParsedPublicKey::new(algorithm, point).is_ok() {

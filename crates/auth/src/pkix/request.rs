@@ -68,7 +68,10 @@ impl<'a> Request<'a> {
     /// # Errors
     /// [`SignatureError`]
     pub fn verify(&self) -> Result<(), SignatureError> {
-        self.signed.verify_allowing_sha1(self.key_info.key)
+        match self.key_info.on_p224() {
+            Some(key) => self.signed.verify_on_p224(&key),
+            None => self.signed.verify_allowing_sha1(self.key_info.key),
+        }
     }
 }
 

@@ -1,6 +1,8 @@
 //! The signatures of certificates and certificate requests.
 
+use aws_lc_rs::digest;
 use aws_lc_rs::signature::{self as lc, RsaPublicKeyComponents, UnparsedPublicKey};
+use p224::ecdsa::signature::hazmat::PrehashVerifier as _;
 
 use super::elements::{BIT_STRING, CONSTRUCTED, Element, Fields, INTEGER, NULL, SEQUENCE};
 use super::key::ED25519;
@@ -12,6 +14,7 @@ const PKCS1: &[u8] = &[0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 1, 1];
 const ECDSA_WITH: &[u8] = &[0x2a, 0x86, 0x48, 0xce, 0x3d, 4];
 /// 2.16.840.1.101.3.4.2, the prefix of the SHA-2 hashes.
 const SHA2: &[u8] = &[0x60, 0x86, 0x48, 1, 0x65, 3, 4, 2];
+const ECDSA_FAILURE: &str = "x509: ECDSA verification failure";
 
 /// Why a signature is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -91,7 +94,7 @@ impl<'a> Signed<'a> {
             }
             (Algorithm::Ecdsa(hash), Key::Ecdsa(curve, point)) => {
                 let key = UnparsedPublicKey::new(ecdsa(curve, hash)?, point);
-                (key.verify(message, signature).is_ok(), "x509: ECDSA verification failure")
+                (key.verify(message, signature).is_ok(), ECDSA_FAILURE)
             }
             (Algorithm::Ed25519, Key::Ed25519(point)) => {
                 let key = UnparsedPublicKey::new(&lc::ED25519, point);
@@ -100,6 +103,23 @@ impl<'a> Signed<'a> {
             _ => (false, "x509: signature algorithm specifies another type of public key"),
         };
         if is_right { Ok(()) } else { Err(SignatureError::Wrong(why)) }
+    }
+
+    /// For requests only. P-224 is the default curve of Terraform's keys, and aws-lc-rs lacks it.
+    pub(super) fn verify_on_p224(
+        &self,
+        key: &p224::ecdsa::VerifyingKey,
+    ) -> Result<(), SignatureError> {
+        let hash = match self.algorithm {
+            Algorithm::Ecdsa(Hash::Sha256) => &digest::SHA256,
+            Algorithm::Ecdsa(Hash::Sha384) => &digest::SHA384,
+            Algorithm::Ecdsa(Hash::Sha512) => &digest::SHA512,
+            _ => return Err(SignatureError::Unimplemented),
+        };
+        let hash = digest::digest(hash, self.message.der);
+        p224::ecdsa::Signature::from_der(self.signature)
+            .and_then(|signature| key.verify_prehash(hash.as_ref(), &signature))
+            .map_err(|_| SignatureError::Wrong(ECDSA_FAILURE))
     }
 }
 
