@@ -10,12 +10,12 @@ use auth::internal::issue_secret_token;
 use auth::user::ServiceAccountName;
 use controllers::flow_control::{EventCounter, consumer, producer};
 use controllers::internal::{
-    OptionalObjects, identity_name, start_simulation, start_system_objects,
+    OptionalObjects, identity_name, start_identity, start_simulation, start_system_objects,
 };
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{
-    Client, api_service_availability, crd, dynamic_admission, event_expiry, identity, leadership,
-    node_graph, rbac, token_use,
+    Client, api_service_availability, crd, dynamic_admission, event_expiry, leadership, node_graph,
+    rbac, token_use,
 };
 use features::Gate;
 use registry::resources::Resource;
@@ -103,7 +103,7 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Serves the stored CRDs, and starts the controllers that write objects.
-    pub(crate) async fn start(&self) -> Result<(), String> {
+    pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), String> {
         let Self { server, config, client, cluster, root_ca, is_trial, .. } = self;
         crd::start(client).await?;
         let needs = leadership::Needs {
@@ -119,7 +119,7 @@ impl<'a> ControllerManager<'a> {
         if config.features().on(Gate::APIServerIdentity) {
             let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
             match pki::hostname() {
-                Some(hostname) => identity::start(client, hostname, address)?,
+                Some(hostname) => start_identity(client, hostname, address, renews_identity),
                 None => {
                     tracing::warn!("this machine has no host name, so there is no identity Lease");
                 }

@@ -429,7 +429,7 @@ async fn populate(
     // Before the manifests, which may be applied to such objects.
     migration::run(&*server.backend).await;
     loader.apply(&plan.foundations).await?;
-    controllers.start().await?;
+    controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
     loader.settle(&plan.foundations).await?;
     loader.apply(&plan.objects).await?;

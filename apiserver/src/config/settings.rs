@@ -28,6 +28,8 @@ pub(crate) struct Settings {
     pub(crate) create_log: Option<PathBuf>,
     /// Whether the server writes its address into the endpoints of the Service `kubernetes`.
     pub(crate) keeps_endpoints: bool,
+    /// Whether the identity Lease is written more than once.
+    pub(crate) renews_identity: bool,
     /// The directives of the header `Strict-Transport-Security`; without any it is not sent.
     pub(crate) strict_transport_security: Vec<String>,
     pub(crate) serves_http2: bool,

@@ -90,5 +90,8 @@ pub(crate) fn settings(flags: &[OsString], added: &OsStr) -> Result<Settings, Ve
     let parser = parser::server_flags().no_binary_name(true);
     let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
     let matches = matches.map_err(|error| vec![exit::describe(&error)])?;
-    variable::interpret(&matches, Some(added), Mode::Temporary)
+    let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
+    // A cluster may be forgotten for days, and should write nothing meanwhile.
+    let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
+    Ok(Settings { renews_identity, ..settings })
 }

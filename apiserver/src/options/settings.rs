@@ -27,6 +27,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         config,
         beyond_config: Vec::new(),
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
+        renews_identity: true,
         event_ttl: reader.duration("event-ttl"),
         pod_deletion_pause: reader.duration("pod-deletion-pause"),
         write_response_pause: reader.duration("write-response-pause"),

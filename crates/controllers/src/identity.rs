@@ -35,15 +35,24 @@ const BEGINS_AFTER: Duration = Duration::from_millis(250);
 
 /// Starts renewing the Lease; `address` is where peers reach this server.
 pub fn start(client: &Client, hostname: String, address: Option<SocketAddr>) -> Result<(), String> {
+    start_with(client, hostname, address, true);
+    Ok(())
+}
+
+pub(crate) fn start_with(
+    client: &Client,
+    hostname: String,
+    address: Option<SocketAddr>,
+    renews: bool,
+) {
     // The API group may be disabled.
     let Ok(leases) = ResourceClient::find(client, "coordination.k8s.io", "leases") else {
-        return Ok(());
+        return;
     };
     let name = name_of(&hostname);
     let holder = format!("{name}_{}", uuid::Uuid::new_v4());
     let lease_holder = LeaseHolder { leases, hostname, name, holder, address };
-    client.spawn(lease_holder.run());
-    Ok(())
+    client.spawn(lease_holder.run(renews));
 }
 
 /// The Lease's name: stable across restarts, and distinct per hostname.
@@ -71,10 +80,13 @@ struct LeaseHolder {
 }
 
 impl LeaseHolder {
-    async fn run(self) {
+    async fn run(self, renews: bool) {
         tokio::time::sleep(BEGINS_AFTER).await;
         // A Lease left by a previous process is stale.
         report("an old lease could not be deleted", self.delete(&self.name).await);
+        if !renews {
+            return report("the server's lease could not be created", self.renew().await);
+        }
         loop {
             for _ in 0..RENEWALS_PER_SWEEP {
                 report("the server's lease could not be renewed", self.renew().await);

@@ -1,5 +1,6 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use simulation::internal::Signer;
@@ -12,6 +13,22 @@ use crate::{Client, Controllers};
 #[must_use]
 pub fn identity_name(hostname: &str) -> String {
     crate::identity::name_of(hostname)
+}
+
+/// [`crate::identity::start`], which without `renews` writes the Lease only once.
+pub fn start_identity(
+    client: &Client,
+    hostname: String,
+    address: Option<SocketAddr>,
+    renews: bool,
+) {
+    crate::identity::start_with(client, hostname, address, renews);
+}
+
+/// `--simulate-heartbeats`
+#[must_use]
+pub fn has_heartbeats(enabled: &Controllers) -> bool {
+    enabled.simulation.as_ref().is_some_and(|it| it.options.has_heartbeats)
 }
 
 /// [`crate::simulated::start`], which with a signer also issues tokens and certificates.

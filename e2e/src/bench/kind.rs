@@ -62,7 +62,7 @@ fn measure_idle(program: &Path, idle: Duration) -> Result<String, Error> {
     let (home, data) = (Home::new(program)?, folder()?);
     let cluster = home.create()?;
     let plain = Launch::new(program, data.path(), Backend::Memory);
-    // The default, which `Launch` turns off: each server renews its identity Lease.
+    // The default, which `Launch` turns off.
     let plain = plain.flag("--feature-gates=APIServerIdentity=true").start()?;
     // All resources share one revision, which each write raises by one.
     let revision = |target: &Target| {

@@ -5,7 +5,7 @@ use e2e::http::Address;
 use e2e::target::{TOKENS, Target};
 use serde_json::{Value, json};
 
-use super::{CONFIG, Home, PRODUCTION, STATE};
+use super::{CONFIG, Home, PRODUCTION, STATE, eventually};
 
 const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
 const THREE_NODES: &str = "\
@@ -144,4 +144,20 @@ fn the_assets_come_first_on_the_path_and_replace_no_real_kind() {
     home.write("kind", "the real one");
     home.fails("apiserver kind-assets .", "is another program and is not replaced");
     assert_eq!(home.read("kind"), "the real one");
+}
+
+#[test]
+fn the_identity_lease_is_renewed_only_with_heartbeats() {
+    let homes = [Home::new(), Home::new()];
+    let [idle, beating] = [(&homes[0], ""), (&homes[1], "--simulate-heartbeats")].map(|(home, flags)| {
+        let (_, get) = create(home, flags, "");
+        let path = "/apis/coordination.k8s.io/v1/leases?labelSelector=apiserver.kubernetes.io/identity";
+        let renewed = move || get(path)["items"][0]["spec"]["renewTime"].clone();
+        eventually(|| renewed().is_string());
+        let first = renewed();
+        move || renewed() != first
+    });
+    // The idle cluster started first, so its renewal would have come first.
+    eventually(beating);
+    assert!(!idle());
 }
