@@ -287,8 +287,9 @@ fn render_failure(record: &Record, status: &Status) -> Response<Body> {
 pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'static str, Bytes) {
     match accepted.media_type {
         MediaType::Yaml => {
-            let value = serde_json::from_slice(&text).unwrap_or_default();
-            (MediaType::Yaml.name(), yaml::to_vec(&value).into())
+            // JSON is YAML too.
+            let value = api::json::parse(&text);
+            (MediaType::Yaml.name(), value.map_or(text, |value| yaml::to_vec(&value).into()))
         }
         MediaType::Protobuf => {
             match protobuf::known::write_text(&text) {
@@ -299,8 +300,9 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
         }
         MediaType::Json => {
             // Only compact JSON ends with a newline.
-            if accepted.pretty || record.pretty() {
-                let value: Value = serde_json::from_slice(&text).unwrap_or_default();
+            if (accepted.pretty || record.pretty())
+                && let Some(value) = api::json::parse(&text)
+            {
                 return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
             }
             // Lists are large and unshared, so the newline is appended in place. Stored objects are

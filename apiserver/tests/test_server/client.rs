@@ -91,7 +91,7 @@ impl Client {
         let response = self.send(method, path, body).await;
         let code = response.status().as_u16();
         let body = response.into_body().collect().await.unwrap().to_bytes();
-        (code, serde_json::from_slice(&body).unwrap_or_default())
+        (code, api::json::parse(&body).unwrap_or_default())
     }
 
     pub(crate) async fn get(&mut self, path: &str) -> (u16, Value) {

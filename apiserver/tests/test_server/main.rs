@@ -17,6 +17,7 @@ mod isolation;
 mod manifests;
 mod panics;
 mod remote;
+mod reserved_keys;
 mod selectors;
 mod settings;
 mod webhook_credentials;

@@ -8,7 +8,7 @@ pub(crate) fn without_managed_fields(text: &str) -> Option<String> {
     if !text.contains("\"managedFields\"") {
         return None;
     }
-    let mut value: Value = serde_json::from_str(text).ok()?;
+    let mut value = api::json::parse(text.as_bytes())?;
     strip(&mut value);
     for item in array_field(&mut value, "items") {
         strip(item);
@@ -46,6 +46,8 @@ mod tests {
         ] {
             assert_eq!(without_managed_fields(text).unwrap(), without);
         }
+        let reserved = r#"{"managedFields":{"$serde_json::private::RawValue":"1"}}"#;
+        assert_eq!(without_managed_fields(reserved).unwrap(), reserved);
         assert_eq!(without_managed_fields(r#"{"metadata":{}}"#), None);
         assert_eq!(without_managed_fields(r#"{"managedFields""#), None);
     }

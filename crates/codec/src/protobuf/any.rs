@@ -94,7 +94,9 @@ fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Valu
         None | Some([]) => Ok(Value::Null),
         Some(object) if object.starts_with(&PREFIX) => reader.object(object),
         Some(json) => {
-            serde_json::from_slice(json).map_err(|error| DecodeError::Json(error.to_string()))
+            // The second parser only words the error.
+            let value = api::json::parse(json).map_or_else(|| serde_json::from_slice(json), Ok);
+            value.map_err(|error| DecodeError::Json(error.to_string()))
         }
     }
 }

@@ -104,7 +104,7 @@ pub fn read(
 /// Converts JSON text to protobuf; `None` if its kind has no protobuf encoding.
 #[must_use]
 pub fn write_text(text: &[u8]) -> Option<Vec<u8>> {
-    write(&serde_json::from_slice(text).ok()?)
+    write(&api::json::parse(text)?)
 }
 
 /// The kind that a document declares.

@@ -84,7 +84,7 @@ impl RawTexts {
                 let text = text::of_maps(value);
                 // Set the value from the text, so that the text is kept only if it differs from the
                 // value's serialization.
-                if let Ok(said) = serde_json::from_str(&text) {
+                if let Some(said) = api::json::parse(text.as_bytes()) {
                     *value = said;
                 }
                 texts.note(path, text);
@@ -95,7 +95,7 @@ impl RawTexts {
 
     /// Records a text, unless it equals its value's serialization.
     pub fn note(&mut self, path: Vec<Step>, text: String) {
-        let Ok(value) = serde_json::from_str::<Value>(&text) else { return };
+        let Some(value) = api::json::parse(text.as_bytes()) else { return };
         if json::to_vec(&value) == text.as_bytes() {
             return;
         }
@@ -125,9 +125,9 @@ impl RawTexts {
     /// Drops the texts that no longer match the object.
     pub fn keep_to(&mut self, object: &Value) {
         self.0.retain(|RawText { path, text }| {
-            let says = serde_json::from_str::<Value>(text.get());
+            let says = api::json::parse(text.get().as_bytes());
             // Compare serializations, because value equality ignores key order.
-            says.is_ok_and(|says| {
+            says.is_some_and(|says| {
                 at(object, path).is_some_and(|value| json::to_vec(value) == json::to_vec(&says))
             })
         });

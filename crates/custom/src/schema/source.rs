@@ -40,7 +40,7 @@ impl Source {
     /// The original schema as a JSON value.
     pub(super) fn value(&self) -> Value {
         // Cannot hit the nesting limit: the schema was already parsed as part of its CRD.
-        serde_json::from_str(&self.json).unwrap_or_default()
+        api::json::parse(self.json.as_bytes()).unwrap_or_default()
     }
 
     pub(super) fn root(&self) -> &Node {

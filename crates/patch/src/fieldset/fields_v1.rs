@@ -118,7 +118,7 @@ impl PathElement {
     /// Parses a key; `None` if its prefix is unknown.
     fn decoded(text: &str) -> Result<Option<Self>, FieldsError> {
         let refused = || FieldsError::Key(text.to_owned());
-        let json = |text: &str| serde_json::from_str::<Value>(text).map_err(|_| refused());
+        let json = |text: &str| api::json::parse(text.as_bytes()).ok_or_else(refused);
         let mut characters = text.chars();
         let (kind, colon) = (characters.next(), characters.next());
         if colon != Some(':') {

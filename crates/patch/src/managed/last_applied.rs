@@ -15,7 +15,7 @@ const ANNOTATIONS_BYTES_MAX: usize = 256 * 1024;
 /// The fields that `kubectl` last applied and that are unchanged, which it may take over without
 /// conflict. `None` if the annotation is missing or invalid.
 pub(super) fn fields_of_last_applied(endpoint: &Endpoint<'_>, live: &Value) -> Option<FieldSet> {
-    let last_applied: Value = serde_json::from_str(annotation(live)?).ok()?;
+    let last_applied = api::json::parse(annotation(live)?.as_bytes())?;
     let text = |name: &str| last_applied.get(name).and_then(Value::as_str);
     if text("apiVersion") != Some(endpoint.group_version) || text("kind").is_none() {
         return None;

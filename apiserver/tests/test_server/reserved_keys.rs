@@ -1,0 +1,40 @@
+//! A key that `serde_json` reserves is an ordinary one in a user's object.
+
+use apiserver::TestServer;
+use http_body_util::BodyExt as _;
+use serde_json::{Value, json};
+
+use crate::client::Client;
+
+const KEY: &str = "$serde_json::private::RawValue";
+const OBJECTS: &str = "/apis/example.com/v1/things";
+
+#[tokio::test]
+async fn it_changes_neither_a_schema_nor_a_list() {
+    let spec = json!({"type": "object", "properties": {KEY: {"type": "string"}}});
+    let schema = json!({"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}});
+    let crd = json!({
+        "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+        "metadata": {"name": "things.example.com"},
+        "spec": {
+            "group": "example.com", "scope": "Cluster", "names": {"kind": "Thing", "plural": "things"},
+            "versions": [{"name": "v1", "served": true, "storage": true, "schema": schema}],
+        },
+    });
+    let server = TestServer::builder().manifest_text(crd.to_string()).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    for (value, code) in [(json!(1), 422), (json!("[1]"), 201)] {
+        let thing = json!({
+            "apiVersion": "example.com/v1", "kind": "Thing",
+            "metadata": {"name": "a"}, "spec": {KEY: value},
+        });
+        assert_eq!(admin.call("POST", OBJECTS, &thing).await.0, code);
+    }
+
+    let (_, pretty) = admin.get(&format!("{OBJECTS}?pretty=true")).await;
+    admin.headers.push(("accept", "application/yaml"));
+    let yaml = admin.send("GET", OBJECTS, &Value::Null).await.collect().await.unwrap().to_bytes();
+    for list in [pretty, codec::yaml::parse(&yaml).unwrap().into_value()] {
+        assert_eq!(list["items"][0]["spec"], json!({KEY: "[1]"}));
+    }
+}
