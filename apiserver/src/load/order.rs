@@ -20,7 +20,8 @@ enum Rank {
 
 fn rank(manifest: &Manifest) -> Rank {
     match manifest.group_kind() {
-        NAMESPACE | CRD => Rank::Foundation,
+        // Later, a CRD of its version would have an APIService of its own, whose edits are undone.
+        NAMESPACE | CRD | ("apiregistration.k8s.io", "APIService") => Rank::Foundation,
         ("", "ServiceAccount" | "LimitRange")
         | ("scheduling.k8s.io", "PriorityClass")
         | ("node.k8s.io", "RuntimeClass")
@@ -34,7 +35,7 @@ fn rank(manifest: &Manifest) -> Rank {
 /// All objects to apply, in order.
 #[derive(Debug)]
 pub(crate) struct Plan {
-    /// Namespaces and CRDs, which are applied before the controllers start.
+    /// Namespaces, CRDs and APIServices, which are applied before the controllers start.
     pub(crate) foundations: Vec<Manifest>,
     pub(crate) objects: Vec<Manifest>,
 }

@@ -408,3 +408,17 @@ async fn a_password_in_the_url_of_a_webhook_is_sent_as_basic_authentication() {
     assert_eq!(mock.seen.lock()[0].header("Authorization"), Some("Basic YTpzZWNyZXQ="));
     assert_eq!(mock.seen.lock()[0].header("Host"), Some(&*format!("127.0.0.1:{}", mock.port)));
 }
+
+#[tokio::test]
+async fn a_loaded_api_service_keeps_its_version_beside_a_loaded_crd() {
+    let mock = Mock::start(|_| response("200 OK", r#"{"kind": "Remote"}"#)).await;
+    let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: as.a.example.com},
+        spec: {group: a.example.com, scope: Cluster, names: {plural: as, kind: A},
+        versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
+    let server =
+        aggregating(TestServer::builder().manifest_text(crd), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, stored) = admin.get(API_SERVICE).await;
+    assert_eq!(stored["spec"]["service"]["name"], "hook");
+    assert_eq!(stored["metadata"]["labels"], Value::Null);
+}
