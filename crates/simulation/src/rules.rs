@@ -26,7 +26,12 @@ const SHELL_COMMANDS: &str = "shell-commands";
 const SHELL_RULES: &[(&str, &[&str])] = &[
     // What these do depends on a result that nobody knows.
     (DEFAULT, &["*|| exit #", "*exit 0 *exit #", "*while * break*done", "*while * exit*done"]),
-    ("ready", &["*while true *done", "*while : *done", "*while sleep *done"]),
+    (DEFAULT, &["*& wait *exit #", "* exec *exit #", "*&& exit *exit #"]),
+    (DEFAULT, &["* test -* && exit #", "*] && exit #"]),
+    (
+        "ready",
+        &["*while true *done", "*while true *done >*", "*while : *done", "*while sleep *done"],
+    ),
     ("ready", &["*sleep inf*", "*tail -f *", "*tail -F *"]),
     ("ready for #s then exit #", &["*sleep # *exit #"]),
     ("ready for #s then exit 1", &["*sleep # false", "*sleep # && false"]),
@@ -36,6 +41,10 @@ const SHELL_RULES: &[(&str, &[&str])] = &[
     ("ready", &["sleep #", "sleep #d"]),
     ("exit #", &["* exit #"]),
     ("exit 1", &["*sh -c false", "*sh -c /bin/false", "*&& false"]),
+    (
+        "ready for #s then default",
+        &["* sleep # echo *", "* sleep # && echo *", "* sleep # & wait*"],
+    ),
 ];
 /// After a blank these would be the value of a flag.
 const FALSE: [&str; 3] = ["false", "/bin/false", "/usr/bin/false"];
@@ -129,12 +138,16 @@ impl Rule {
                 outcome = outcome.replacen('#', number, 1);
             }
         }
-        if outcome == DEFAULT { Some(default_outcome(pod)) } else { outcome.parse().ok() }
+        outcome.replace(DEFAULT, if runs_on(pod) { "ready" } else { "exit 0" }).parse().ok()
     }
 }
 
 pub(crate) fn default_outcome(pod: &Value) -> Outcome {
-    if pod["spec"]["restartPolicy"] == "Always" { State::Ready } else { State::Exit(0) }.into()
+    if runs_on(pod) { State::Ready } else { State::Exit(0) }.into()
+}
+
+fn runs_on(pod: &Value) -> bool {
+    pod["spec"]["restartPolicy"] == "Always"
 }
 
 fn at_most(count: usize, most: usize, what: &'static str) -> Result<(), StateError> {
@@ -225,6 +238,14 @@ mod tests {
             ("sh -c while true; do check && break; done", "exit 0"),
             ("sh -c if broken; then exit 1; fi; serve", "unready"),
             ("sh -c sleep 5; serve", "unready"),
+            ("sh -c serve & wait; exit 2", "exit 0"),
+            ("sh -c exec serve; exit 1", "exit 0"),
+            ("sh -c test -f /bad && exit 1", "exit 0"),
+            ("sh -c for i in 1 2; do check && exit; sleep 1; done; exit 1", "exit 0"),
+            ("sh -c echo test && exit 1", "exit 1"),
+            ("sh -c sleep 60 && echo done", "ready for 1m then exit 0"),
+            ("sh -c sleep 60 & wait", "ready for 1m then exit 0"),
+            ("sh -c while true; do sleep 1; done > /log", "ready"),
             ("serve --debug false", "unready"),
             ("serve --sleep 5", "unready"),
         ] {
