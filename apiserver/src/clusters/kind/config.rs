@@ -204,8 +204,9 @@ impl Config {
         let patches = nodes().flat_map(|node| &node.kubeadm_config_patches);
         for patch in patches.chain(&self.kubeadm_config_patches) {
             let patch = yaml(patch.as_bytes())?;
-            let fields = patch.as_object().into_iter().flatten().map(|(field, _)| field.as_str());
-            ignored.insert(harmless_patch(&patch, fields)?);
+            let fields = patch.as_object().into_iter().flatten();
+            let fields = fields.filter(|(field, value)| !is_harmless_value(field, value));
+            ignored.insert(harmless_patch(&patch, fields.map(|(field, _)| field.as_str()))?);
         }
         let patches = nodes().flat_map(|node| &node.kubeadm_json_patches);
         for patch in patches.chain(&self.kubeadm_json_patches) {
@@ -216,6 +217,17 @@ impl Config {
             ignored.insert(harmless_patch(patch, fields)?);
         }
         Ok(ignored)
+    }
+}
+
+/// Common uses of fields that could otherwise change access.
+fn is_harmless_value(field: &str, value: &Value) -> bool {
+    match (field, value) {
+        ("apiServer", Value::Object(fields)) => fields.keys().all(|key| key == "certSANs"),
+        ("skipPhases", Value::Array(phases)) => {
+            phases.iter().all(|it| text(it).starts_with("addon/"))
+        }
+        _ => false,
     }
 }
 
@@ -268,9 +280,12 @@ fn scalars_to_text(config: &mut Value, source: &str) -> Result<(), ConfigError> 
     let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
     let to_text = |key: &str, value: &mut Value| {
         let read = if value.is_null() { String::new() } else { text(value) };
-        let is_intact = match value {
+        let written = || words.windows(2).filter(|pair| pair[0] == key).map(|pair| pair[1]);
+        let is_other_spelling =
+            |word: &str| word != read && yaml(word.as_bytes()).is_ok_and(|it| it == *value);
+        let is_intact = match &*value {
             Value::String(_) | Value::Null => true,
-            _ => words.windows(2).any(|pair| pair == [key, read.as_str()]),
+            _ => written().any(|word| word == read) && !written().any(is_other_spelling),
         };
         if !is_intact {
             return Err(ConfigError::Unquoted(key.to_owned(), read));

@@ -12,6 +12,7 @@ const THREE_NODES: &str = "\
 name: dev
 runtimeConfig: {autoscaling/v1: false}
 networking: {serviceSubnet: 10.7.0.0/16}
+kubeadmConfigPatches: ['apiServer: {certSANs: [a]}', 'skipPhases: [addon/coredns]']
 featureGates:
 nodes:
 - role: control-plane
@@ -109,6 +110,9 @@ fn a_config_that_is_wrong_or_would_change_access_is_refused() {
         ("nodes: [{role: worker}]", "at least one control-plane"),
         ("nodes: [{labels: {release: 1.10}}]", "\"release\" would be read as 1.1: put it in"),
         ("nodes: [{labels: {spot: yes}}]", "\"spot\" would be read as true"),
+        ("nodes: [{labels: {v: 1.1}}, {labels: {v: 1.10}}]", "\"v\" would be read as 1.1"),
+        ("kubeadmConfigPatches: ['apiServer: {certSANs: [], extraArgs: {}}']", "\"apiServer\""),
+        ("kubeadmConfigPatches: ['skipPhases: [bootstrap-token]']", "sets \"skipPhases\""),
         ("node: []", "unknown field `node`"),
         ("featureGates: {Nope: true}", "Nope"),
     ] {
