@@ -135,16 +135,43 @@ pub(super) fn add_entries(
     let merged = record.written.entry(files.target.clone()).or_default();
     merged.extend(kubeconfig::merged_with(&files.target));
     cluster.set_record(record)?;
-    let added = kubeconfig::add(&files.target, entries);
+    let added = cluster.sync().and_then(|()| kubeconfig::add(&files.target, entries));
     if added.is_err() && is_new {
         record.written.remove(&files.target);
         cluster.set_record(record)?;
     }
-    added
+    added?;
+    if let Some(other) = kubeconfig::overriding(&files.target, &record.context) {
+        // Also with `--quiet`: the next command would go to another cluster.
+        super::note(&format!(
+            "WARNING: kubectl still uses the current context of {}, which comes first in KUBECONFIG",
+            other.display()
+        ));
+    }
+    Ok(())
 }
 
 /// Deletes a cluster if it exists and is one that the caller means, and returns its record.
 pub(super) fn delete(
+    cluster: &Cluster,
+    is_meant: fn(&Record) -> bool,
+    files: &Files,
+    note: Note<'_>,
+) -> Result<Option<Record>, Error> {
+    // A `create` holds the lock until its server is ready or has ended, which may be never.
+    if let Some(record) = cluster.record()?
+        && let Status::Starting(_) = cluster.status(&record)?
+    {
+        if !is_meant(&record) {
+            return Ok(None);
+        }
+        stop_holder(cluster, &cluster.server_lock(&record.id))?;
+        return Ok(delete_under_lock(cluster, is_meant, files, note)?.or(Some(record)));
+    }
+    delete_under_lock(cluster, is_meant, files, note)
+}
+
+fn delete_under_lock(
     cluster: &Cluster,
     is_meant: fn(&Record) -> bool,
     files: &Files,
@@ -167,7 +194,7 @@ fn stop(cluster: &Cluster) -> Result<(), Error> {
 fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
     let Some(lock) = if_found(File::open(path), path)? else { return Ok(()) };
     // This ends a server that has yet to take its lock, or that no signal reaches.
-    fs::remove_file(path).map_err(Error::file(path))?;
+    if_found(fs::remove_file(path), path)?;
     let holder = || os::lock_holder(&lock).map_err(Error::file(path));
     for signal in [SIGTERM, SIGKILL] {
         if let Some(holder) = holder()? {

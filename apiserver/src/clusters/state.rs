@@ -152,6 +152,13 @@ impl Cluster {
         self.write(ENTRIES, entries)
     }
 
+    /// Without these files after a power failure, the cluster's entries would look like another's.
+    pub(super) fn sync(&self) -> Result<(), Error> {
+        [ENTRIES, RECORD].map(|name| self.directory.join(name)).iter().try_for_each(|path| {
+            File::open(path).and_then(|file| file.sync_all()).map_err(Error::file(path))
+        })
+    }
+
     /// Removes our own files by name, because a flag such as `--data-dir` may point here.
     pub(super) fn clear(&self) -> Result<(), Error> {
         // A process that is killed in `write` leaves its draft.

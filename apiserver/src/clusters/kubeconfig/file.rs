@@ -10,6 +10,7 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::signals::DeferredSignals;
 use crate::clusters::error::{Error, if_found};
 use crate::clusters::{holds_within, state};
 use crate::os;
@@ -25,6 +26,7 @@ pub(super) struct Locked {
     target: PathBuf,
     lock_files: Vec<PathBuf>,
     _directory: File,
+    _signals: DeferredSignals,
 }
 
 impl Locked {
@@ -37,7 +39,12 @@ impl Locked {
             std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect();
         let target = names.last().map_or(path, PathBuf::as_path).to_owned();
         let directory = lock_directory(target.parent().unwrap_or(&target))?;
-        let mut locked = Self { target, lock_files: Vec::new(), _directory: directory };
+        let mut locked = Self {
+            target,
+            lock_files: Vec::new(),
+            _directory: directory,
+            _signals: DeferredSignals::new(),
+        };
         // kubectl locks the name that it is given, which may be any of these.
         for lock in names.iter().map(|name| name.with_added_extension("lock")) {
             if !holds_within(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(Error::file(&lock))? {
@@ -100,8 +107,13 @@ fn write(draft: &Path, text: &str, original: &Path) -> io::Result<()> {
     file.write_all(text.as_bytes())?;
     if original.try_exists()? {
         let (before, now) = (original.metadata()?, file.metadata()?);
-        if (now.uid(), now.gid()) != (before.uid(), before.gid()) {
-            fchown(&file, Some(before.uid()), Some(before.gid()))?;
+        // After `sudo cp` and `chown`, the file has a group that its owner cannot give.
+        let group_matters = (before.mode() >> 3) & 0o7 != before.mode() & 0o7;
+        if (now.uid(), now.gid()) != (before.uid(), before.gid())
+            && let Err(error) = fchown(&file, Some(before.uid()), Some(before.gid()))
+            && (now.uid() != before.uid() || group_matters)
+        {
+            return Err(io::Error::other(format!("cannot keep its owner and group: {error}")));
         }
         os::copy_access_list(original, &file)?;
         file.set_permissions(before.permissions())?;

@@ -2,6 +2,7 @@
 //! `text` changes only the lines concerned.
 
 mod file;
+mod signals;
 mod text;
 
 use std::path::{Path, PathBuf};
@@ -60,6 +61,13 @@ fn listed() -> Result<Vec<PathBuf>, Error> {
 pub(super) fn merged_with(path: &Path) -> Vec<PathBuf> {
     let all = listed().unwrap_or_default();
     if all.iter().any(|other| is_same(other, path)) { all } else { Vec::new() }
+}
+
+/// The file of `KUBECONFIG` whose current context kubectl uses instead of `context` in `path`.
+pub(super) fn overriding(path: &Path, context: &str) -> Option<PathBuf> {
+    let mut documents = merged_with(path).into_iter().filter_map(|it| Some((read(&it).ok()?, it)));
+    let (document, first) = documents.find(|(document, _)| !document.current().is_empty())?;
+    (document.current() != context && !is_same(&first, path)).then_some(first)
 }
 
 /// Whether two paths lead to one file, which need not exist.

@@ -81,6 +81,9 @@ impl Document {
             Some(last) => (last.end, indent_of(&self.lines[last.start])),
             None => (self.set_line(list, "") + 1, 0),
         };
+        // An indented comment belongs to the entry above it.
+        let is_inside = |line: &&String| is_remark(line) && indent_of(line) > indent;
+        let end = end + self.lines[end..].iter().take_while(is_inside).count();
         self.insert(end, indent, &json!([entry]));
         self.value[list] = self.value.items(list).iter().chain([entry]).cloned().collect();
     }
@@ -185,8 +188,14 @@ pub(super) fn yaml(value: &Value) -> String {
     String::from_utf8_lossy(&codec::yaml::to_vec(value)).into_owned()
 }
 
-/// Rejects a second document and a repeated key, which writing the value would lose.
+/// Rejects a second document, unless it is empty, and a repeated key, which writing the value would lose.
 fn value_of(text: &str) -> Result<Value, TextError> {
+    let is_empty =
+        |rest: &str| rest.starts_with(['\r', '\n']) && rest.split(['\r', '\n']).all(is_remark);
+    let text = match text.rsplit_once("\n---") {
+        Some((first, rest)) if rest.is_empty() || is_empty(rest) => &text[..=first.len()],
+        _ => text,
+    };
     let (tree, repeated) = codec::yaml::read_manifest(text).map_err(|error| {
         let why = error.problem.to_string();
         // That advice is for manifests.

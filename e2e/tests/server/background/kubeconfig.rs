@@ -3,9 +3,10 @@
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 
+use e2e::os::{self, Signal};
 use serde_json::{Value, json};
 
-use super::{CONFIG, Home, PRODUCTION, STATE, without_current};
+use super::{CONFIG, Home, PRODUCTION, STATE, eventually, without_current};
 
 #[test]
 fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
@@ -51,6 +52,7 @@ fn comments_and_spelling_outlast_unusual_layouts() {
     let merged = PRODUCTION
         .replace("\ncontexts:", "  - {name: b, cluster: {<<: *prod, server: b}}\ncontexts:");
     let cases = [
+        (format!("{PRODUCTION}---\n"), without_current(PRODUCTION) + "---\n"),
         (mixed.clone(), without_current(&mixed)),
         (merged.clone(), without_current(&merged)),
         (current("current-context: 'a #2'"), without_current(PRODUCTION)),
@@ -227,4 +229,43 @@ fn twenty_commands_at_once_lose_no_change() {
     assert_eq!(home.ok("apiserver cluster list").matches("running").count(), 5);
     assert_eq!(failures("delete"), [""; 0]);
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (without_current(PRODUCTION), 0));
+}
+
+#[test]
+fn a_signal_waits_until_the_lock_is_removed() {
+    let home = Home::new();
+    home.ok("kind create cluster; touch real real.lock; ln -s real link");
+    // It holds the link's lock while it waits for that of the file.
+    let mut export = home.spawn("exec kind export kubeconfig --kubeconfig link");
+    eventually(|| home.path("link.lock").is_symlink());
+    os::kill(export.id(), Signal::TERM).unwrap();
+    assert_eq!(export.wait().unwrap().code(), None);
+    assert!(!home.path("link.lock").is_symlink());
+}
+
+#[test]
+fn a_context_that_another_file_overrides_gives_a_warning() {
+    let home = Home::new();
+    let said = home.ok("KUBECONFIG=.kube/config:a kind create cluster -q --kubeconfig a 2>&1");
+    assert!(said.contains("kubectl still uses the current context of"), "{said}");
+    assert_eq!(home.ok("KUBECONFIG=a:.kube/config kind export kubeconfig -q 2>&1"), "");
+}
+
+#[test]
+fn an_indented_comment_stays_with_its_entry() {
+    let (home, user) = (Home::new(), "users:\n- name: a\n  user:\n    # token: old\n");
+    home.write(CONFIG, user);
+    home.ok("kind create cluster");
+    assert!(home.read(CONFIG).starts_with(user));
+}
+
+#[test]
+fn a_group_that_cannot_be_kept_is_an_error_only_if_it_has_rights_of_its_own() {
+    let (home, limited) = (Home::new(), "setpriv --bounding-set -chown --inh-caps -chown");
+    // Only root can set this up.
+    if home.spawn(&format!("chgrp 54321 {CONFIG}; {limited} true")).wait().unwrap().success() {
+        let create = |mode| format!("chmod {mode} {CONFIG}; {limited} kind create cluster");
+        home.fails(&create(640), "cannot keep its owner and group");
+        home.ok(&create(600));
+    }
 }

@@ -102,3 +102,16 @@ fn a_create_that_fails_or_is_killed_leaves_nothing() {
     eventually(|| !os::is_running(server) && home.files(STATE).is_empty());
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
+
+#[test]
+fn delete_ends_a_start_that_hangs() {
+    let home = Home::new();
+    let mut create = home.spawn("mkfifo pipe; exec apiserver cluster create a --load pipe");
+    eventually(|| home.listed("STATUS") == "starting");
+    let server = home.server();
+    home.ok("kind delete clusters --all");
+    assert_eq!(home.ok("apiserver cluster delete a 2>&1"), "Deleted cluster \"a\"\n");
+    assert_eq!(create.wait().unwrap().code(), Some(1));
+    assert!(!os::is_running(server));
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}

@@ -1,0 +1,43 @@
+//! Lets Ctrl-C wait for the end of a change. A lock file that it left would block kubectl.
+
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
+use std::sync::{Arc, LazyLock};
+
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::{flag, low_level};
+
+struct Handlers {
+    end_at_once: Arc<AtomicBool>,
+    /// The number of the last signal, or 0.
+    received: Arc<AtomicUsize>,
+}
+
+static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
+    let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
+    for signal in [SIGINT, SIGTERM] {
+        let number = signal.unsigned_abs() as usize;
+        // If this fails, the signal acts as a kill, whose lock the next command clears.
+        drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));
+        drop(flag::register_conditional_default(signal, Arc::clone(&handlers.end_at_once)));
+    }
+    handlers
+});
+
+/// SIGINT and SIGTERM end the process only when this is dropped.
+pub(super) struct DeferredSignals(());
+
+impl DeferredSignals {
+    pub(super) fn new() -> Self {
+        HANDLERS.end_at_once.store(false, SeqCst);
+        Self(())
+    }
+}
+
+impl Drop for DeferredSignals {
+    fn drop(&mut self) {
+        HANDLERS.end_at_once.store(true, SeqCst);
+        if let Ok(signal @ 1..) = i32::try_from(HANDLERS.received.load(SeqCst)) {
+            drop(low_level::emulate_default_handler(signal));
+        }
+    }
+}
