@@ -221,11 +221,13 @@ fn a_power_failure_during_a_commit_loses_only_the_end_of_its_group() {
         };
         revisions.map(Revision).map(record).collect()
     };
-    for (count, bytes) in [(16, 16_000), (256, 26_000)] {
+    // With all but the first of these sizes before it, a small group crosses the end of a segment.
+    let small = [1000, 15_000, 17_000, 19_000].into_iter().map(|earlier| (earlier, 16, 16_000));
+    for (earlier, count, bytes) in small.chain([(1000, 256, 26_000)]) {
         let directory = tempfile::tempdir().unwrap();
         let read = |name| std::fs::read(directory.path().join(name)).unwrap();
         let (mut log, _) = log::Log::open(directory.path()).unwrap();
-        log.append(&records(2..50, 1000)).unwrap();
+        log.append(&records(2..50, earlier)).unwrap();
         let (mut before, old_tip) = (read("db"), read(tip::NAME));
         log.append(&records(50..50 + count, bytes)).unwrap();
         let (after, conf) = (read("db"), read("conf"));
