@@ -11,7 +11,7 @@ use serde_json::Value;
 use validation::format::path_segment;
 use validation::text::go_quote;
 
-use super::order::{CRD, NAMESPACE, RESOURCE_QUOTA};
+use super::order::{API_SERVICE, CRD, NAMESPACE, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
 use crate::filters::Service;
 use crate::transport::{Arriving, Connection as _, ConnectionInfo};
@@ -80,6 +80,9 @@ impl Loader<'_> {
         let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
         let mut path = format!("/{root}/{api_version}");
         let mut object = manifest.object.clone();
+        if manifest.group_kind() == API_SERVICE {
+            controllers::internal::take_over_from_crd(&mut object, &served.resources);
+        }
         if resource.described.namespaced {
             path += &format!("/namespaces/{}", segment("namespace", manifest.namespace())?);
         } else {

@@ -4,6 +4,7 @@ use super::{Manifest, ManifestError, ManifestSource, read};
 
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
 pub(super) const CRD: (&str, &str) = ("apiextensions.k8s.io", "CustomResourceDefinition");
+pub(super) const API_SERVICE: (&str, &str) = ("apiregistration.k8s.io", "APIService");
 pub(super) const RESOURCE_QUOTA: (&str, &str) = ("", "ResourceQuota");
 
 /// Within a rank, objects keep the order of their files.
@@ -14,19 +15,21 @@ enum Rank {
     /// Admission and allocation look it up for other objects.
     LookedUp,
     Other,
+    /// It may take over the version of custom resources that are loaded too.
+    ApiService,
     /// A quota rejects every create until its controller has counted.
     Quota,
 }
 
 fn rank(manifest: &Manifest) -> Rank {
     match manifest.group_kind() {
-        // Later, a CRD of its version would have an APIService of its own, whose edits are undone.
-        NAMESPACE | CRD | ("apiregistration.k8s.io", "APIService") => Rank::Foundation,
+        NAMESPACE | CRD => Rank::Foundation,
         ("", "ServiceAccount" | "LimitRange")
         | ("scheduling.k8s.io", "PriorityClass")
         | ("node.k8s.io", "RuntimeClass")
         | ("storage.k8s.io", "StorageClass")
         | ("networking.k8s.io", "IngressClass" | "ServiceCIDR") => Rank::LookedUp,
+        API_SERVICE => Rank::ApiService,
         RESOURCE_QUOTA => Rank::Quota,
         _ => Rank::Other,
     }
@@ -35,7 +38,7 @@ fn rank(manifest: &Manifest) -> Rank {
 /// All objects to apply, in order.
 #[derive(Debug)]
 pub(crate) struct Plan {
-    /// Namespaces, CRDs and APIServices, which are applied before the controllers start.
+    /// Namespaces and CRDs, which are applied before the controllers start.
     pub(crate) foundations: Vec<Manifest>,
     pub(crate) objects: Vec<Manifest>,
 }

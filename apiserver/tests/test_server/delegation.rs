@@ -415,10 +415,14 @@ async fn a_loaded_api_service_keeps_its_version_beside_a_loaded_crd() {
     let crd = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: as.a.example.com},
         spec: {group: a.example.com, scope: Cluster, names: {plural: as, kind: A},
         versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}";
-    let server =
-        aggregating(TestServer::builder().manifest_text(crd), &mock).start().await.unwrap();
+    let object = "{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}";
+    let server = aggregating(TestServer::builder().manifest_text(crd), &mock)
+        .manifest_text(object)
+        .start()
+        .await
+        .unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     let (_, stored) = admin.get(API_SERVICE).await;
     assert_eq!(stored["spec"]["service"]["name"], "hook");
-    assert_eq!(stored["metadata"]["labels"], Value::Null);
+    assert_eq!(stored["metadata"]["labels"]["kube-aggregator.kubernetes.io/automanaged"], "false");
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use simulation::internal::Signer;
 
+pub use crate::crd::api_services::take_over_from_crd;
 pub use crate::enabled::SimulationOptions;
 pub use crate::system_objects::start::{OptionalObjects, start_system_objects};
 use crate::{Client, Controllers};

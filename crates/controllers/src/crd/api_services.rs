@@ -7,6 +7,7 @@ use std::sync::Arc;
 use api::status::Status;
 use registry::Subresource;
 use registry::options::DeleteOptions;
+use registry::resources::Resources;
 use registry::write::{Deletion, UpdatedObject};
 use serde_json::{Value, json};
 use tokio::sync::Notify;
@@ -46,7 +47,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
 
 async fn pass(api_services: &ResourceClient) -> Result<(), String> {
     let ResourceClient { client, store } = api_services;
-    let (mut missing, mut result) = (wanted(client), Ok(()));
+    let (mut missing, mut result) = (wanted(&client.served().resources), Ok(()));
     for entry in store.cache.peek_list().entries.iter() {
         let name = &entry.object.metadata.name;
         let (kept, stored) = (missing.remove(name), entry.object.value(&store.resource));
@@ -82,6 +83,18 @@ fn is_automanaged(api_service: &Value) -> bool {
     api_service["metadata"]["labels"][AUTOMANAGED] == "true"
 }
 
+/// Labels the manifest of an APIService that gives a CRD's version to a Service, so that applying it
+/// is not undone.
+pub fn take_over_from_crd(manifest: &mut Value, resources: &Resources) {
+    let metadata = &manifest["metadata"];
+    if manifest["spec"]["service"].is_object()
+        && metadata["name"].as_str().is_some_and(|name| wanted(resources).contains_key(name))
+        && matches!(metadata["labels"], Value::Null | Value::Object(_))
+    {
+        manifest["metadata"]["labels"][AUTOMANAGED] = "false".into();
+    }
+}
+
 /// Undoes an edit. A Service in the spec would take the group version from its CRDs.
 async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Result<(), Status> {
     let restored = |live: &Value| {
@@ -96,9 +109,8 @@ async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Res
 }
 
 /// The group versions of custom resources, by the name of their APIService.
-fn wanted(client: &Client) -> BTreeMap<String, (String, String)> {
-    let served = client.served();
-    let kinds = served.resources.iter().filter(|each| !each.is_typed()).map(|each| &each.kind);
+fn wanted(resources: &Resources) -> BTreeMap<String, (String, String)> {
+    let kinds = resources.iter().filter(|each| !each.is_typed()).map(|each| &each.kind);
     kinds
         .map(|kind| {
             (format!("{}.{}", kind.version, kind.group), (kind.group.clone(), kind.version.clone()))

@@ -1,6 +1,6 @@
 //! The CRD controller: accepts names, serves custom resources, and deletes them with their CRD.
 
-mod api_services;
+pub(crate) mod api_services;
 mod cleanup;
 mod known;
 mod names;
