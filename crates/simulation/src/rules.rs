@@ -26,7 +26,8 @@ const SHELL_COMMANDS: &str = "shell-commands";
 const SHELL_RULES: &[(&str, &[&str])] = &[
     // What these do depends on a result that nobody knows.
     (DEFAULT, &["*|| exit #", "*exit 0 *exit #", "*while * break*done", "*while * exit*done"]),
-    (DEFAULT, &["*& wait *exit #", "* exec *exit #", "*&& exit *exit #"]),
+    ("ready for #s then exit #", &["*sleep # & wait *exit #"]),
+    (DEFAULT, &["*& wait *exit #", "*&& exit *exit #"]),
     (DEFAULT, &["* test -* && exit #", "*] && exit #"]),
     (
         "ready",
@@ -41,6 +42,8 @@ const SHELL_RULES: &[(&str, &[&str])] = &[
     ("ready", &["sleep #", "sleep #d"]),
     ("exit #", &["* exit #"]),
     ("exit 1", &["*sh -c false", "*sh -c /bin/false", "*&& false"]),
+    // Any other loop may end before its first sleep.
+    (DEFAULT, &["* do *sleep # *done*"]),
     (
         "ready for #s then default",
         &["* sleep # echo *", "* sleep # && echo *", "* sleep # & wait*"],
@@ -239,7 +242,9 @@ mod tests {
             ("sh -c if broken; then exit 1; fi; serve", "unready"),
             ("sh -c sleep 5; serve", "unready"),
             ("sh -c serve & wait; exit 2", "exit 0"),
-            ("sh -c exec serve; exit 1", "exit 0"),
+            ("sh -c exec 2>&1; exit 1", "exit 1"),
+            ("sh -c sleep 1 & wait; exit 1", "ready for 1s then exit 1"),
+            ("sh -c until check; do sleep 300; echo waiting; done", "exit 0"),
             ("sh -c test -f /bad && exit 1", "exit 0"),
             ("sh -c for i in 1 2; do check && exit; sleep 1; done; exit 1", "exit 0"),
             ("sh -c echo test && exit 1", "exit 1"),
