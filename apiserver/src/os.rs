@@ -72,6 +72,14 @@ pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
     Ok(kill_process(Pid::from_child(child), signal)?)
 }
 
+/// Whether this process ignores a signal. Only Linux reports it.
+pub(crate) fn is_ignored(signal: i32) -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
+    let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
+    mask.is_some_and(|mask| (mask >> (signal - 1)) & 1 == 1)
+}
+
 /// Whether a file belongs to this process's user.
 pub(crate) fn is_own(file: &Metadata) -> bool {
     file.uid() == geteuid().as_raw()

@@ -6,6 +6,8 @@ use std::sync::{Arc, LazyLock};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::{flag, low_level};
 
+use crate::os;
+
 struct Handlers {
     end_at_once: Arc<AtomicBool>,
     /// The number of the last signal, or 0.
@@ -14,7 +16,7 @@ struct Handlers {
 
 static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
-    for signal in [SIGINT, SIGTERM] {
+    for signal in [SIGINT, SIGTERM].into_iter().filter(|signal| !os::is_ignored(*signal)) {
         let number = signal.unsigned_abs() as usize;
         // If this fails, the signal acts as a kill, whose lock the next command clears.
         drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));

@@ -33,6 +33,7 @@ pub(super) struct Document {
     /// Each with its own line end.
     lines: Vec<String>,
     prefix: &'static str,
+    suffix: String,
     line_end: &'static str,
     is_json: bool,
 }
@@ -40,6 +41,7 @@ pub(super) struct Document {
 impl Document {
     pub(super) fn parse(bytes: &[u8]) -> Result<Self, TextError> {
         let text = api::text::decode(bytes)?;
+        let (text, suffix) = split_suffix(&text);
         let mut lines: Vec<_> = text.split_inclusive('\n').map(str::to_owned).collect();
         let is_windows = lines.first().is_some_and(|line| line.ends_with("\r\n"));
         let line_end = if is_windows { "\r\n" } else { "\n" };
@@ -47,7 +49,8 @@ impl Document {
             last.push_str(line_end);
         }
         Ok(Self {
-            value: value_of(&text)?,
+            value: value_of(text)?,
+            suffix: suffix.to_owned(),
             lines,
             prefix: if bytes.starts_with(BYTE_ORDER_MARK.as_bytes()) {
                 BYTE_ORDER_MARK
@@ -111,7 +114,7 @@ impl Document {
         let anew = comments.chain([anew.as_str()]).collect::<Vec<_>>().join("\n");
         let texts = [self.lines.concat(), anew.replace('\n', self.line_end)];
         let right = texts.iter().find(|text| value_of(text).is_ok_and(|read| read == self.value));
-        right.map(|text| [self.prefix, text].concat()).ok_or(TextError::Lossy)
+        right.map(|text| [self.prefix, text, &self.suffix].concat()).ok_or(TextError::Lossy)
     }
 
     fn line_of(&self, key: &str) -> Option<usize> {
@@ -188,7 +191,18 @@ pub(super) fn yaml(value: &Value) -> String {
     String::from_utf8_lossy(&codec::yaml::to_vec(value)).into_owned()
 }
 
-/// Rejects a second document, unless it is empty, and a repeated key, which writing the value would lose.
+/// Splits off a second document that has only comments.
+fn split_suffix(text: &str) -> (&str, &str) {
+    let is_empty = |(first, rest): &(&str, &str)| {
+        !rest.starts_with('#')
+            && rest.split(['\r', '\n']).all(is_remark)
+            && value_of(first).is_ok_and(|value| value != json!({}))
+    };
+    let first = text.rsplit_once("\n---").filter(is_empty);
+    text.split_at(first.map_or(text.len(), |(first, _)| first.len() + 1))
+}
+
+/// Rejects a second document and a repeated key, which writing the value would lose.
 fn value_of(text: &str) -> Result<Value, TextError> {
     let is_empty =
         |rest: &str| rest.starts_with(['\r', '\n']) && rest.split(['\r', '\n']).all(is_remark);

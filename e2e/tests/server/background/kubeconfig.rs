@@ -53,6 +53,10 @@ fn comments_and_spelling_outlast_unusual_layouts() {
         .replace("\ncontexts:", "  - {name: b, cluster: {<<: *prod, server: b}}\ncontexts:");
     let cases = [
         (format!("{PRODUCTION}---\n"), without_current(PRODUCTION) + "---\n"),
+        (
+            "users: [] # a\n---".to_owned(),
+            format!("users: [] # a\nclusters: []\ncontexts: []\n{none}\n---"),
+        ),
         (mixed.clone(), without_current(&mixed)),
         (merged.clone(), without_current(&merged)),
         (current("current-context: 'a #2'"), without_current(PRODUCTION)),
@@ -241,6 +245,13 @@ fn a_signal_waits_until_the_lock_is_removed() {
     os::kill(export.id(), Signal::TERM).unwrap();
     assert_eq!(export.wait().unwrap().code(), None);
     assert!(!home.path("link.lock").is_symlink());
+
+    if cfg!(target_os = "linux") {
+        let mut export = home.spawn("trap '' TERM; exec kind export kubeconfig --kubeconfig link");
+        eventually(|| home.path("link.lock").is_symlink());
+        os::kill(export.id(), Signal::TERM).unwrap();
+        assert_eq!(export.wait().unwrap().code(), Some(1), "an ignored signal stays ignored");
+    }
 }
 
 #[test]
