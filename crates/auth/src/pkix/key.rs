@@ -113,7 +113,7 @@ impl<'a> Key<'a> {
             [0x2a, 0x86, 0x48, 0xce, 0x3d, 3, 1, 7] => (Curve::P256, &ECDSA_P256_SHA256_ASN1),
             [0x2b, 0x81, 4, 0, 34] => (Curve::P384, &ECDSA_P384_SHA384_ASN1),
             [0x2b, 0x81, 4, 0, 35] => (Curve::P521, &ECDSA_P521_SHA512_ASN1),
-            // Go reads it, but has no TLS on it.
+            // Only requests are verified with it.
             P224 => return Ok(Self::Other),
             _ => return Err(Malformed("unsupported elliptic curve")),
         };
