@@ -204,12 +204,6 @@ fn split_suffix(text: &str) -> (&str, &str) {
 
 /// Rejects a second document and a repeated key, which writing the value would lose.
 fn value_of(text: &str) -> Result<Value, TextError> {
-    let is_empty =
-        |rest: &str| rest.starts_with(['\r', '\n']) && rest.split(['\r', '\n']).all(is_remark);
-    let text = match text.rsplit_once("\n---") {
-        Some((first, rest)) if rest.is_empty() || is_empty(rest) => &text[..=first.len()],
-        _ => text,
-    };
     let (tree, repeated) = codec::yaml::read_manifest(text).map_err(|error| {
         let why = error.problem.to_string();
         // That advice is for manifests.

@@ -22,7 +22,8 @@ fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
     home.write("json", &json.to_string());
     home.write("flow", "users: [{name: '1e3', user: {token: 'yes'}}]\nclusters: null");
     home.write("empty", "");
-    for file in ["windows", "json", "flow", "empty", "new/file"] {
+    home.write("directive", "%YAML 1.1\n---\n");
+    for file in ["windows", "json", "flow", "empty", "directive", "new/file"] {
         home.ok(&format!("kind export kubeconfig --kubeconfig {file}\n").repeat(2));
         assert_eq!(home.read(file).matches("kind-kind").count(), 6, "{}", home.read(file));
     }
