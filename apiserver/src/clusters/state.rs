@@ -152,7 +152,8 @@ impl Cluster {
         self.write(ENTRIES, entries)
     }
 
-    /// Without these files after a power failure, the cluster's entries would look like another's.
+    /// Syncs the record and the credentials to disk. After a power failure, `delete` needs them to
+    /// recognise the cluster's entries in a kubeconfig.
     pub(super) fn sync(&self) -> Result<(), Error> {
         [ENTRIES, RECORD].map(|name| self.directory.join(name)).iter().try_for_each(|path| {
             File::open(path).and_then(|file| file.sync_all()).map_err(Error::file(path))

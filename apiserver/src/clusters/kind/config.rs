@@ -220,7 +220,7 @@ impl Config {
     }
 }
 
-/// Common uses of fields that could otherwise change access.
+/// Whether a field of a kubeadm patch only adds `certSANs` or skips add-ons, which changes no access.
 fn is_harmless_value(field: &str, value: &Value) -> bool {
     match (field, value) {
         ("apiServer", Value::Object(fields)) => fields.keys().all(|key| key == "certSANs"),

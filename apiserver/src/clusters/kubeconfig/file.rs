@@ -107,7 +107,7 @@ fn write(draft: &Path, text: &str, original: &Path) -> io::Result<()> {
     file.write_all(text.as_bytes())?;
     if original.try_exists()? {
         let (before, now) = (original.metadata()?, file.metadata()?);
-        // After `sudo cp` and `chown`, the file has a group that its owner cannot give.
+        // After `sudo cp` and `chown $USER`, the user is not in the file's group, so fchown fails.
         let group_matters = (before.mode() >> 3) & 0o7 != before.mode() & 0o7;
         if (now.uid(), now.gid()) != (before.uid(), before.gid())
             && let Err(error) = fchown(&file, Some(before.uid()), Some(before.gid()))

@@ -1,4 +1,4 @@
-//! Lets Ctrl-C wait for the end of a change. A lock file that it left would block kubectl.
+//! Defers SIGINT and SIGTERM while a kubeconfig is locked. A stale lock file would block kubectl.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
@@ -18,7 +18,7 @@ static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
     for signal in [SIGINT, SIGTERM].into_iter().filter(|signal| !os::is_ignored(*signal)) {
         let number = signal.unsigned_abs() as usize;
-        // If this fails, the signal acts as a kill, whose lock the next command clears.
+        // Without a handler the signal may leave a stale lock, which the next command removes.
         drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));
         drop(flag::register_conditional_default(signal, Arc::clone(&handlers.end_at_once)));
     }
