@@ -45,6 +45,21 @@ pub(crate) fn is_read_only(path: &Path) -> bool {
     })
 }
 
+/// Whether a file is itself mounted, as into a container. Only Linux reports it.
+pub(crate) fn is_mount_point(path: &Path) -> bool {
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{AtFlags, CWD, StatxAttributes, StatxFlags, statx};
+        let found = statx(CWD, path, AtFlags::empty(), StatxFlags::empty());
+        found.is_ok_and(|found| found.stx_attributes.contains(StatxAttributes::MOUNT_ROOT))
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _unused = path;
+        false
+    }
+}
+
 /// This machine's name.
 pub(crate) fn hostname() -> Option<String> {
     let system = rustix::system::uname();
@@ -71,6 +86,8 @@ pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
     let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(Pid::from_child(child), signal)?)
 }
+
+pub(crate) const REPORTS_IGNORED_SIGNALS: bool = cfg!(target_os = "linux");
 
 /// Whether this process ignores a signal. Only Linux reports it.
 pub(crate) fn is_ignored(signal: i32) -> bool {

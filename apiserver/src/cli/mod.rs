@@ -10,7 +10,7 @@ use std::sync::Arc;
 use api::time::SystemClock;
 use tokio::runtime::Builder;
 
-use crate::clusters::background::{self, Background};
+use crate::clusters::background::Background;
 use crate::clusters::{self, kind};
 use crate::commands::apf::{self, Apf};
 use crate::commands::{Findings, kind_assets, setup_envtest};
@@ -102,7 +102,7 @@ fn under_another_name(arguments: &[OsString], parent: Parent) -> Option<ExitCode
             offline(setup_envtest::run(arguments), ExitCode::FAILURE)
         }
         name if kind::is_name(name) => end(&kind::run(arguments), ExitCode::FAILURE),
-        name if name == background::NAME => ended(serve_cluster(arguments, parent)),
+        name if name == clusters::SERVER_NAME => ended(serve_cluster(arguments, parent)),
         _ => return None,
     })
 }
@@ -155,7 +155,7 @@ fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
 fn serve_cluster(arguments: &[OsString], parent: Parent) -> Result<(), String> {
     let cluster = Background::detach(arguments).map_err(|error| error.to_string())?;
     let settings = cluster.settings().map_err(|errors| errors.join("\n"))?;
-    serve(&settings, parent, async |ready| {
+    serve(&settings, parent, async move |ready| {
         cluster.announce(ready).await.map_err(|error| error.to_string())
     })
 }

@@ -11,16 +11,14 @@ use signal_hook::consts::{SIGKILL, SIGTERM};
 use signal_hook::low_level::raise;
 
 use super::error::Error;
-use super::kubeconfig::Entries;
+use super::kubeconfig::{Entries, Files, Unique};
 use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
 use crate::config::Settings;
 use crate::options::{self, variable};
 use crate::os;
+use crate::pki::PendingRsaKey;
 use crate::server::Ready;
-
-/// The program name by which `create` starts it, with the cluster's name, its ID and the flags.
-pub(crate) const NAME: &str = "apiserver-cluster";
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);
@@ -30,6 +28,8 @@ pub(crate) struct Background {
     cluster: Cluster,
     record: Record,
     flags: Vec<OsString>,
+    /// For the administrator of a kind cluster.
+    key: Option<PendingRsaKey>,
 }
 
 impl Background {
@@ -49,7 +49,8 @@ impl Background {
             end_when_removed(&watched, &id);
         });
         watching.map_err(Error::file(&path))?;
-        Ok(Self { cluster, record, flags: arguments.iter().skip(3).cloned().collect() })
+        let key = record.topology.is_some().then(PendingRsaKey::start);
+        Ok(Self { cluster, record, key, flags: arguments.iter().skip(3).cloned().collect() })
     }
 
     pub(crate) fn settings(&self) -> Result<Settings, Vec<String>> {
@@ -69,13 +70,24 @@ impl Background {
     }
 
     /// Completes the cluster, and tells `create` that it is ready.
-    pub(crate) async fn announce(&self, ready: &Ready) -> Result<(), Error> {
-        let mut kubeconfig = ready.kubeconfig.clone();
+    pub(crate) async fn announce(self, ready: &Ready) -> Result<(), Error> {
+        let (mut kubeconfig, config) = (ready.kubeconfig.clone(), &ready.server.settings.config);
+        let is_in_memory = !config.keeps_pki && config.etcd.is_none();
+        let unique = Unique {
+            authority: is_in_memory && kubeconfig.authority == ready.authority.certificate,
+            user: is_in_memory || self.key.is_some(),
+        };
         if let Some(topology) = &self.record.topology {
-            kubeconfig.users = vec![kind::objects::administrator(ready)?];
             kind::objects::install(ready, topology).await?;
         }
-        self.cluster.set_entries(&Entries::new(&self.record.context, &kubeconfig.document()))
+        if let Some(key) = self.key {
+            kubeconfig.users = vec![kind::objects::administrator(ready, key)?];
+        }
+        self.cluster.set_entries(&Entries::new(
+            &self.record.context,
+            &kubeconfig.document(),
+            unique,
+        ))
     }
 }
 
@@ -86,7 +98,7 @@ fn end_unless_created(cluster: &Cluster, id: &str) {
         Some(record) if record.is_complete => return,
         Some(record) => {
             drop(fs::remove_file(cluster.server_lock(id)));
-            drop(lifecycle::remove(cluster, &record, &[], &|_| ()));
+            drop(lifecycle::remove(cluster, &record, &Files::default(), &|_| ()));
         }
         None => {}
     }

@@ -5,25 +5,27 @@ use std::fs::{self, File};
 use std::os::fd::RawFd;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use signal_hook::consts::{SIGKILL, SIGTERM};
 
-use super::error::{Error, if_found};
+use super::disk::if_found;
+use super::error::Error;
 use super::kind::Topology;
 use super::kubeconfig::{self, Entries, Files};
+use super::notes::{self, Note};
 use super::state::{Cluster, Record, Status};
-use super::{background, holds_within};
+use super::wait::holds_within;
 use crate::options::variable;
 use crate::os;
 
+/// The program name by which the server is started, with the cluster's name, its ID and the flags.
+pub(crate) const SERVER_NAME: &str = "apiserver-cluster";
+
 /// How long a server may take to end after each signal.
 const STOP_WAIT: Duration = Duration::from_secs(5);
-
-/// Takes a message for the user.
-pub(super) type Note<'a> = &'a dyn Fn(&str);
 
 /// Starts a cluster, and makes it the current context. A stopped one of its name is replaced.
 pub(super) fn create(
@@ -39,7 +41,7 @@ pub(super) fn create(
         return Err(Error::Taken(cluster.name.clone()));
     }
     stop(cluster)?;
-    forget(cluster, &earlier, &files.all, &|_| ())?;
+    forget(cluster, &earlier, files, &|_| ())?;
 
     let program = if topology.is_some() { "kind" } else { "apiserver" };
     let mut record = Record {
@@ -51,7 +53,7 @@ pub(super) fn create(
     let created = start(cluster, &mut record, flags, files, note);
     if created.is_err() {
         // The first error is the one to report. What stays is listed as stopped.
-        drop(stop(cluster).and_then(|()| remove(cluster, &record, &[], note)));
+        drop(stop(cluster).and_then(|()| remove(cluster, &record, &Files::default(), note)));
     }
     created
 }
@@ -63,7 +65,9 @@ fn start(
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
-    files.check(&record.context, None)?;
+    // Before the server writes to a store that outlives it.
+    check_place(cluster, files)?;
+    kubeconfig::check_add(files, &record.context)?;
     cluster.set_record(record)?;
     let mut server = spawn(cluster, record, flags)?;
     let (mut entries, mut ended) = (None, None);
@@ -85,7 +89,7 @@ fn start(
     cluster.set_record(record)?;
     note(&format!("Set kubectl context to {:?}", record.context));
     // Also with `--quiet`: a passing suite must not be taken for one on a real cluster.
-    super::note("This cluster is a simulation by apiserver. It runs no containers.");
+    notes::print("This cluster is a simulation by apiserver. It runs no containers.");
     Ok(())
 }
 
@@ -109,7 +113,7 @@ fn spawn(cluster: &Cluster, record: &Record, flags: &[String]) -> Result<Child, 
         || words.windows(2).any(|pair| pair == ["--load", "-"]);
     let program = std::env::current_exe().map_err(Error::file(Path::new("this program")))?;
     Command::new(&program)
-        .arg0(background::NAME)
+        .arg0(SERVER_NAME)
         .args([&cluster.name, &record.id])
         .args(flags)
         .stdin(if reads_input { Stdio::inherit() } else { Stdio::null() })
@@ -126,29 +130,25 @@ pub(super) fn add_entries(
     entries: &Entries,
     files: &Files,
 ) -> Result<(), Error> {
-    files.check(&record.context, Some(entries))?;
-    // The lock of the kubeconfig's directory would be the one that the caller holds.
-    if files.target.parent().is_some_and(|it| kubeconfig::is_same(it, &cluster.directory)) {
-        return Err(Error::InState(files.target.clone()));
-    }
+    check_place(cluster, files)?;
     let is_new = !record.written.contains_key(&files.target);
     let merged = record.written.entry(files.target.clone()).or_default();
-    merged.extend(kubeconfig::merged_with(&files.target));
+    merged.extend(files.merged_with(&files.target));
     cluster.set_record(record)?;
-    let added = cluster.sync().and_then(|()| kubeconfig::add(&files.target, entries));
+    let added = cluster.sync().and_then(|()| Ok(kubeconfig::add(files, entries)?));
     if added.is_err() && is_new {
         record.written.remove(&files.target);
         cluster.set_record(record)?;
     }
-    added?;
-    if let Some(other) = kubeconfig::overriding(&files.target, &record.context) {
-        // Also with `--quiet`: the next command would go to another cluster.
-        super::note(&format!(
-            "WARNING: kubectl still uses the current context of {}, which comes first in KUBECONFIG",
-            other.display()
-        ));
+    added
+}
+
+/// The lock of the kubeconfig's directory must not be the cluster's, which the caller holds.
+fn check_place(cluster: &Cluster, files: &Files) -> Result<(), Error> {
+    match files.is_target_in(&cluster.directory) {
+        true => Err(Error::InState(files.target.clone())),
+        false => Ok(()),
     }
-    Ok(())
 }
 
 /// Deletes a cluster if it exists and is one that the caller means, and returns its record.
@@ -183,7 +183,7 @@ fn delete_under_lock(
         return Ok(None);
     }
     stop(cluster)?;
-    remove(cluster, record.as_ref().unwrap_or(&Record::default()), &files.all, note)?;
+    remove(cluster, record.as_ref().unwrap_or(&Record::default()), files, note)?;
     Ok(record)
 }
 
@@ -207,35 +207,32 @@ fn stop_holder(cluster: &Cluster, path: &Path) -> Result<(), Error> {
     Err(Error::DoesNotEnd(cluster.name.clone()))
 }
 
-/// Removes a cluster's entries and its directory. `present` are the kubeconfigs now in use.
+/// Removes a cluster's entries and its directory.
 pub(super) fn remove(
     cluster: &Cluster,
     record: &Record,
-    present: &[PathBuf],
+    files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
-    forget(cluster, record, present, note)?;
+    forget(cluster, record, files, note)?;
     // It stays if the user has files in it.
     drop(fs::remove_dir(&cluster.directory));
     Ok(())
 }
 
 /// If a kubeconfig cannot be changed, the others still are. The record stays for another attempt.
-fn forget(
-    cluster: &Cluster,
-    record: &Record,
-    present: &[PathBuf],
-    note: Note<'_>,
-) -> Result<(), Error> {
+fn forget(cluster: &Cluster, record: &Record, files: &Files, note: Note<'_>) -> Result<(), Error> {
     if let Some(entries) = cluster.entries()? {
-        let copies = present.iter().filter(|path| kubeconfig::has(path, &entries));
+        let copies = files.named.iter().filter(|path| kubeconfig::has(path, &entries));
         let mut result = Ok(());
         for path in record.written.keys().chain(copies) {
-            let mut merged = kubeconfig::merged_with(path);
-            merged.extend(record.written.get(path).into_iter().flatten().cloned());
-            result = result.and(kubeconfig::remove(path, &entries, &merged, note));
+            // The record has no order. With this file first, a change uncovers the most.
+            let recorded =
+                std::iter::once(path).chain(record.written.get(path).into_iter().flatten());
+            let lists = [files.merged_with(path), recorded.cloned().collect()];
+            result = result.and(kubeconfig::remove(path, &entries, &lists, note));
         }
-        result.map_err(|error| Error::EntriesStay(Box::new(error)))?;
+        result.map_err(Error::EntriesStay)?;
     }
     cluster.clear()
 }

@@ -4,19 +4,18 @@
 //! `background` is the server's side of that, and `kubeconfig` changes the user's file.
 
 pub(crate) mod background;
+mod disk;
 mod error;
 pub(crate) mod kind;
 mod kubeconfig;
 mod lifecycle;
+mod notes;
 mod state;
-
-use std::io::{self, Write as _};
-use std::time::Duration;
-
-use tokio::time::Instant;
+mod wait;
 
 pub(crate) use self::error::Error;
 use self::kubeconfig::Files;
+pub(crate) use self::lifecycle::SERVER_NAME;
 use self::state::{Cluster, Status};
 use crate::options::ClusterCommand;
 
@@ -25,7 +24,7 @@ pub(crate) fn run(command: &ClusterCommand) -> Result<String, Error> {
     match command {
         ClusterCommand::Create { name, kubeconfig, flags } => {
             let files = Files::find(kubeconfig.as_deref())?;
-            lifecycle::create(&Cluster::named(name)?, None, flags, &files, &note)?;
+            lifecycle::create(&Cluster::named(name)?, None, flags, &files, &notes::print)?;
         }
         ClusterCommand::List => return list(),
         ClusterCommand::Kubeconfig { name } => {
@@ -33,9 +32,9 @@ pub(crate) fn run(command: &ClusterCommand) -> Result<String, Error> {
         }
         ClusterCommand::Delete { name, kubeconfig } => {
             let files = Files::find(kubeconfig.as_deref())?;
-            match lifecycle::delete(&Cluster::named(name)?, |_| true, &files, &note)? {
-                Some(_) => note(&format!("Deleted cluster {name:?}")),
-                None => note(&format!("There is no cluster {name:?}")),
+            match lifecycle::delete(&Cluster::named(name)?, |_| true, &files, &notes::print)? {
+                Some(_) => notes::print(&format!("Deleted cluster {name:?}")),
+                None => notes::print(&format!("There is no cluster {name:?}")),
             }
         }
     }
@@ -61,24 +60,4 @@ fn list() -> Result<String, Error> {
         format!("{}\n", cells.collect::<String>().trim_end())
     });
     Ok(lines.collect())
-}
-
-/// Writes to standard error. The text may quote files, which must not control the terminal.
-fn note(text: &str) {
-    for line in text.lines() {
-        drop(writeln!(io::stderr(), "{}", api::text::printable(line)));
-    }
-}
-
-/// Whether a condition comes to hold within a time.
-fn holds_within<E>(time: Duration, mut holds: impl FnMut() -> Result<bool, E>) -> Result<bool, E> {
-    let start = Instant::now();
-    while !holds()? {
-        if start.elapsed() > time {
-            return Ok(false);
-        }
-        let pause = start.elapsed() / 50;
-        std::thread::sleep(pause.clamp(Duration::from_millis(1), Duration::from_millis(50)));
-    }
-    Ok(true)
 }

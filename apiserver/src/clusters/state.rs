@@ -2,19 +2,20 @@
 //! locks a file in it for as long as it runs. No process ID is stored, since IDs are reused.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, DirBuilder, File};
-use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
-use std::path::{Path, PathBuf};
+use std::fs::{self, File};
+use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::error::{Error, if_found};
+use super::disk::{create_private, if_found};
+use super::error::Error;
 use super::kind::Topology;
 use super::kubeconfig::Entries;
 use crate::{os, output_file};
 
-pub(super) const NAME_BYTES_MAX: usize = 63;
+const NAME_BYTES_MAX: usize = 63;
 /// The server's output, and the part before the last rotation.
 pub(super) const LOGS: [&str; 2] = ["apiserver.log", "apiserver.log.1"];
 const RECORD: &str = "cluster.json";
@@ -55,7 +56,7 @@ impl Cluster {
             && name.len() <= NAME_BYTES_MAX
             && name.chars().all(|letter| is_letter(letter) || ".-".contains(letter));
         if !is_valid {
-            return Err(Error::Name(name.to_owned()));
+            return Err(Error::Name { name: name.to_owned(), bytes_max: NAME_BYTES_MAX });
         }
         Ok(Self { name: name.to_owned(), directory: root()?.join(name) })
     }
@@ -167,7 +168,7 @@ impl Cluster {
             self.files(|name| name.starts_with(".tmp") && name.len() == ".tmpXXXXXX".len())?;
         let named = LOGS.into_iter().chain([ENTRIES, RECORD]).map(|it| self.directory.join(it));
         let mut paths = drafts.into_iter().chain(named);
-        paths.try_for_each(|path| if_found(fs::remove_file(&path), &path).map(drop))
+        Ok(paths.try_for_each(|path| if_found(fs::remove_file(&path), &path).map(drop))?)
     }
 
     /// A file that a power failure has left empty, cut short or full of zeros counts as missing.
@@ -186,11 +187,8 @@ impl Cluster {
     }
 }
 
-pub(super) fn create_private(directory: &Path) -> Result<(), Error> {
-    DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(Error::file(directory))
-}
-
-pub(super) fn home() -> Result<PathBuf, Error> {
+/// Without HOME it is the account's, so that such a command finds the same clusters, as with kind.
+fn home() -> Result<PathBuf, Error> {
     std::env::home_dir().filter(|home| home.is_absolute()).ok_or(Error::NoHome)
 }
 

@@ -10,7 +10,7 @@ use rcgen::{
     ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, SanType,
 };
 
-use super::{Error, Pair, PemFile, inspect, store};
+use super::{Error, Pair, PemFile, PendingRsaKey, inspect, store};
 use https::crypto::{CertificateSigner, generate_key};
 
 /// How long certificates are valid.
@@ -115,6 +115,17 @@ impl Authority {
         let key = generate_key()?;
         let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
         Ok(Pair { certificate: certificate.pem(), key: key.serialize_pem() })
+    }
+
+    pub(crate) fn issue_rsa(
+        &self,
+        subject: &Subject<'_>,
+        key: PendingRsaKey,
+        now: i64,
+    ) -> Result<Pair, Error> {
+        let (key, pem) = key.finish()?;
+        let certificate = parameters(subject, now)?.signed_by(&key, &self.issuer)?;
+        Ok(Pair { certificate: certificate.pem(), key: pem })
     }
 }
 

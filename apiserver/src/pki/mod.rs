@@ -14,6 +14,7 @@ mod kubeconfig;
 mod names;
 mod prepare;
 mod requested;
+mod rsa;
 mod store;
 
 use std::path::PathBuf;
@@ -28,6 +29,7 @@ pub use kubeconfig::{Identity, Kubeconfig};
 pub use names::{hostname, reachable};
 pub use prepare::Pki;
 pub(crate) use prepare::Reloadable;
+pub(crate) use rsa::PendingRsaKey;
 pub(crate) use store::Unsaved;
 
 /// A certificate or key cannot be read, generated or written.

@@ -1,6 +1,7 @@
 //! The program under the name `kind`. It sees only the clusters that were created under that name.
 
 mod config;
+mod load;
 pub(super) mod objects;
 mod parser;
 
@@ -11,13 +12,29 @@ use std::path::{Path, PathBuf};
 use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 
-pub(super) use self::config::{ConfigError, Topology};
-use self::parser::{Create, Delete, Export, Get, Images, Kind, Load, Name, Target, VERSION, Verb};
-use super::error::{Error, if_found};
-use super::kubeconfig::{Entries, Files};
-use super::lifecycle::{self, Note};
+use self::config::ConfigError;
+pub(super) use self::config::Topology;
+use self::load::LoadError;
+use self::parser::{Create, Delete, Export, Get, Kind, Load, Name, Target, VERSION, Verb};
+use super::disk::{FileError, if_found};
+use super::error::Error as ClusterError;
+use super::kubeconfig::{self, Entries, Files};
+use super::lifecycle;
+use super::notes::{self, Note};
 use super::state::{Cluster, LOGS, Record};
 use crate::exit::Exit;
+
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error(transparent)]
+    Cluster(#[from] ClusterError),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    #[error(transparent)]
+    File(#[from] FileError),
+    #[error(transparent)]
+    Load(#[from] LoadError),
+}
 
 /// Makefiles and pytest-kind put the version into the name, as in `kind-v0.30.0`.
 pub(crate) fn is_name(program: &OsStr) -> bool {
@@ -31,7 +48,7 @@ pub(crate) fn run(arguments: &[OsString]) -> Exit {
         Err(help) if help.kind() == ErrorKind::DisplayHelp => return Exit::from_parser(&help),
         Err(error) => return Exit::Failure(error.to_string().replacen("error:", "ERROR:", 1)),
     };
-    let note: Note<'_> = if quiet { &|_| () } else { &super::note };
+    let note: Note<'_> = if quiet { &|_| () } else { &notes::print };
     let silent = |()| String::new();
     let (action, output) = match command {
         _ if version => ("", Ok(format!("kind version {VERSION}\n"))),
@@ -51,9 +68,7 @@ pub(crate) fn run(arguments: &[OsString]) -> Exit {
         Some(Verb::Export(Export::Logs { name, directory })) => {
             ("", export_logs(&name, directory, note))
         }
-        Some(Verb::Load(Load::DockerImage(images) | Load::ImageArchive(images))) => {
-            ("", load(&images, note).map(silent))
-        }
+        Some(Verb::Load(command)) => ("", load(&command, note).map(silent)),
     };
     output.map_or_else(|error| Exit::Failure(format!("ERROR: {action}{error}\n")), Exit::Success)
 }
@@ -73,15 +88,15 @@ impl Name {
         name.unwrap_or_else(|| "kind".to_owned())
     }
 
-    fn cluster(&self, configured: Option<String>) -> Result<Cluster, Error> {
+    fn cluster(&self, configured: Option<String>) -> Result<Cluster, ClusterError> {
         Cluster::named(&self.text(configured))
     }
 }
 
 /// `None` for a name that no cluster can have. kind checks names only when it creates one.
-fn if_valid(name: &str) -> Result<Option<Cluster>, Error> {
+fn if_valid(name: &str) -> Result<Option<Cluster>, ClusterError> {
     match Cluster::named(name) {
-        Err(Error::Name(_)) => Ok(None),
+        Err(ClusterError::Name { .. }) => Ok(None),
         cluster => cluster.map(Some),
     }
 }
@@ -90,13 +105,17 @@ fn is_kind(record: &Record) -> bool {
     record.topology.is_some()
 }
 
-fn running(cluster: &Cluster) -> Result<(Record, Entries), Error> {
+fn running(cluster: &Cluster) -> Result<(Record, Entries), ClusterError> {
     let found = Some(cluster.running()?).filter(|(record, _)| is_kind(record));
-    found.ok_or_else(|| Error::Unknown(cluster.name.clone()))
+    found.ok_or_else(|| ClusterError::Unknown(cluster.name.clone()))
 }
 
 fn node_names(record: &Record) -> Vec<String> {
     record.topology.iter().flat_map(|it| &it.nodes).map(|node| node.name.clone()).collect()
+}
+
+fn running_nodes(cluster: &Cluster) -> Vec<String> {
+    running(cluster).map_or(Vec::new(), |(record, _)| node_names(&record))
 }
 
 /// As Go prints a list of strings with `%q`.
@@ -110,7 +129,7 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
         None => config::Config::default(),
         Some(path) => {
             let bytes = crate::manifests::files::read(&path, &mut std::io::stdin());
-            config::Config::parse(&bytes.map_err(Error::file(&path))?)?
+            config::Config::parse(&bytes.map_err(FileError::at(&path))?)?
         }
     };
     let cluster = target.name.cluster(config.name.clone())?;
@@ -125,7 +144,7 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
     }
     let files = Files::find(target.kubeconfig.as_deref())?;
     note(&format!("Creating cluster {:?} ...", cluster.name));
-    lifecycle::create(&cluster, Some(topology), &flags, &files, note)
+    Ok(lifecycle::create(&cluster, Some(topology), &flags, &files, note)?)
 }
 
 fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {
@@ -161,14 +180,14 @@ fn delete_one(name: &str, files: &Files, note: Note<'_>) -> Result<bool, Error> 
         note(&format!("Deleted nodes: {}", quoted(&node_names(&record))));
         return Ok(true);
     }
-    if let Err(Error::Foreign { name, .. }) = files.check(&format!("kind-{}", cluster.name), None) {
+    let context = format!("kind-{}", cluster.name);
+    if let Err(kubeconfig::Error::Foreign { name, .. }) = kubeconfig::check_name(files, &context) {
         note(&format!("WARNING: {name:?} was not created by apiserver, and is not deleted"));
     }
     Ok(false)
 }
 
 fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
-    let nodes = |cluster: &Cluster| running(cluster).map_or(Vec::new(), |it| node_names(&it.0));
     let (names, if_none): (Vec<String>, _) = match command {
         Get::Kubeconfig { name, .. } => return Ok(running(&name.cluster(None)?)?.1.to_yaml()),
         // Callers create a cluster unless it is listed, so a stopped one is not.
@@ -177,12 +196,12 @@ fn get(command: Get, note: Note<'_>) -> Result<String, Error> {
             (clusters.map(|it| it.name).collect(), "No kind clusters found.".to_owned())
         }
         Get::Nodes { all_clusters: true, .. } => {
-            let names = Cluster::all()?.iter().flat_map(nodes).collect();
+            let names = Cluster::all()?.iter().flat_map(running_nodes).collect();
             (names, "No kind nodes for any cluster.".to_owned())
         }
         Get::Nodes { name, .. } => {
             let name = name.text(None);
-            let names = if_valid(&name)?.iter().flat_map(nodes).collect();
+            let names = if_valid(&name)?.iter().flat_map(running_nodes).collect();
             (names, format!("No kind nodes found for cluster {name:?}."))
         }
     };
@@ -204,29 +223,24 @@ fn export_kubeconfig(target: &Target, note: Note<'_>) -> Result<(), Error> {
 /// Also of a stopped cluster, whose log says why it stopped.
 fn export_logs(name: &Name, directory: Option<PathBuf>, note: Note<'_>) -> Result<String, Error> {
     let cluster = name.cluster(None)?;
-    cluster.record()?.filter(is_kind).ok_or_else(|| Error::Unknown(cluster.name.clone()))?;
+    cluster.record()?.filter(is_kind).ok_or_else(|| ClusterError::Unknown(cluster.name.clone()))?;
     let directory = match directory {
         Some(directory) => directory,
-        None => tempfile::tempdir().map_err(Error::file(&std::env::temp_dir()))?.keep(),
+        None => tempfile::tempdir().map_err(FileError::at(&std::env::temp_dir()))?.keep(),
     };
     note(&format!("Exporting logs for cluster {:?} to:", cluster.name));
     let of_node = directory.join(format!("{}-control-plane", cluster.name));
-    fs::create_dir_all(&of_node).map_err(Error::file(&of_node))?;
+    fs::create_dir_all(&of_node).map_err(FileError::at(&of_node))?;
     for log in LOGS {
         if_found(fs::copy(cluster.directory.join(log), of_node.join(log)), &of_node)?;
     }
     let version = directory.join("kind-version.txt");
-    fs::write(&version, long_version()).map_err(Error::file(&version))?;
+    fs::write(&version, long_version()).map_err(FileError::at(&version))?;
     Ok(format!("{}\n", directory.display()))
 }
 
-fn load(Images { name, images, nodes }: &Images, note: Note<'_>) -> Result<(), Error> {
-    let known = node_names(&running(&name.cluster(None)?)?.0);
-    if let Some(node) = nodes.iter().find(|node| !node.is_empty() && !known.contains(node)) {
-        return Err(Error::UnknownNode(node.clone()));
-    }
-    for image in images {
-        note(&format!("Image {image:?} is not loaded: a simulated cluster runs no containers."));
-    }
-    Ok(())
+fn load(command: &Load, note: Note<'_>) -> Result<(), Error> {
+    let name = command.images().name.text(None);
+    let nodes: Vec<_> = if_valid(&name)?.iter().flat_map(running_nodes).collect();
+    Ok(load::run(command, &name, &nodes, note)?)
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::config::{Node, Role, Topology};
 use crate::clusters::error::Error;
 use crate::config::ManifestSource;
-use crate::pki::{Identity, Subject};
+use crate::pki::{Identity, PendingRsaKey, Subject};
 use crate::server::Ready;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
@@ -37,9 +37,13 @@ pub(crate) fn initial(cluster: &str, topology: &Topology, release: Release) -> M
 }
 
 /// The user of kubeadm's kubeconfig.
-pub(crate) fn administrator(ready: &Ready) -> Result<(&'static str, Identity), Error> {
+pub(crate) fn administrator(
+    ready: &Ready,
+    key: PendingRsaKey,
+) -> Result<(&'static str, Identity), Error> {
     let (user, now) = ("kubernetes-admin", ready.server.clock.timestamp().unix_seconds());
-    let pair = ready.authority.issue(&Subject::Client { user, groups: &[ADMINISTRATORS] }, now)?;
+    let subject = Subject::Client { user, groups: &[ADMINISTRATORS] };
+    let pair = ready.authority.issue_rsa(&subject, key, now)?;
     Ok((user, Identity::Certificate(pair)))
 }
 

@@ -150,6 +150,13 @@ pub(super) enum Load {
     ImageArchive(Images),
 }
 
+impl Load {
+    pub(super) fn images(&self) -> &Images {
+        let (Self::DockerImage(images) | Self::ImageArchive(images)) = self;
+        images
+    }
+}
+
 #[derive(Debug, Args)]
 pub(super) struct Images {
     #[command(flatten)]

@@ -10,9 +10,10 @@ use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown, symlink};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::error::Error;
 use super::signals::DeferredSignals;
-use crate::clusters::error::{Error, if_found};
-use crate::clusters::{holds_within, state};
+use crate::clusters::disk::{FileError, create_private, if_found};
+use crate::clusters::wait::holds_within;
 use crate::os;
 
 /// For a queue of our own commands.
@@ -34,9 +35,7 @@ impl Locked {
         if if_found(fs::metadata(path), path)?.is_some_and(|found| !found.is_file()) {
             return Err(Error::Unwritable(path.to_owned()));
         }
-        let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
-        let names: Vec<_> =
-            std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect();
+        let names = names(path);
         let target = names.last().map_or(path, PathBuf::as_path).to_owned();
         let directory = lock_directory(target.parent().unwrap_or(&target))?;
         let mut locked = Self {
@@ -47,7 +46,7 @@ impl Locked {
         };
         // kubectl locks the name that it is given, which may be any of these.
         for lock in names.iter().map(|name| name.with_added_extension("lock")) {
-            if !holds_within(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(Error::file(&lock))? {
+            if !holds_within(LOCK_FILE_WAIT, || try_lock(&lock)).map_err(FileError::at(&lock))? {
                 return Err(Error::Locked(lock));
             }
             locked.lock_files.push(lock);
@@ -57,14 +56,27 @@ impl Locked {
     }
 
     pub(super) fn replace(self, text: &str) -> Result<(), Error> {
+        self.with_draft(text, |file, draft| {
+            file.sync_all().and_then(|()| fs::rename(draft, &self.target))
+        })
+    }
+
+    /// Writes the new file beside the old one, for the time of a call.
+    fn with_draft(
+        &self,
+        text: &str,
+        then: impl FnOnce(&File, &Path) -> io::Result<()>,
+    ) -> Result<(), Error> {
         if os::is_read_only(&self.target) {
             return Err(Error::Unwritable(self.target.clone()));
         }
+        if os::is_mount_point(&self.target) {
+            return Err(Error::Mounted(self.target.clone()));
+        }
         let draft = self.draft();
-        write(&draft, text, &self.target)
-            .and_then(|()| fs::rename(&draft, &self.target))
-            .inspect_err(|_| drop(fs::remove_file(&draft)))
-            .map_err(Error::file(&self.target))
+        let used = write(&draft, text, &self.target).and_then(|file| then(&file, &draft));
+        drop(fs::remove_file(&draft));
+        Ok(used.map_err(FileError::at(&self.target))?)
     }
 
     /// Always the same name, so that the next command removes what a killed one has left.
@@ -79,13 +91,30 @@ impl Drop for Locked {
     }
 }
 
+/// Fails if [`Locked::replace`] would, and leaves nothing.
+pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
+    let target = names(path).pop().unwrap_or_default();
+    let existing = target.ancestors().skip(1).find(|it| it.symlink_metadata().is_ok());
+    match existing.filter(|existing| Some(*existing) != target.parent()) {
+        // The file's directory has yet to be created.
+        Some(above) => Ok(tempfile::tempdir_in(above).map(drop).map_err(FileError::at(path))?),
+        None => Locked::new(path)?.with_draft(text, |_, _| Ok(())),
+    }
+}
+
+/// A path, and each one that its symbolic links lead to.
+pub(super) fn names(path: &Path) -> Vec<PathBuf> {
+    let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
+    std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect()
+}
+
 fn lock_directory(path: &Path) -> Result<File, Error> {
-    state::create_private(path)?;
-    let directory = File::open(path).map_err(Error::file(path))?;
+    create_private(path)?;
+    let directory = File::open(path).map_err(FileError::at(path))?;
     let is_locked = holds_within(DIRECTORY_WAIT, || match directory.try_lock() {
         Ok(()) => Ok(true),
         Err(TryLockError::WouldBlock) => Ok(false),
-        Err(TryLockError::Error(error)) => Err(Error::file(path)(error)),
+        Err(TryLockError::Error(error)) => Err(FileError::at(path)(error)),
     })?;
     is_locked.then_some(directory).ok_or_else(|| Error::Busy(path.to_owned()))
 }
@@ -102,7 +131,7 @@ fn try_lock(lock: &Path) -> io::Result<bool> {
     }
 }
 
-fn write(draft: &Path, text: &str, original: &Path) -> io::Result<()> {
+fn write(draft: &Path, text: &str, original: &Path) -> io::Result<File> {
     let mut file = File::options().write(true).create_new(true).mode(0o600).open(draft)?;
     file.write_all(text.as_bytes())?;
     if original.try_exists()? {
@@ -118,5 +147,5 @@ fn write(draft: &Path, text: &str, original: &Path) -> io::Result<()> {
         os::copy_access_list(original, &file)?;
         file.set_permissions(before.permissions())?;
     }
-    file.sync_all()
+    Ok(file)
 }

@@ -1,9 +1,10 @@
-//! Defers SIGINT and SIGTERM while a kubeconfig is locked. A stale lock file would block kubectl.
+//! Defers the signals that end a command while a kubeconfig is locked. A stale lock file would
+//! block kubectl.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, LazyLock};
 
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::{flag, low_level};
 
 use crate::os;
@@ -16,7 +17,13 @@ struct Handlers {
 
 static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     let handlers = Handlers { end_at_once: Arc::default(), received: Arc::default() };
-    for signal in [SIGINT, SIGTERM].into_iter().filter(|signal| !os::is_ignored(*signal)) {
+    // A handler would undo `nohup` where we cannot tell that the signal is ignored.
+    let hangup = os::REPORTS_IGNORED_SIGNALS.then_some(SIGHUP);
+    for signal in [SIGINT, SIGQUIT, SIGTERM]
+        .into_iter()
+        .chain(hangup)
+        .filter(|signal| !os::is_ignored(*signal))
+    {
         let number = signal.unsigned_abs() as usize;
         // Without a handler the signal may leave a stale lock, which the next command removes.
         drop(flag::register_usize(signal, Arc::clone(&handlers.received), number));
@@ -25,7 +32,7 @@ static HANDLERS: LazyLock<Handlers> = LazyLock::new(|| {
     handlers
 });
 
-/// SIGINT and SIGTERM end the process only when this is dropped.
+/// These signals end the process only when this is dropped.
 pub(super) struct DeferredSignals(());
 
 impl DeferredSignals {

@@ -8,7 +8,11 @@ use std::ops::Range;
 use api::json::Fields as _;
 use serde_json::{Value, json};
 
-use super::{CURRENT, LISTS};
+pub(super) const CLUSTERS: &str = "clusters";
+pub(super) const CONTEXTS: &str = "contexts";
+pub(super) const USERS: &str = "users";
+pub(super) const LISTS: [&str; 3] = [CLUSTERS, CONTEXTS, USERS];
+pub(super) const CURRENT: &str = "current-context";
 
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
@@ -28,6 +32,7 @@ pub(crate) enum TextError {
     Lossy,
 }
 
+#[derive(Clone)]
 pub(super) struct Document {
     value: Value,
     /// Each with its own line end.

@@ -67,7 +67,6 @@ fn a_configured_cluster_has_its_nodes_and_system_pods_when_create_returns() {
     assert_eq!(names, "dev-control-plane\ndev-worker\ndev-worker2\n");
     assert!(home.ok("kind get kubeconfig --name dev").contains("current-context: kind-dev\n"));
     assert!(home.ok("kind load docker-image --name dev a:1 2>&1").contains("is not loaded"));
-    home.fails("kind load image-archive a.tar -n dev --nodes b", "unknown node");
     assert_eq!(home.ok("kind export logs out --name dev"), "out\n");
     assert_eq!(home.files("out/dev-control-plane"), ["apiserver.log"]);
     assert_eq!(

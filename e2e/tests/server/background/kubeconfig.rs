@@ -191,6 +191,79 @@ fn delete_does_not_uncover_the_current_context_of_another_file() {
 }
 
 #[test]
+fn the_file_is_the_one_that_kind_would_change() {
+    let home = Home::new();
+    home.ok("kind create cluster --kubeconfig other");
+    for (index, (environment, file)) in [
+        ("HOME=near", "near/.kube/config"),
+        ("HOME=near KUBECONFIG=", "near/.kube/config"),
+        ("HOME=near KUBECONFIG=:", "near/.kube/config"),
+        ("KUBECONFIG=a::b:a:", "b"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let said = home.ok(&format!(
+            "mkdir {index}; cd {index}; env {environment} XDG_STATE_HOME=$HOME/.local/state \
+             kind export kubeconfig -q 2>&1; find . -type f"
+        ));
+        let warning = "WARNING: kubectl reads no kubeconfig, because KUBECONFIG names no file\n";
+        let warning = if environment.ends_with("=:") { warning } else { "" };
+        assert_eq!(said, format!("{warning}./{file}\n"), "{environment}");
+    }
+    assert_eq!(home.read(CONFIG), PRODUCTION);
+}
+
+/// With a command that only reads, so that a regression cannot change the account's real file.
+#[test]
+fn without_home_the_file_is_below_the_working_directory() {
+    let home = Home::new();
+    home.write(CONFIG, &PRODUCTION.replace("prod", "kind-only-here"));
+    for environment in ["-u HOME", "HOME="] {
+        let said = home.ok(&format!(
+            "env {environment} XDG_STATE_HOME=$HOME/state kind delete cluster -n only-here 2>&1"
+        ));
+        assert!(said.contains("was not created by apiserver"), "{said}");
+    }
+}
+
+#[test]
+fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
+    let home = Home::new();
+    home.write("real", &PRODUCTION.replace("prod", "apiserver-a"));
+    home.ok("touch fixed held held.lock; chmod 400 fixed; mkfifo pipe; echo [ > bad");
+    home.ok(&format!("ln -s {STATE}/a/config inside; ln -s missing dangling"));
+    let create = "apiserver cluster create a --data-dir data --kubeconfig";
+    for (file, error) in [
+        ("fixed", "read-only"),
+        ("pipe", "no regular file"),
+        ("bad", "is left as it is"),
+        ("held", "is locked"),
+        ("real", "of another cluster"),
+        ("inside", "own directory"),
+        ("fixed/config", "Not a directory"),
+        ("dangling/config", "dangling"),
+    ] {
+        home.fails(&format!("{create} {file}"), error);
+        assert!(!home.path("data").exists(), "{file}");
+    }
+    // Root can write to any directory, and only root can mount.
+    if home.ok("mkdir closed; chmod 500 closed; test -w closed || echo closed") == "closed\n" {
+        for file in ["closed/config", "closed/new/config"] {
+            home.fails(&format!("{create} {file}"), "Permission denied");
+        }
+    }
+    let mounted =
+        |then: &str| format!("unshare -m sh -c 'mount --bind {CONFIG} {CONFIG} && {then}'");
+    if home.spawn(&mounted("true")).wait().unwrap().success() {
+        home.fails(&mounted(&format!("{create} {CONFIG}")), "is a mount point");
+    }
+    home.fails(&format!("{create} new/config --load missing"), "missing: No such file");
+    assert!(!home.path("data").exists() && !home.path("new").exists());
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}
+
+#[test]
 fn the_lock_of_kubectl_is_respected() {
     let home = Home::new();
     home.fails("touch .kube/config.lock; apiserver cluster create a", "the kubeconfig is locked");
@@ -240,12 +313,17 @@ fn twenty_commands_at_once_lose_no_change() {
 fn a_signal_waits_until_the_lock_is_removed() {
     let home = Home::new();
     home.ok("kind create cluster; touch real real.lock; ln -s real link");
-    // It holds the link's lock while it waits for that of the file.
-    let mut export = home.spawn("exec kind export kubeconfig --kubeconfig link");
-    eventually(|| home.path("link.lock").is_symlink());
-    os::kill(export.id(), Signal::TERM).unwrap();
-    assert_eq!(export.wait().unwrap().code(), None);
-    assert!(!home.path("link.lock").is_symlink());
+    let hangup = cfg!(target_os = "linux").then_some(Signal::HUP);
+    for signal in [Signal::TERM].into_iter().chain(hangup) {
+        // It holds the link's lock while it waits for that of the file.
+        let mut export = home.spawn("exec kind export kubeconfig --kubeconfig link");
+        eventually(|| home.path("link.lock").is_symlink());
+        os::kill(export.id(), signal).unwrap();
+        // The test itself may run under `nohup`.
+        let code = export.wait().unwrap().code();
+        assert!(code.is_none() || Some(signal) == hangup, "{code:?}");
+        assert!(!home.path("link.lock").is_symlink());
+    }
 
     if cfg!(target_os = "linux") {
         let mut export = home.spawn("trap '' TERM; exec kind export kubeconfig --kubeconfig link");

@@ -1,7 +1,9 @@
 //! Clusters in the background: `apiserver cluster`, and the name `kind`.
 
+mod entries;
 mod kind;
 mod kubeconfig;
+mod load;
 mod process;
 
 use std::fs;

@@ -1,0 +1,33 @@
+//! RSA keys as kubeadm makes them. Some clients read no other kind.
+
+use std::thread::{self, JoinHandle};
+
+use rcgen::{KeyPair, PKCS_RSA_SHA256, RsaKeySize};
+
+use super::Error;
+
+/// A key that another thread is generating, which takes longer than the server's start.
+pub(crate) struct PendingRsaKey(Option<JoinHandle<Result<KeyPair, rcgen::Error>>>);
+
+impl PendingRsaKey {
+    pub(crate) fn start() -> Self {
+        Self(thread::Builder::new().spawn(generate).ok())
+    }
+
+    /// Waits for the key, and returns it with its PEM in the form of PKCS #1.
+    pub(super) fn finish(self) -> Result<(KeyPair, String), Error> {
+        let key = self.0.and_then(|thread| thread.join().ok()).unwrap_or_else(generate)?;
+        let pkcs1 = yasna::parse_der(key.serialized_der(), |pkcs8| {
+            pkcs8.read_sequence(|fields| {
+                let (_version, _algorithm) = (fields.next().read_u8()?, fields.next().read_der()?);
+                fields.next().read_bytes()
+            })
+        });
+        let pkcs1 = pkcs1.map_err(|_| rcgen::Error::CouldNotParseKeyPair)?;
+        Ok((key, auth::pem::encode("RSA PRIVATE KEY", &pkcs1)))
+    }
+}
+
+fn generate() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_rsa_for(&PKCS_RSA_SHA256, RsaKeySize::_2048)
+}

@@ -1,0 +1,169 @@
+//! Which entries of a kubeconfig are a cluster's own, and where kubectl goes after a change.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Value, json};
+
+use super::{CONFIG, Home, PRODUCTION, STATE};
+
+const AUTHORITY: &str = "certificate-authority-data";
+const CERTIFICATE: &str = "client-certificate-data";
+const LISTS: [&str; 3] = ["clusters", "contexts", "users"];
+
+fn read(home: &Home, file: &str) -> Value {
+    serde_json::from_str(&home.read(file)).unwrap()
+}
+
+/// Creates a cluster in the file `own`, which stays JSON, and returns that.
+fn create(home: &Home, command: &str) -> Value {
+    home.ok(&format!("echo '{{}}' > own; {command} --kubeconfig own"));
+    read(home, "own")
+}
+
+/// `own` with the fields of its three entries changed. Null removes one.
+fn edited(own: &Value, changes: &Value) -> Value {
+    let mut edited = own.clone();
+    for (body, fields) in changes.as_object().unwrap() {
+        let entry = edited[format!("{body}s")][0][body].as_object_mut().unwrap();
+        entry.extend(fields.as_object().unwrap().clone());
+        entry.retain(|_, value| !value.is_null());
+    }
+    edited
+}
+
+fn decoded(data: &Value) -> String {
+    String::from_utf8(STANDARD.decode(data.as_str().unwrap()).unwrap()).unwrap()
+}
+
+fn with_other_host(own: &Value) -> String {
+    own["clusters"][0]["cluster"]["server"].as_str().unwrap().replace("127.0.0.1", "docker")
+}
+
+/// Deletes the cluster with each edit in a file of its own, and checks which lists keep an entry.
+fn check_delete(home: &Home, command: &str, own: &Value, cases: &[(Value, &[&str])]) {
+    for (index, (changes, _)) in cases.iter().enumerate() {
+        home.write(&index.to_string(), &edited(own, changes).to_string());
+    }
+    let files: Vec<_> = (0..cases.len()).map(|index| index.to_string()).collect();
+    home.ok(&format!("KUBECONFIG={} {command}", files.join(":")));
+    for (file, (changes, staying)) in files.iter().zip(cases) {
+        let (before, after) = (edited(own, changes), read(home, file));
+        for list in LISTS {
+            let right = if staying.contains(&list) { &before[list] } else { &json!([]) };
+            assert_eq!(&after[list], right, "{list} after {changes}");
+        }
+    }
+}
+
+#[test]
+fn the_client_key_is_rsa_in_the_form_of_kubeadm() {
+    let own = create(&Home::new(), "kind create cluster");
+    let key = decoded(&own["users"][0]["user"]["client-key-data"]);
+    assert!(key.starts_with("-----BEGIN RSA PRIVATE KEY-----\n"), "{key}");
+    let der: String = key.lines().filter(|line| !line.starts_with('-')).collect();
+    // Version 0 and a modulus of 2048 bits, with no algorithm between them as in PKCS #8.
+    assert_eq!(STANDARD.decode(der).unwrap()[4..12], [2, 1, 0, 2, 0x82, 1, 1, 0]);
+}
+
+#[test]
+fn edited_entries_are_restored_and_removed_unless_they_are_of_another_cluster() {
+    let home = Home::new();
+    let other = create(&home, "kind create cluster -n other");
+    let own = create(&home, "kind create cluster");
+    home.write("ca.crt", &decoded(&own["clusters"][0]["cluster"][AUTHORITY]).replace('\n', "\r\n"));
+    home.write("user.crt", &decoded(&own["users"][0]["user"][CERTIFICATE]));
+    let (near, far) = (with_other_host(&own), "https://far.invalid");
+    let insecure = |server: &str| json!({ "server": server, AUTHORITY: null, "insecure-skip-tls-verify": true });
+    let token = json!({ CERTIFICATE: null, "client-key-data": null, "token": "precious" });
+    let cases: [(Value, &[&str]); 10] = [
+        (json!({ "cluster": { "server": far } }), &[]),
+        (json!({ "cluster": insecure(&near) }), &[]),
+        (
+            json!({ "cluster": { "server": far, AUTHORITY: null, "certificate-authority": "ca.crt" } }),
+            &[],
+        ),
+        (json!({ "user": { CERTIFICATE: null, "client-certificate": "user.crt" } }), &[]),
+        (json!({ "context": { "user": "alice" } }), &[]),
+        (json!({ "cluster": insecure(far) }), &LISTS),
+        (json!({ "cluster": insecure(&near), "user": token }), &LISTS),
+        (json!({ "cluster": { AUTHORITY: other["clusters"][0]["cluster"][AUTHORITY] } }), &LISTS),
+        (json!({ "cluster": { "server": far }, "user": token }), &["users"]),
+        (json!({ "context": { "cluster": "prod" } }), &["contexts"]),
+    ];
+    let kept = edited(&own, &json!({ "context": { "namespace": "mine" } }));
+    for (changes, staying) in &cases {
+        let (before, export) =
+            (edited(&kept, changes), "cd bin; kind export kubeconfig --kubeconfig ../own");
+        home.write("own", &before.to_string());
+        match staying.is_empty() {
+            true => drop(home.ok(export)),
+            false => home.fails(export, "of another cluster"),
+        }
+        assert_eq!(
+            read(&home, "own"),
+            if staying.is_empty() { kept.clone() } else { before },
+            "{changes}"
+        );
+    }
+    check_delete(&home, "kind delete cluster", &own, &cases);
+}
+
+#[test]
+fn a_ca_that_other_servers_may_have_does_not_identify_a_cluster() {
+    let home = Home::new();
+    let own = create(&home, "apiserver cluster create a --cert-dir pki");
+    let cases: [(Value, &[&str]); 3] = [
+        (json!({ "cluster": { "server": with_other_host(&own) } }), &[]),
+        (json!({ "cluster": { "server": "https://127.0.0.1:1" } }), &LISTS),
+        (json!({ "user": { CERTIFICATE: null, "token": "precious" } }), &LISTS),
+    ];
+    check_delete(&home, "apiserver cluster delete a", &own, &cases);
+    assert_eq!(home.files(STATE).len(), 0);
+}
+
+#[test]
+fn an_entry_of_the_name_in_any_file_that_kubectl_merges_fails_create_and_export() {
+    let home = Home::new();
+    home.ok("kind create cluster -n b --kubeconfig other");
+    for list in LISTS {
+        home.write(
+            "real",
+            &json!({ list: [{ "name": "kind-a" }, { "name": "kind-b" }] }).to_string(),
+        );
+        for files in ["real:.kube/config", ".kube/config:real"] {
+            for command in ["create cluster -n a", "export kubeconfig -n b"] {
+                let command = format!("KUBECONFIG={files} kind {command} --kubeconfig {CONFIG}");
+                home.fails(&command, "real has an entry");
+            }
+        }
+    }
+    // kubectl never reads these two together.
+    home.ok("KUBECONFIG=real kind export kubeconfig -n b --kubeconfig apart");
+    assert_eq!(home.read(CONFIG), PRODUCTION);
+}
+
+#[test]
+fn delete_does_not_uncover_a_cluster_of_the_same_name() {
+    let home = Home::new();
+    let real = PRODUCTION.replace("prod", "kind-kind");
+    let alias =
+        json!([{ "name": "mine", "context": { "cluster": "kind-kind", "user": "kind-kind" } }]);
+    for (first, deciding, current) in [
+        (json!({}), "own", "kind-kind (deleted)"),
+        (json!({ "current-context": "kind-kind" }), "first", "kind-kind (deleted)"),
+        (json!({ "current-context": "mine", "contexts": alias }), "first", "mine (deleted)"),
+    ] {
+        create(&home, "kind create cluster");
+        home.write("first", &first.to_string());
+        home.write("real", &real);
+        home.ok("KUBECONFIG=first:own:real kind delete cluster");
+        assert_eq!(read(&home, deciding)["current-context"], current);
+        assert_eq!((&read(&home, "own")["clusters"], &home.read("real")), (&json!([]), &real));
+    }
+
+    // The user has chosen the other cluster, and stays on it.
+    create(&home, "kind create cluster");
+    home.write("real", &real.replace("current-context: kind-kind", ""));
+    home.ok("KUBECONFIG=real:own kind delete cluster");
+    assert_eq!(read(&home, "own")["current-context"], "kind-kind");
+}
