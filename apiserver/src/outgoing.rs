@@ -1,10 +1,12 @@
-//! Reads the files that the connections to etcd and to aggregated API servers need.
+//! Sets up the connections to etcd and to aggregated API servers, and reads the files that they need.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use delegation::aggregation::Aggregator;
 use http::Uri;
 use https::client::{Identity, Roots, client_config};
+use registry::internal::serving::{Discovery, Mapping};
 use storage::etcd::{Settings, socket_member};
 
 use crate::config::{AggregationFlags, EtcdFlags};
@@ -87,6 +89,23 @@ pub(crate) fn aggregator(flags: &AggregationFlags) -> Result<Aggregator, Error> 
         identity([("proxy-client-cert-file", chain), ("proxy-client-key-file", key)])
     });
     Ok(Aggregator::new(identity.transpose()?, flags.rejects_redirects))
+}
+
+/// Tells the registry which kinds the aggregated API servers have.
+pub(crate) struct AggregatedDiscovery(pub(crate) Arc<Aggregator>);
+
+impl std::fmt::Debug for AggregatedDiscovery {
+    fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        out.debug_struct("AggregatedDiscovery").finish_non_exhaustive()
+    }
+}
+
+impl Discovery for AggregatedDiscovery {
+    fn mapping(&self, api_service: &str, kind: &str) -> Option<Mapping> {
+        let (plural, namespaced) =
+            delegation::internal::resource_of_kind(&self.0, api_service, kind)?;
+        Some(Mapping { plural, namespaced })
+    }
 }
 
 #[cfg(test)]

@@ -341,6 +341,9 @@ async fn build(
         .with_simulation(simulates)
         .with_simulated_store(was_simulated)
         .with_other_releases(has_other_releases || (!is_new && features.changes_fields()));
+    let aggregator = Arc::new(parts.aggregator);
+    let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
+    let catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
     let flow_control =
@@ -394,7 +397,7 @@ async fn build(
         metrics,
         stop: shutdown.refusing.child_token(),
         rehearsal,
-        aggregator: Arc::new(parts.aggregator),
+        aggregator,
         backend,
         strict_transport_security: parts.strict_transport_security,
         settings: settings.clone(),
@@ -449,7 +452,13 @@ fn loader<'a>(
     connection: Arc<ConnectionInfo>,
 ) -> Loader<'a> {
     let service = Service(Arc::clone(server));
-    Loader { service, connection, catalog: &server.catalog, controllers: &config.controllers }
+    Loader {
+        service,
+        connection,
+        catalog: &server.catalog,
+        controllers: &config.controllers,
+        is_starting: true,
+    }
 }
 
 impl Ready {
@@ -457,6 +466,7 @@ impl Ready {
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
         let (plan, server) = (Plan::read(sources)?, &self.server);
         let loader = loader(server, &server.settings.config, Arc::clone(&self.administrator));
+        let loader = Loader { is_starting: false, ..loader };
         loader.apply(&plan.foundations).await?;
         loader.apply(&plan.objects).await
     }

@@ -241,7 +241,8 @@ impl Stopwatch {
 fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
     let WithDeadline { received, info, .. } = request;
     let route = route(&server.catalog.peek().resources, &info.path);
-    let route = if nonresource::is_taken_over(server, &route) { Route::Other } else { route };
+    let is_taken_over = nonresource::is_taken_over(server, &route, &info.path);
+    let route = if is_taken_over { Route::Other } else { route };
     let sent = Sent {
         method: &received.parts.method,
         info,

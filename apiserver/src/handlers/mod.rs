@@ -36,7 +36,7 @@ use codec::accept::check_route;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 
-pub(crate) use route::{Place, Route, is_built_in_group, route};
+pub(crate) use route::{Place, Route, route};
 
 /// A request for objects of one resource.
 pub(crate) struct Call<'a> {

@@ -106,7 +106,7 @@ impl Place {
 }
 
 /// Whether the group has resources that no CRD defines.
-pub(crate) fn is_built_in_group(resources: &Resources, group: &str) -> bool {
+fn is_built_in_group(resources: &Resources, group: &str) -> bool {
     Review::has_group(group) || resources.is_typed_group(group)
 }
 

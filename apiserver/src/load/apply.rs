@@ -17,6 +17,7 @@ use crate::filters::Service;
 use crate::transport::{Arriving, Connection as _, ConnectionInfo};
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
+use registry::internal::serving::{self, Location};
 use registry::objects::metadata;
 
 const FIELD_MANAGER: &str = "apiserver-load";
@@ -34,6 +35,8 @@ pub(crate) struct Loader<'a> {
     pub(crate) catalog: &'a Catalog,
     /// Only a controller that runs is waited for.
     pub(crate) controllers: &'a Controllers,
+    /// Whether the server is still starting. An aggregated API server can only be ready after it.
+    pub(crate) is_starting: bool,
 }
 
 impl Loader<'_> {
@@ -50,6 +53,16 @@ impl Loader<'_> {
             self.wait_for_service_account(manifest.namespace()).await?;
         }
         let request = self.request(manifest)?;
+        if self.is_starting
+            && let Location::Aggregated(name) =
+                serving::locate(&self.catalog.now(), manifest.api_version(), manifest.kind())
+        {
+            tracing::warn!(
+                "{}: not loaded, as the APIService {name} has its version",
+                manifest.location
+            );
+            return Ok(());
+        }
         let response = Box::pin(self.service.serve(request, Arc::clone(&self.connection))).await;
         for warning in response.headers().get_all(WARNING) {
             let warning = String::from_utf8_lossy(warning.as_bytes());

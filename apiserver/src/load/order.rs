@@ -1,5 +1,9 @@
 //! The order in which manifests are applied.
 
+use std::collections::BTreeSet;
+
+use api::json::Fields as _;
+
 use super::{Manifest, ManifestError, ManifestSource, read};
 
 pub(super) const NAMESPACE: (&str, &str) = ("", "Namespace");
@@ -17,6 +21,8 @@ enum Rank {
     Other,
     /// It may take over the version of custom resources that are loaded too.
     ApiService,
+    /// Its owner is on the server of such an APIService. Any earlier, it would be collected as garbage.
+    Dependent,
     /// A quota rejects every create until its controller has counted.
     Quota,
 }
@@ -35,6 +41,19 @@ fn rank(manifest: &Manifest) -> Rank {
     }
 }
 
+/// The group versions that these manifests give to other servers.
+fn aggregated_versions(manifests: &[Manifest]) -> BTreeSet<String> {
+    let api_services = manifests.iter().filter(|it| it.group_kind() == API_SERVICE);
+    let specs = api_services.map(|it| it.object.member("spec")).filter(|spec| spec.has("service"));
+    specs.map(|spec| format!("{}/{}", spec.text("group"), spec.text("version"))).collect()
+}
+
+fn has_aggregated_owner(manifest: &Manifest, aggregated: &BTreeSet<String>) -> bool {
+    let owners = manifest.object.member("metadata").items("ownerReferences");
+    !aggregated.contains(manifest.api_version())
+        && owners.iter().any(|owner| aggregated.contains(owner.text("apiVersion")))
+}
+
 /// All objects to apply, in order.
 #[derive(Debug)]
 pub(crate) struct Plan {
@@ -46,7 +65,11 @@ pub(crate) struct Plan {
 impl Plan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
         let mut manifests = read::all(sources)?;
-        manifests.sort_by_cached_key(rank);
+        let aggregated = aggregated_versions(&manifests);
+        manifests.sort_by_cached_key(|manifest| match rank(manifest) {
+            Rank::Other if has_aggregated_owner(manifest, &aggregated) => Rank::Dependent,
+            rank => rank,
+        });
         let (foundations, objects) =
             manifests.into_iter().partition(|it| rank(it) == Rank::Foundation);
         Ok(Self { foundations, objects })

@@ -16,12 +16,13 @@ use http_body_util::BodyDataStream;
 use https::client::Cause;
 use hyper::body::Incoming;
 use registry::documents::Aggregated;
+use registry::internal::serving;
 use registry::resources::custom::version_order;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::audit::Waiting;
-use crate::handlers::{Place, Route, is_built_in_group};
+use crate::handlers::{Place, Route};
 use crate::request::{Authorized, read_body};
 use crate::response::{Failure, Reply};
 use crate::state::Server;
@@ -97,46 +98,43 @@ fn stored(server: &Server, api_service: &str) -> Option<Value> {
     server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
 }
 
-/// Whether the route leads to custom resources whose group version another server has taken over.
-pub(crate) fn is_taken_over(server: &Server, route: &Route) -> bool {
-    let (group, version) = match route {
-        Route::Objects(Place::Stored { resource, .. }) if !resource.is_typed() => {
-            (&resource.kind.group, &resource.kind.version)
-        }
-        Route::GroupVersion { group, version } => (group, version),
-        _ => return false,
-    };
-    takes_over(server, &server.aggregator.listing(), group, version)
+/// Whether another server has the group version that a route of this server belongs to.
+pub(crate) fn is_taken_over(server: &Server, route: &Route, path: &str) -> bool {
+    match route {
+        Route::Objects(Place::Stored { resource, .. }) if resource.is_typed() => false,
+        Route::Other => false,
+        _ => api_service(server, path).is_some(),
+    }
 }
 
-/// An APIService that names a Service comes before a CRD, but not before a built-in group.
+/// Whether discovery has another server's entry for a version, in place of a CRD's.
 fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
     !listing.is_empty()
-        && listing.remote(&format!("{version}.{group}")).is_some()
-        && !is_built_in_group(&server.catalog.peek().resources, group)
+        && serving::api_service_of(&server.catalog.peek(), group, version)
+            .is_some_and(|name| listing.remote(&name).is_some())
+}
+
+/// Replaces the documents of CRDs in `/openapi/v3` by those of the servers that have their versions.
+pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
+    if let Some(paths) = index["paths"].as_object_mut() {
+        paths.retain(|key, _| owner(server, key).is_none());
+    }
+    server.aggregator.listing().add_to_openapi(index);
 }
 
 /// The name of the APIService that hands this path to another server.
 pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
     match path.strip_prefix("/openapi/v3/") {
-        Some(key)
-            if key.split('/').count() == 3
-                && server.served().documents.openapi.find_v3(key).is_none() =>
-        {
-            owner(server, key)
-        }
+        Some(key) if key.split('/').count() == 3 => owner(server, key),
         _ => owner(server, path.strip_prefix('/')?),
     }
 }
 
-/// The APIService with a Service whose `apis/GROUP/VERSION` this path begins with.
+/// The APIService of another server whose `apis/GROUP/VERSION` this path begins with.
 fn owner(server: &Server, path: &str) -> Option<String> {
     let mut segments = path.strip_prefix("apis/")?.split('/');
     let (group, version) = segments.next().zip(segments.next())?;
-    let name = format!("{version}.{group}");
-    let stored = stored(server, &name)?;
-    // `/apis/b/v1.a` must not reach the server of `/apis/a.b/v1`, for which it was not authorized.
-    (stored["spec"].has("service") && stored["spec"].text("group") == group).then_some(name)
+    serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
 /// Passes a request on. It keeps its seats until the response begins.

@@ -4,15 +4,16 @@ use api::time::Timestamp;
 use axum::body::Body;
 use bytes::Bytes;
 use codec::{accept, json};
-use delegation::aggregation::Listing;
 use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
 use http::{Response, StatusCode};
 use registry::documents::{Encoding, OpenApi, Rendered};
 
+use super::aggregated;
 use super::documents::{insert, raw};
 use super::file::{File, nothing};
 use crate::request::Authorized;
 use crate::response::{self, Failure, Reply};
+use crate::state::Server;
 
 const JSON: &str = "application/json";
 
@@ -49,13 +50,12 @@ pub(super) async fn v2(
 
 /// `/openapi/v3`
 pub(super) async fn v3_index(
-    openapi: &OpenApi,
-    aggregated: &Listing,
+    server: &Server,
     request: &Authorized,
     now: Timestamp,
 ) -> Result<Reply, Failure> {
-    let mut index = openapi.v3_index(now).await?;
-    aggregated.add_to_openapi(&mut index);
+    let mut index = server.served().documents.openapi.v3_index(now).await?;
+    aggregated::add_to_openapi(server, &mut index);
     let index = File::new(json::to_vec(&index).into(), String::new(), now);
     Ok(Reply::Raw(Box::new(index.answer(&request.parts.headers, "text/plain; charset=utf-8"))))
 }

@@ -141,11 +141,8 @@ async fn openapi_v2(call: Routed) {
 }
 
 async fn openapi_v3_index(call: Routed) {
-    let (served, now) = (call.server.served(), call.server.clock.timestamp());
-    let aggregated = call.server.aggregator.listing();
-    call.finish(
-        openapi::v3_index(&served.documents.openapi, &aggregated, &call.request, now).await,
-    );
+    let now = call.server.clock.timestamp();
+    call.finish(openapi::v3_index(&call.server, &call.request, now).await);
 }
 
 async fn openapi_v3(call: Routed) {

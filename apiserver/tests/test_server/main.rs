@@ -20,6 +20,7 @@ mod remote;
 mod reserved_keys;
 mod selectors;
 mod settings;
+mod takeover;
 mod webhook_credentials;
 
 use std::time::Duration;

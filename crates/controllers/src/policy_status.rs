@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::json::Fields as _;
 use api::status::Status;
 use expressions::admission::{CheckedKind, TypeWarning, type_warnings};
 use serde_json::{Value, json};
@@ -16,6 +17,7 @@ use crate::isolation::unless_rejected;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
 use registry::blocking;
+use registry::internal::serving::{self, Location};
 use registry::objects::metadata;
 use registry::resources::Resource;
 
@@ -92,14 +94,11 @@ async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), String> 
 
 fn warnings(client: &Client, spec: &Value) -> Vec<TypeWarning> {
     let kinds = kinds(client, &spec["matchConstraints"]["resourceRules"]);
-    let params = spec["paramKind"].as_object().and_then(|kind| {
-        let served = client.served();
-        let found = served.resources.iter().find(|resource| {
-            kind.get("kind").is_some_and(|name| *name == resource.kind.kind)
-                && kind.get("apiVersion").is_some_and(|name| *name == resource.api_version())
-        });
-        found.map(|resource| Arc::clone(resource.type_def()))
-    });
+    let (served, kind) = (client.served(), spec.member("paramKind"));
+    let params = match serving::locate(&served, kind.text("apiVersion"), kind.text("kind")) {
+        Location::Local(resource, _) => Some(Arc::clone(resource.type_def())),
+        Location::Aggregated(_) | Location::Unserved => None,
+    };
     // Blocks while another thread compiles the expressions.
     blocking::run(true, || type_warnings(spec, &kinds, params.as_deref()))
 }
@@ -118,7 +117,9 @@ fn kinds(client: &Client, rules: &Value) -> Vec<CheckedKind> {
         let mut count = 0;
         for (group, version) in groups.iter().flat_map(|g| versions.iter().map(move |v| (g, v))) {
             for plural in &plurals {
-                let Some(resource) = served.resources.find(group, version, plural) else {
+                let resource = served.resources.find(group, version, plural);
+                let Some(resource) = resource.filter(|it| !serving::is_taken_over(&served, it))
+                else {
                     continue;
                 };
                 let kind = &resource.kind;

@@ -23,6 +23,7 @@ use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
+use registry::internal::serving;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::write::{UpdatedObject, WriteContext};
 use registry::{Subresource, errors};
@@ -75,7 +76,9 @@ struct Counter {
 
 impl Counter {
     async fn run(mut self) {
-        let mut informer = Informer::new(&self.quotas.client, is_counted);
+        let mut informer = Informer::new(&self.quotas.client, |store| {
+            is_counted(store) || serving::holds_api_services(store)
+        });
         let (mut catch_up, mut resync) =
             (tokio::time::interval(CATCH_UP), tokio::time::interval(RESYNC));
         let mut due = Instant::now();
@@ -112,6 +115,9 @@ impl Counter {
         match event {
             // Events may have been missed.
             InformerEvent::All(..) => self.waiting.extend(self.namespaces()),
+            InformerEvent::Changed(store, _) if serving::holds_api_services(store) => {
+                self.waiting.extend(self.namespaces());
+            }
             InformerEvent::Changed(store, event) => {
                 let namespace = &event.current.object.metadata.namespace;
                 if changes_counts(store, event)
@@ -254,7 +260,7 @@ impl Counter {
             let counted = counted(store);
             let concerned = quotas.iter().zip(&mut sums).filter(|(quota, _)| counted.is_in(quota));
             let mut concerned: Vec<_> = concerned.collect();
-            if concerned.is_empty() {
+            if concerned.is_empty() || serving::is_hidden(&served, store) {
                 continue;
             }
             let objects = objects(store)?;

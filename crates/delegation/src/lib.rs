@@ -7,6 +7,8 @@ mod authentication;
 mod authorization;
 mod cache;
 mod endpoint;
+#[doc(hidden)]
+pub mod internal;
 mod kubeconfig;
 mod review;
 

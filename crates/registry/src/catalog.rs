@@ -10,6 +10,7 @@ use storage::{Backend, Error};
 use crate::documents::{AboutServer, Documents};
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
+use crate::serving::Discovery;
 use serde_json::Value;
 
 /// The groups whose objects, such as TokenReview, get a response and are never stored.
@@ -66,6 +67,7 @@ pub struct Catalog {
     /// Whether `--simulate-nodes` is on.
     pub(crate) simulates: bool,
     was_simulated: bool,
+    pub(crate) discovery: Option<Arc<dyn Discovery>>,
 }
 
 impl Catalog {
@@ -96,6 +98,7 @@ impl Catalog {
             has_other_releases: false,
             simulates: false,
             was_simulated: false,
+            discovery: None,
         })
     }
 

@@ -11,6 +11,14 @@ pub use crate::context::{Dependency, RequestContext, Wait, current_context, in_c
 pub use crate::resources::custom::ca_bundle::check_servable;
 pub use custom::internal::{RuleWork, time_rules_with};
 
+/// Who serves a group version.
+pub mod serving {
+    pub use crate::serving::{
+        AUTOMANAGED, Discovery, Location, Mapping, api_service_of, catch_up, holds_api_services,
+        is_hidden, is_taken_over, locate, mapping, with_discovery,
+    };
+}
+
 /// The maximum number of attempts of an unconditional write that conflicts with others.
 pub const CONFLICT_TRIES: u32 = 100;
 

@@ -21,6 +21,7 @@ pub mod options;
 pub mod resources;
 mod runtime_config;
 pub mod service_resolver;
+mod serving;
 mod subresource;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;

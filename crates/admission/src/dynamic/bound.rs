@@ -29,7 +29,7 @@ pub(super) struct Binding {
     pub(super) name: String,
     /// `matchResources`, which narrows what the policy matches. `None` does not narrow it.
     criteria: Option<Criteria>,
-    pub(super) params: Option<ParamRef>,
+    params: Option<ParamRef>,
     /// `validationActions`
     pub(super) actions: Vec<String>,
 }
@@ -86,6 +86,18 @@ impl<P> Bound<P> {
             }
         }
         Ok((!bindings.is_empty()).then_some((resource, bindings)))
+    }
+
+    /// The parameters of one of its bindings.
+    pub(super) async fn params(
+        &self,
+        binding: &Binding,
+        request: &Request<'_>,
+    ) -> Result<Params, ParamError> {
+        match &self.param_kind {
+            Some(kind) => Box::pin(kind.params(binding.params.as_ref(), request)).await,
+            None => Ok(Params::Unbound),
+        }
     }
 }
 

@@ -94,7 +94,7 @@ impl Criteria {
         if !self.equivalent || rules.is_empty() {
             return None;
         }
-        let served = request.catalog.peek();
+        let served = request.registry.catalog.peek();
         let mut versions = served.resources.versions_of(request.resource);
         versions.find(|version| matches(version)).map(Arc::clone)
     }

@@ -85,7 +85,7 @@ pub(crate) async fn apply_policies(
     }
     let mut failures = Vec::new();
     let objects = Objects { object: object.as_ref(), old };
-    let invocations = invocations(policies, request, objects, &mut failures)?;
+    let invocations = invocations(policies, request, objects, &mut failures).await?;
     if !invocations.is_empty() {
         request.namespace_of(objects)?;
     }
@@ -108,7 +108,7 @@ pub(crate) async fn apply_policies(
 }
 
 /// The invocations that match the object before any policy mutates it.
-fn invocations<'p>(
+async fn invocations<'p>(
     policies: &'p MutatingPolicies,
     request: &Request<'_>,
     objects: Objects<'_>,
@@ -128,8 +128,7 @@ fn invocations<'p>(
         };
         let is_built_in = params_of.is_some_and(|resource| resource.is_typed());
         for binding in bindings {
-            let params = kind.map(|kind| kind.params(binding.params.as_ref(), request));
-            let found = match params.unwrap_or(Ok(Params::Unbound)) {
+            let found = match bound.params(binding, request).await {
                 Ok(Params::Unbound) => vec![None],
                 Ok(Params::Found(found)) => found.into_iter().map(Some).collect(),
                 Err(error) => {

@@ -12,8 +12,8 @@ use super::rules::Target;
 use super::sender::Sender;
 use crate::observer::{Observer, PolicyCheck};
 use auth::User;
+use registry::Registry;
 use registry::admission::{Attributes, Operation, Recorder};
-use registry::catalog::Catalog;
 use registry::objects::metadata;
 use registry::options::DeleteOptions;
 use registry::resources::{GroupVersionKind, Resource};
@@ -22,7 +22,7 @@ const NAMESPACES: GroupResource<'static> = GroupResource { group: "", resource: 
 
 /// A request without its objects.
 pub(crate) struct Request<'a> {
-    pub(crate) catalog: &'a Catalog,
+    pub(crate) registry: &'a Registry,
     /// The resource, in the request's version.
     pub(crate) resource: &'a Arc<Resource>,
     /// Empty for the main resource.
@@ -62,7 +62,7 @@ impl<'a> Request<'a> {
     ) -> Option<Self> {
         let Attributes { registry, operation, dry_run, .. } = *attributes;
         Some(Self {
-            catalog: &registry.catalog,
+            registry,
             resource: attributes.resource,
             subresource: attributes.subresource,
             kind: attributes.kind.clone(),
@@ -141,7 +141,7 @@ impl Request<'_> {
         if own.is_some() || name.is_empty() {
             return Ok(own.cloned());
         }
-        let served = self.catalog.now();
+        let served = self.registry.served();
         let found = served.stores.peek("", "namespaces", "", name);
         let found = found.zip(served.stores.find("", "namespaces"));
         let (entry, store) = found.ok_or_else(|| Status::not_found(NAMESPACES, name))?;
@@ -197,7 +197,7 @@ impl Request<'_> {
         if from.kind != to.kind {
             object = match &to.reviewed {
                 Some(reviewed) => {
-                    let converted = reviewed.to_served(self.catalog, vec![object]).await;
+                    let converted = reviewed.to_served(&*self.registry.catalog, vec![object]).await;
                     converted.map_err(|error| error.to_string())?.pop().unwrap_or_default()
                 }
                 None => to.to_served(from.to_stored(object)),

@@ -88,9 +88,13 @@ impl Bound<Policy> {
     ) -> Result<(), Status> {
         let Some((resource, bindings)) = self.find(request, objects)? else { return Ok(()) };
         let inputs = CelInputs::of(request, &resource, objects).await?;
+        let mut params = Vec::new();
+        for binding in &bindings {
+            params.push(self.params(binding, request).await);
+        }
         let evaluate = || {
             let subject = inputs.subject()?;
-            Ok(bindings.iter().map(|binding| self.outcomes(binding, request, &subject)).collect())
+            Ok(params.iter().map(|params| self.outcomes(params.as_ref(), &subject)).collect())
         };
         let evaluated: Result<Vec<_>, String> = request.sender.evaluate(evaluate).await;
         let evaluated = evaluated.map_err(|why| Status::internal_error(&why))?;
@@ -120,8 +124,7 @@ impl Bound<Policy> {
     /// Evaluates the policy once for each parameter object of a binding.
     fn outcomes(
         &self,
-        binding: &Binding,
-        request: &Request<'_>,
+        params: Result<&Params, &ParamError>,
         subject: &Subject<'_>,
     ) -> Result<Vec<Evaluation>, ParamError> {
         let evaluate = |subject: &Subject<'_>| {
@@ -129,13 +132,12 @@ impl Bound<Policy> {
             let (outcome, ignored) = decide_with_ignored(&self.policy, subject);
             Evaluation { outcome, ignored, took: since.elapsed() }
         };
-        let params =
-            self.param_kind.as_ref().map(|kind| kind.params(binding.params.as_ref(), request));
-        let Some(Params::Found(found)) = params.transpose()? else {
+        let Params::Found(found) = params.map_err(Clone::clone)? else {
             return Ok(vec![evaluate(subject)]);
         };
-        let subjects = found.iter().filter_map(|params| subject.with_params(Some(params)).ok());
-        Ok(subjects.map(|subject| evaluate(&subject)).collect())
+        let subjects = found.iter().map(|params| subject.with_params(Some(params)));
+        let evaluated = subjects.map(|subject| subject.map(|subject| evaluate(&subject)));
+        evaluated.collect::<Result<_, _>>().map_err(|why| ParamError::Unreadable(why.to_string()))
     }
 
     /// Applies the binding's `validationActions` to an outcome.

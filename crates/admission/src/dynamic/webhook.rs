@@ -98,7 +98,10 @@ impl AdmissionWebhook {
     /// Whether the webhook is passed over because its pods are simulated; if so, says so.
     pub(super) fn is_simulated(&self, request: &Request<'_>) -> bool {
         let is_simulated = self.accepts(request)
-            && self.webhook.as_ref().is_ok_and(|webhook| webhook.is_simulated(request.catalog));
+            && self
+                .webhook
+                .as_ref()
+                .is_ok_and(|webhook| webhook.is_simulated(&*request.registry.catalog));
         if is_simulated {
             request.warn(&format!(
                 "admission webhook {:?} was not called: its pods are simulated",
@@ -188,7 +191,7 @@ impl AdmissionWebhook {
             true => Dependency::MutatingWebhook,
             false => Dependency::ValidatingWebhook,
         });
-        let response = webhook.call(request.catalog, document.into()).await;
+        let response = webhook.call(&*request.registry.catalog, document.into()).await;
         drop(wait);
         let response = response.map_err(|error| {
             let code = https::internal::response_code(&error).unwrap_or(UNAVAILABLE);

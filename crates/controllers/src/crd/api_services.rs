@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api::status::Status;
 use registry::Subresource;
+use registry::internal::serving::AUTOMANAGED;
 use registry::options::DeleteOptions;
 use registry::resources::Resources;
 use registry::write::{Deletion, UpdatedObject};
@@ -21,7 +22,6 @@ use crate::pause::pause_after;
 use crate::watched::{WatchSet, find_all};
 
 const PLURAL: &str = "apiservices";
-const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// Syncs now, when an APIService changes, and when `served` says that the catalog did.
 pub(super) fn start(client: &Client, served: Arc<Notify>) {
@@ -95,7 +95,7 @@ pub fn take_over_from_crd(manifest: &mut Value, resources: &Resources) {
     }
 }
 
-/// Undoes an edit. A Service in the spec would take the group version from its CRDs.
+/// Undoes an edit.
 async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Result<(), Status> {
     let restored = |live: &Value| {
         let mut object = live.clone();

@@ -16,6 +16,7 @@ use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::client::ResourceClient;
 use registry::Subresource;
+use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
@@ -33,7 +34,7 @@ pub(super) enum Outcome {
     Done,
     /// Retry soon.
     Failed(String),
-    /// An owner's kind is not served, at least for now.
+    /// An owner's kind is not served here, at least for now.
     Undecided,
     /// Some owners were not found in the object's namespace.
     OwnersMissing(Box<MissingOwners>),
@@ -150,14 +151,24 @@ impl Actor {
     /// Resolves an owner reference of the dependent at `at`.
     async fn look_up(&self, owner: &OwnerReference, at: &ObjectRef) -> Result<OwnerState, Status> {
         let served = self.client.served();
-        let resource = served.resources.of_kind(&owner.api_version, &owner.kind);
-        let Some(resource) = resource else { return Ok(OwnerState::Unknown) };
-        let Some(store) = served.stores.of(resource) else { return Ok(OwnerState::Unknown) };
+        let locate = || serving::locate(&served, &owner.api_version, &owner.kind);
+        let (resource, store) = match locate() {
+            Location::Local(resource, store) => (resource, store),
+            Location::Aggregated(_) => return Ok(OwnerState::Aggregated),
+            Location::Unserved => return Ok(OwnerState::Unknown),
+        };
         if resource.described.namespaced && at.namespace.is_empty() {
             return Ok(OwnerState::Unresolvable);
         }
         let key = store.resource.key(&at.namespace, &owner.name);
         let found = read(store, &key).await?;
+        if !resource.is_typed() {
+            // The version may have been taken over just now, perhaps through another replica.
+            serving::catch_up(&served).await?;
+            if matches!(locate(), Location::Aggregated(_)) {
+                return Ok(OwnerState::Aggregated);
+            }
+        }
         let found = found.as_ref().map(|entry| &entry.object.metadata);
         Ok(match found.filter(|found| found.uid == owner.uid) {
             None => OwnerState::Absent,

@@ -14,6 +14,8 @@ pub(super) enum OwnerState {
     Absent,
     /// It is namespaced and the dependent is cluster-scoped, so it cannot be looked up.
     Unresolvable,
+    /// An aggregated API server has its kind. It counts as existing for as long as that lasts.
+    Aggregated,
     /// Its kind is not served.
     Unknown,
 }
@@ -52,10 +54,15 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
     if any(OwnerState::Unknown) {
         return Verdict::Recheck;
     }
-    if any(OwnerState::Solid) {
-        let others = owners.iter().filter(|(_, state)| *state != OwnerState::Solid);
+    let remains = |state: &OwnerState| matches!(state, OwnerState::Solid | OwnerState::Aggregated);
+    if owners.iter().any(|(_, state)| remains(state)) {
+        let others = owners.iter().filter(|(_, state)| !remains(state));
         let others: Vec<Uid> = others.map(|(uid, _)| uid.clone()).collect();
-        return if others.is_empty() { Verdict::Keep } else { Verdict::Release(others) };
+        return match (others.is_empty(), any(OwnerState::Aggregated)) {
+            (false, _) => Verdict::Release(others),
+            (true, true) => Verdict::Recheck,
+            (true, false) => Verdict::Keep,
+        };
     }
     match (any(OwnerState::Waiting), candidate.dependents) {
         (true, Dependents::Waiting) => Verdict::BreakCycle,
@@ -66,7 +73,7 @@ pub(super) fn judge(candidate: Candidate, owners: &[(Uid, OwnerState)]) -> Verdi
 
 #[cfg(test)]
 mod tests {
-    use super::OwnerState::{Absent, Solid, Unknown, Unresolvable, Waiting};
+    use super::OwnerState::{Absent, Aggregated, Solid, Unknown, Unresolvable, Waiting};
     use super::*;
 
     fn judged(dependents: Dependents, owners: &[OwnerState]) -> Verdict {
@@ -103,6 +110,13 @@ mod tests {
     fn unresolvable_owner_prevents_deletion() {
         assert_eq!(judged(Dependents::None, &[Absent, Unknown]), Verdict::Recheck);
         assert_eq!(judged(Dependents::None, &[Absent, Unresolvable]), Verdict::Keep);
+    }
+
+    #[test]
+    fn aggregated_owner_keeps_the_object_without_blocking_other_owners() {
+        assert_eq!(judged(Dependents::None, &[Aggregated]), Verdict::Recheck);
+        let released = Verdict::Release(vec!["0".into(), "2".into()]);
+        assert_eq!(judged(Dependents::None, &[Waiting, Aggregated, Absent]), released);
     }
 
     #[test]

@@ -15,6 +15,7 @@ use crate::Client;
 use crate::client::ResourceClient;
 use crate::informer::{Informer, InformerEvent};
 use registry::Subresource;
+use registry::internal::serving;
 use registry::objects::ObjectStore;
 use registry::options::DeleteOptions;
 use registry::options::Propagation;
@@ -155,6 +156,8 @@ async fn delete_all(
         let name = &entry.object.metadata.name;
         match deletion.delete(entry.key.as_str(), name, &options).await {
             Ok(Deleted::Gone(_)) => {}
+            // No client could remove its finalizers.
+            Ok(Deleted::Waiting(_)) if serving::is_hidden(&namespaces.client.served(), store) => {}
             Ok(Deleted::Waiting(object)) => {
                 let resource = &store.resource;
                 let finalizers = &object.metadata.finalizers;

@@ -1,9 +1,7 @@
 //! Local APIServices: one without a Service for each built-in group version.
 
+use registry::internal::serving::AUTOMANAGED;
 use serde_json::{Value, json};
-
-/// The label that marks an APIService as managed by the server, and says when it is synced.
-const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
 
 /// Group, version, `groupPriorityMinimum` and `versionPriority`.
 const PRIORITIES: [(&str, &str, i64, i64); 25] = [

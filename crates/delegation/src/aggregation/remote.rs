@@ -78,6 +78,14 @@ impl Remote {
         self.checked.lock().as_ref()?.resources.clone().ok()
     }
 
+    /// The plural of a kind at the last check, and whether it is namespaced.
+    pub(crate) fn resource_of_kind(&self, kind: &str) -> Option<(String, bool)> {
+        let checked = self.checked.lock();
+        let resources = checked.as_ref()?.resources.as_ref().ok()?;
+        let found = resources.iter().find(|it| it.member("responseKind").text("kind") == kind)?;
+        Some((found.text("resource").to_owned(), found.text("scope") == "Namespaced"))
+    }
+
     pub(super) fn is_available(&self) -> bool {
         self.checked.lock().as_ref().is_some_and(|checked| checked.resources.is_ok())
     }

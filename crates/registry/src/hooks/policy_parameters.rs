@@ -8,8 +8,8 @@ use serde_json::Value;
 use validation::field::{Error, Path};
 
 use super::{Hook, unprivileged_user};
-use crate::errors;
 use crate::write::WriteContext;
+use crate::{errors, serving};
 
 pub(super) const GROUP: &str = "admissionregistration.k8s.io";
 pub(super) const PLURALS: [&str; 4] = [
@@ -127,9 +127,8 @@ fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
 fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {
     let api_version = text(kind, "apiVersion");
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    let served = write.registry.served();
-    let resource = served.resources.of_kind(api_version, text(kind, "kind"));
-    Parameters { group, version, plural: resource.map(|found| found.described.plural.clone()) }
+    let mapping = serving::mapping(&write.registry.catalog, api_version, text(kind, "kind"));
+    Parameters { group, version, plural: mapping.map(|found| found.plural) }
 }
 
 fn text<'v>(object: &'v Value, field: &str) -> &'v str {

@@ -157,6 +157,12 @@ impl Resources {
         versions.any(|version| version.contains_key(plural))
     }
 
+    /// Whether the group version has any built-in resource.
+    pub(crate) fn is_typed_version(&self, group: &str, version: &str) -> bool {
+        let version = self.index.get(group).and_then(|group| group.get(version));
+        version.is_some_and(|version| version.values().any(|resource| resource.is_typed()))
+    }
+
     /// Whether the group has any built-in resource.
     #[must_use]
     pub fn is_typed_group(&self, group: &str) -> bool {

@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use api::selector::Selector;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::super::request::Request;
-use registry::objects::{ObjectStore, metadata};
+use registry::conversion;
+use registry::internal::serving::{self, Location};
+use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::Resource;
 
 /// The kind of a policy's parameters.
@@ -51,6 +53,22 @@ pub(in crate::dynamic) enum ParamError {
         /// The kind.
         kind: String,
     },
+    /// An aggregated API server has the objects of the `paramKind`.
+    #[error(
+        "paramKind '{api_version}, Kind={kind}' is served by the APIService {api_service}, whose \
+         objects cannot be read as parameters"
+    )]
+    Aggregated {
+        /// Group and version.
+        api_version: String,
+        /// The kind.
+        kind: String,
+        /// The name of the APIService.
+        api_service: String,
+    },
+    /// A parameter exists, but cannot be converted.
+    #[error("failed to read params: {0}")]
+    Unreadable(String),
     /// `paramRef.namespace` is set for a cluster-scoped kind.
     #[error("paramRef.namespace must not be provided for a cluster-scoped `paramKind`")]
     Namespaced,
@@ -67,7 +85,7 @@ pub(in crate::dynamic) enum ParamError {
 impl ParamError {
     /// Whether the policy is at fault, not the binding.
     pub(in crate::dynamic) fn is_policy_error(&self) -> bool {
-        matches!(self, Self::UnknownKind { .. })
+        matches!(self, Self::UnknownKind { .. } | Self::Aggregated { .. })
     }
 }
 
@@ -96,7 +114,7 @@ impl ParamKind {
     ///
     /// # Errors
     ///
-    /// [`ParamError::UnknownKind`]
+    /// [`ParamError::UnknownKind`] or [`ParamError::Aggregated`]
     pub(in crate::dynamic) fn resource(
         &self,
         request: &Request<'_>,
@@ -105,7 +123,7 @@ impl ParamKind {
     }
 
     /// The parameters for a request.
-    pub(in crate::dynamic) fn params(
+    pub(in crate::dynamic) async fn params(
         &self,
         reference: Option<&ParamRef>,
         request: &Request<'_>,
@@ -119,40 +137,39 @@ impl ParamKind {
             (false, "") => "",
             (false, _) => return Err(ParamError::Namespaced),
         };
-        let found = match &reference.selection {
+        let entries = match &reference.selection {
             Selection::Named(name) => {
-                let entry = store.cache.peek(&resource.key(namespace, name));
-                entry.iter().map(|entry| entry.object.value(&resource)).collect()
+                Vec::from_iter(store.cache.peek(&resource.key(namespace, name)))
             }
-            Selection::Selected(selector) => selected(&resource, &store, namespace, selector),
+            Selection::Selected(selector) => selected(&store, namespace, selector),
         };
-        match (found.is_empty(), reference.allows_none) {
-            (true, false) => Err(ParamError::NotFound),
-            _ => Ok(Params::Found(found)),
+        if entries.is_empty() && !reference.allows_none {
+            return Err(ParamError::NotFound);
         }
+        let entries = conversion::as_served(request.registry, &resource, entries).await;
+        let entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
+        Ok(Params::Found(entries.iter().map(|entry| entry.object.value(&resource)).collect()))
     }
 
     fn find(&self, request: &Request<'_>) -> Result<(Arc<Resource>, Arc<ObjectStore>), ParamError> {
-        let served = request.catalog.now();
-        let resource = served.resources.of_kind(&self.api_version, &self.kind);
-        let found = resource.and_then(|resource| Some((resource, served.stores.of(resource)?)));
-        let found = found.map(|(resource, store)| (Arc::clone(resource), Arc::clone(store)));
-        found.ok_or_else(|| ParamError::UnknownKind {
-            api_version: self.api_version.clone(),
-            kind: self.kind.clone(),
-        })
+        let named = || (self.api_version.clone(), self.kind.clone());
+        match serving::locate(&request.registry.served(), &self.api_version, &self.kind) {
+            Location::Local(resource, store) => Ok((Arc::clone(resource), Arc::clone(store))),
+            Location::Aggregated(api_service) => {
+                let (api_version, kind) = named();
+                Err(ParamError::Aggregated { api_version, kind, api_service })
+            }
+            Location::Unserved => {
+                let (api_version, kind) = named();
+                Err(ParamError::UnknownKind { api_version, kind })
+            }
+        }
     }
 }
 
-fn selected(
-    resource: &Resource,
-    store: &ObjectStore,
-    namespace: &str,
-    selector: &Selector,
-) -> Vec<Value> {
-    let objects = store.peek_in(namespace).into_iter().map(|entry| entry.object.value(resource));
-    let mut found: Vec<Value> =
-        objects.filter(|object| selector.matches(&object["metadata"]["labels"])).collect();
-    found.sort_by_cached_key(|object| metadata::text(object, "name").to_owned());
+fn selected(store: &ObjectStore, namespace: &str, selector: &Selector) -> Vec<ObjectEntry> {
+    let mut found = store.peek_in(namespace);
+    found.retain(|entry| selector.matches(&json!(entry.object.metadata.labels)));
+    found.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
     found
 }

@@ -1,0 +1,215 @@
+//! Once an APIService has a version, nothing takes the CRD's store for the objects of that version.
+
+use std::time::Duration;
+
+use apiserver::{TestServer, TestServerBuilder};
+use https::testing::{Mock, response};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+use crate::delegation::{ROOT, aggregating};
+use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_until_gone};
+
+const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+const ADMISSION: &str = "admissionregistration.k8s.io/v1";
+
+fn with_crd(versions: &[&str]) -> TestServerBuilder {
+    TestServer::builder().manifest_text(crd(versions).to_string())
+}
+
+fn crd(versions: &[&str]) -> Value {
+    let version = |name: &&str| json!({"name": name, "served": true, "storage": *name == "v1", "schema": {"openAPIV3Schema": {"type": "object"}}});
+    json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {"name": "as.a.example.com"},
+        "spec": {"group": "a.example.com", "scope": "Namespaced", "names": {"plural": "as", "kind": "A"},
+            "versions": Vec::from_iter(versions.iter().map(version))}})
+}
+
+async fn remote() -> Mock {
+    let document = r#"{"kind": "Remote", "paths": {"apis/a.example.com/v1": {}}}"#;
+    Mock::start(|_| response("200 OK", document)).await
+}
+
+fn owner(version: &str) -> Value {
+    json!({"apiVersion": format!("a.example.com/{version}"), "kind": "A", "name": "a", "uid": version})
+}
+
+fn owned(name: &str, owners: &[Value]) -> Value {
+    json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "ownerReferences": owners}})
+}
+
+/// Waits until the collector has judged the objects that exist.
+async fn collect(admin: &mut Client) {
+    for _ in 0..3 {
+        assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("garbage", &[owner("v2")])).await.0, 201);
+        wait_until_gone(admin, &format!("{CONFIG_MAPS}/garbage")).await;
+    }
+}
+
+async fn wait_for(admin: &mut Client, path: &str, pointer: &str, expected: &Value) {
+    let reached = async {
+        while admin.get(path).await.1.pointer(pointer) != Some(expected) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), reached).await.unwrap();
+}
+
+#[tokio::test]
+async fn dependents_of_an_aggregated_owner_stay_until_the_version_is_given_back() {
+    let (mock, directory) = (remote().await, tempfile::tempdir().unwrap());
+    let builder = aggregating(with_crd(&["v1", "v2"]), &mock)
+        .flags(["--storage-backend=sled", "--data-dir"])
+        .flag(directory.path())
+        .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: local}}");
+    let first = builder.clone().manifest_text(owned("loaded", &[owner("v1")]).to_string());
+    let server = first.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("created", &[owner("v1")])).await.0, 201);
+    collect(&mut admin).await;
+    drop((server, mock));
+
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    collect(&mut admin).await;
+    let paths = ["loaded", "created"].map(|name| format!("{CONFIG_MAPS}/{name}"));
+    for path in &paths {
+        assert_eq!(admin.get(path).await.0, 200, "{path}");
+    }
+
+    admin.call("DELETE", &format!("{API_SERVICES}/v1.a.example.com"), &Value::Null).await;
+    // A change of the CRDs has the collector look again before its interval is over.
+    let mut other = crd(&["v1"]);
+    other["metadata"]["name"] = json!("as.b.example.com");
+    other["spec"]["group"] = json!("b.example.com");
+    admin.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &other).await;
+    for path in &paths {
+        wait_until_gone(&mut admin, path).await;
+    }
+}
+
+#[tokio::test]
+async fn an_aggregated_owner_does_not_block_the_foreground_deletion_of_another() {
+    let mock = remote().await;
+    let server = aggregating(with_crd(&["v1"]), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, local) = admin.call("POST", CONFIG_MAPS, &owned("local", &[])).await;
+    let local = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "local", "uid": local["metadata"]["uid"], "blockOwnerDeletion": true});
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("both", &[local, owner("v1")])).await.0, 201);
+    let path = format!("{CONFIG_MAPS}/local");
+    admin.call("DELETE", &path, &json!({"propagationPolicy": "Foreground"})).await;
+    wait_until_gone(&mut admin, &path).await;
+    let (_, both) = admin.get(&format!("{CONFIG_MAPS}/both")).await;
+    assert_eq!(both["metadata"]["ownerReferences"], json!([owner("v1")]));
+}
+
+/// A policy for new ConfigMaps that allows them if its parameter, the A `a`, does not exist.
+fn with_policy(
+    builder: TestServerBuilder,
+    kind: &str,
+    version: &str,
+    on_failure: &str,
+) -> TestServerBuilder {
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"], "resources": ["configmaps"]});
+    let mut spec = json!({"failurePolicy": on_failure, "matchConstraints": {"resourceRules": [rule]},
+        "paramKind": {"apiVersion": format!("a.example.com/{version}"), "kind": "A"}});
+    let mut binding =
+        json!({"policyName": "a", "paramRef": {"name": "a", "parameterNotFoundAction": "Allow"}});
+    if kind == "Validating" {
+        spec["validations"] = json!([{"expression": "true"}]);
+        binding["validationActions"] = json!(["Deny"]);
+    } else {
+        spec["reinvocationPolicy"] = json!("Never");
+        spec["mutations"] = json!([{"patchType": "JSONPatch", "jsonPatch": {"expression": "[JSONPatch{op: 'add', path: '/data', value: {'a': 'b'}}]"}}]);
+    }
+    [("", spec), ("Binding", binding)].into_iter().fold(builder, |builder, (suffix, spec)| {
+        let kind = format!("{kind}AdmissionPolicy{suffix}");
+        let object =
+            json!({"apiVersion": ADMISSION, "kind": kind, "metadata": {"name": "a"}, "spec": spec});
+        builder.manifest_text(object.to_string())
+    })
+}
+
+async fn rejection(builder: TestServerBuilder) -> String {
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, body) = admin.call("POST", CONFIG_MAPS, &owned("a", &[])).await;
+    body["message"].as_str().unwrap_or_default().to_owned()
+}
+
+#[tokio::test]
+async fn a_parameter_on_an_aggregated_server_is_a_failure_of_the_policy() {
+    let mock = remote().await;
+    for kind in ["Validating", "Mutating"] {
+        let builder = || aggregating(with_crd(&["v1", "v2"]), &mock);
+        let message = rejection(with_policy(builder(), kind, "v1", "Fail")).await;
+        assert!(message.contains("is served by the APIService v1.a.example.com"), "{message}");
+        assert_eq!(rejection(with_policy(builder(), kind, "v1", "Ignore")).await, "");
+        assert_eq!(rejection(with_policy(builder(), kind, "v2", "Fail")).await, "");
+    }
+}
+
+#[tokio::test]
+async fn a_parameter_that_cannot_be_converted_is_a_failure_of_the_binding() {
+    let mut crd = crd(&["v1", "v2"]);
+    crd["spec"]["conversion"] = json!({"strategy": "Webhook", "webhook": {"conversionReviewVersions": ["v1"],
+        "clientConfig": {"service": {"namespace": "default", "name": "missing"}}}});
+    let builder = TestServer::builder()
+        .manifest_text(crd.to_string())
+        .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}");
+    for kind in ["Validating", "Mutating"] {
+        let message = rejection(with_policy(builder.clone(), kind, "v2", "Fail")).await;
+        assert!(message.contains("failed to read params: conversion webhook"), "{message}");
+        assert_eq!(rejection(with_policy(builder.clone(), kind, "v1", "Fail")).await, "");
+    }
+}
+
+#[tokio::test]
+async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
+    let mock = remote().await;
+    let object = "{apiVersion: a.example.com/v1, kind: A, metadata: {name: a, namespace: NAME, finalizers: [a.io/b]}}";
+    let builder = aggregating(with_crd(&["v1"]), &mock)
+        .manifest_text("{apiVersion: v1, kind: Namespace, metadata: {name: b}}")
+        .manifest_text(object.replace("NAME", "b"))
+        .manifest_text(object.replace("NAME", "default"))
+        .manifest_text("{apiVersion: v1, kind: ResourceQuota, metadata: {name: a}, spec: {hard: {count/as.a.example.com: '5'}}}");
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (quota, used) =
+        (format!("{NAMESPACES}/default/resourcequotas/a"), "/status/used/count~1as.a.example.com");
+    wait_for(&mut admin, &quota, used, &json!("0")).await;
+    admin.call("DELETE", &format!("{NAMESPACES}/b"), &Value::Null).await;
+    wait_until_gone(&mut admin, &format!("{NAMESPACES}/b")).await;
+    admin.call("DELETE", &format!("{API_SERVICES}/v1.a.example.com"), &Value::Null).await;
+    wait_for(&mut admin, &quota, used, &json!("1")).await;
+}
+
+#[tokio::test]
+async fn the_openapi_document_is_the_other_server_s() {
+    let mock = remote().await;
+    let server = aggregating(with_crd(&["v1"]), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    wait_for_code(&mut admin, ROOT, 200).await;
+    let (_, index) = admin.get("/openapi/v3").await;
+    let url = index["paths"]["apis/a.example.com/v1"]["serverRelativeURL"].as_str().unwrap();
+    assert_eq!(url, format!("/openapi/v3{ROOT}"));
+    assert_eq!(admin.get(url).await.1["kind"], "Remote");
+}
+
+#[tokio::test]
+async fn a_version_of_a_built_in_group_is_taken_only_if_it_is_not_served() {
+    let mock = remote().await;
+    let builder = TestServer::builder().flag("--runtime-config=autoscaling/v2=false");
+    let server = aggregating(builder, &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let mut spec = admin.get(&format!("{API_SERVICES}/v1.a.example.com")).await.1["spec"].take();
+    admin.call("DELETE", &format!("{API_SERVICES}/v1.autoscaling"), &Value::Null).await;
+    for version in ["v1", "v2"] {
+        (spec["group"], spec["version"]) = (json!("autoscaling"), json!(version));
+        let api_service =
+            json!({"metadata": {"name": format!("{version}.autoscaling")}, "spec": spec});
+        assert_eq!(admin.call("POST", API_SERVICES, &api_service).await.0, 201);
+    }
+    let path = |version| format!("/apis/autoscaling/{version}/horizontalpodautoscalers");
+    wait_for(&mut admin, &path("v2"), "/kind", &json!("Remote")).await;
+    assert_eq!(admin.get(&path("v1")).await.1["kind"], "HorizontalPodAutoscalerList");
+}

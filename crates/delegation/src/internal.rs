@@ -1,0 +1,13 @@
+//! Items for the other crates of the workspace. They may change in any commit.
+
+use crate::aggregation::Aggregator;
+
+/// The plural of a kind on an available aggregated API server, and whether it is namespaced.
+#[must_use]
+pub fn resource_of_kind(
+    aggregator: &Aggregator,
+    api_service: &str,
+    kind: &str,
+) -> Option<(String, bool)> {
+    aggregator.listing().remote(api_service)?.resource_of_kind(kind)
+}

@@ -1,0 +1,140 @@
+//! Decides who serves a group version: this server, or an aggregated API server. Routing, admission
+//! and the controllers all ask here.
+//!
+//! The answer comes from the cache of APIServices, which is filled before anything else starts. So it
+//! does not depend on a controller, nor on whether the other server is available.
+
+use std::sync::Arc;
+
+use api::status::Status;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use storage::cache::Freshness;
+
+use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
+use crate::objects::ObjectStore;
+use crate::resources::Resource;
+
+const GROUP: &str = "apiregistration.k8s.io";
+const PLURAL: &str = "apiservices";
+/// The label of the APIServices that the server maintains. It is `true` on those of CRDs.
+pub const AUTOMANAGED: &str = "kube-aggregator.kubernetes.io/automanaged";
+
+/// Where the objects of a kind are.
+#[derive(Debug)]
+pub enum Location<'a> {
+    /// In this store, and served as this resource.
+    Local(&'a Arc<Resource>, &'a Arc<ObjectStore>),
+    /// On the server of the APIService with this name. What a CRD's store holds says nothing about them.
+    Aggregated(String),
+    /// The kind is not served.
+    Unserved,
+}
+
+/// The resource of a kind, as discovery lists it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Mapping {
+    /// The name of the resource.
+    pub plural: String,
+    /// Whether its objects have a namespace.
+    pub namespaced: bool,
+}
+
+/// What aggregated API servers have listed in their discovery documents.
+pub trait Discovery: std::fmt::Debug + Send + Sync {
+    /// The resource of a kind on the server of an APIService; `None` while that is unavailable.
+    fn mapping(&self, api_service: &str, kind: &str) -> Option<Mapping>;
+}
+
+/// Lets [`mapping`] find the kinds of aggregated API servers.
+#[must_use]
+pub fn with_discovery(mut catalog: Catalog, discovery: Arc<dyn Discovery>) -> Catalog {
+    catalog.discovery = Some(discovery);
+    catalog
+}
+
+#[derive(Deserialize)]
+struct ApiService {
+    spec: Spec,
+}
+
+#[derive(Deserialize)]
+struct Spec {
+    #[serde(default)]
+    group: String,
+    service: Option<IgnoredAny>,
+}
+
+/// The name of the APIService that gives a group version to another server. One that names a Service
+/// comes before a CRD, but not before built-in resources.
+#[must_use]
+pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<String> {
+    let name = format!("{version}.{group}");
+    let stored = served.stores.peek(GROUP, PLURAL, "", &name)?;
+    // A Service in a CRD's own APIService is about to be removed again.
+    if stored.object.metadata.labels.get(AUTOMANAGED).is_some_and(|value| value == "true") {
+        return None;
+    }
+    let ApiService { spec } = stored.object.parse().ok()?;
+    let is_built_in = group.is_empty()
+        || REVIEW_GROUPS.contains(&group)
+        || served.resources.is_typed_version(group, version);
+    // The group `b` with the version `v1.a` has the same name as `a.b` with `v1`.
+    (spec.service.is_some() && spec.group == group && !is_built_in).then_some(name)
+}
+
+/// Finds a kind.
+#[must_use]
+pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> Location<'a> {
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    if let Some(name) = api_service_of(served, group, version) {
+        return Location::Aggregated(name);
+    }
+    let resource = served.resources.of_kind(api_version, kind);
+    let found = resource.and_then(|resource| Some((resource, served.stores.of(resource)?)));
+    found.map_or(Location::Unserved, |(resource, store)| Location::Local(resource, store))
+}
+
+/// The resource of a kind, on whichever server it is.
+#[must_use]
+pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mapping> {
+    match locate(&catalog.peek(), api_version, kind) {
+        Location::Local(resource, _) => Some(Mapping {
+            plural: resource.described.plural.clone(),
+            namespaced: resource.described.namespaced,
+        }),
+        Location::Aggregated(name) => catalog.discovery.as_ref()?.mapping(&name, kind),
+        Location::Unserved => None,
+    }
+}
+
+/// Whether another server has the version of this custom resource.
+#[must_use]
+pub fn is_taken_over(served: &Served, resource: &Resource) -> bool {
+    !resource.is_typed()
+        && api_service_of(served, &resource.kind.group, &resource.kind.version).is_some()
+}
+
+/// Whether other servers have all versions of a CRD, so that no client can reach what its store holds.
+#[must_use]
+pub fn is_hidden(served: &Served, store: &ObjectStore) -> bool {
+    let mut versions = served.resources.versions_of(&store.resource).peekable();
+    versions.peek().is_some() && versions.all(|version| is_taken_over(served, version))
+}
+
+/// Whether a change in this store can change who serves a group version.
+#[must_use]
+pub fn holds_api_services(store: &ObjectStore) -> bool {
+    store.resource.kind.group == GROUP && store.resource.described.plural == PLURAL
+}
+
+/// Waits until the answers reflect every APIService that is stored, also by another replica.
+///
+/// # Errors
+///
+/// The cache cannot catch up.
+pub async fn catch_up(served: &Served) -> Result<(), Status> {
+    let Some(store) = served.stores.find(GROUP, PLURAL) else { return Ok(()) };
+    let seen = store.cache.wait_until(Freshness::Consistent).await;
+    seen.map(drop).map_err(|error| crate::errors::read(&error))
+}
