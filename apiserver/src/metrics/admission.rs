@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use admission::internal::{CallEnding, Observer, PolicyCheck, WebhookCall};
+use admission::internal::{CallEnding, Observer, PodSecurityCounter, PolicyCheck, WebhookCall};
 use apf::metrics::Kind::{self, Counter as Count};
 use apf::metrics::Metric;
 use apf::metrics::Stability::{Alpha, Beta, Stable};
@@ -16,6 +16,7 @@ use super::Metrics;
 use super::families::{Families, Family, Labels, labels};
 use super::instruments::{Counter, Histogram};
 use super::per_thread::PerThread;
+use super::pod_security::PodSecurityMetrics;
 
 /// Higher status codes are counted as this one.
 const CODE_MAX: u16 = 600;
@@ -135,9 +136,9 @@ struct AdmissionMetrics {
 type ByName<M> = BTreeMap<&'static str, Arc<Family<M>>>;
 type Cached<M> = BTreeMap<(&'static str, Labels), M>;
 
-/// The series of webhooks and policies that each thread has used, so that requests share no lock.
+/// The series that each thread has used, so that requests share no lock.
 #[derive(Debug)]
-struct Cache<M>(PerThread<Mutex<Cached<M>>>);
+pub(super) struct Cache<M>(PerThread<Mutex<Cached<M>>>);
 
 impl<M> Default for Cache<M> {
     fn default() -> Self {
@@ -146,7 +147,7 @@ impl<M> Default for Cache<M> {
 }
 
 impl<M: Clone> Cache<M> {
-    fn with(
+    pub(super) fn with(
         &self,
         families: &ByName<M>,
         name: &'static str,
@@ -243,6 +244,10 @@ impl Observer for AdmissionMetrics {
     fn configured(&self, names: &BTreeSet<&str>) {
         self.counters.prune(&self.families.counters, names);
         self.histograms.prune(&self.families.histograms, names);
+    }
+
+    fn pod_security(&self) -> Box<dyn PodSecurityCounter> {
+        Box::new(PodSecurityMetrics::new(Arc::clone(&self.families)))
     }
 }
 

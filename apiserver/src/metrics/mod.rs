@@ -13,6 +13,7 @@ mod flow_control;
 mod flows;
 mod instruments;
 mod per_thread;
+mod pod_security;
 mod process;
 mod ratios;
 mod reading;

@@ -1,8 +1,8 @@
 //! The table of the server's own metrics; those of flow control are in [`apf::metrics::METRICS`].
 //!
 //! Names, kinds, labels and bounds are those of the latest kube-apiserver
-//! (`tests/data/metrics.json`), and so are the help texts of stable and beta metrics. `releases` has
-//! what was different before.
+//! (`tests/data/metrics.json`), and so are the help texts of stable and beta metrics and of
+//! PodSecurity's. `releases` has what was different before.
 
 use apf::metrics::{Kind, METRICS, Metric, Stability};
 
@@ -39,7 +39,12 @@ const fn steps<const COUNT: usize>(first: f64, step: f64) -> [f64; COUNT] {
 }
 
 pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
-    METRICS.iter().chain(SERVER).chain(super::admission::METRICS).chain(super::tokens::METRICS)
+    METRICS
+        .iter()
+        .chain(SERVER)
+        .chain(super::admission::METRICS)
+        .chain(super::pod_security::METRICS)
+        .chain(super::tokens::METRICS)
 }
 
 /// The metrics other than those of flow control.

@@ -165,7 +165,6 @@ async fn admission_that_is_not_supported_ends_the_start() {
         "AlwaysDeny",
         "EventRateLimit",
         "ImagePolicyWebhook",
-        "OwnerReferencesPermissionEnforcement",
         "PodNodeSelector",
         "PodTolerationRestriction",
     ] {

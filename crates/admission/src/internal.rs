@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use crate::dynamic::{DynamicAdmission, WebhookCredentials};
-pub use crate::observer::{CallEnding, Observer, PolicyCheck, WebhookCall};
+pub use crate::observer::{
+    CallEnding, Observer, PodSecurityCounter, PodSecurityEvent, PodSecurityRequest, PolicyCheck,
+    WebhookCall,
+};
 
 /// Like [`DynamicAdmission::with_credentials`], but it and the chains made with it report to `observer`.
 #[must_use]

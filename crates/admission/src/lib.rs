@@ -23,8 +23,8 @@ pub use self::plugins::limited_resources::LimitedResource;
 pub use self::plugins::resource_quota::QuotaLocks;
 use self::plugins::{
     certificates, claim_resize, defaults, limit_ranger, limited_resources, namespace_lifecycle,
-    node_restriction, pod_resize, pod_security, privileged, resource_quota, restrictions,
-    service_account, topology_labels,
+    node_restriction, owner_references, pod_resize, pod_security, privileged, resource_quota,
+    restrictions, service_account, topology_labels,
 };
 
 /// The admission settings from flags and `--admission-control-config-file`.
@@ -58,7 +58,7 @@ struct Inputs<'a> {
 type Build = fn(&Inputs<'_>) -> Box<dyn Plugin>;
 
 /// Every implemented plugin, in kube-apiserver's order.
-const PLUGINS: [(&str, Build); 30] = [
+const PLUGINS: [(&str, Build); 31] = [
     ("NamespaceLifecycle", |_| Box::new(namespace_lifecycle::NamespaceLifecycle)),
     ("NamespaceExists", |_| Box::new(restrictions::NamespaceExists)),
     ("LimitPodHardAntiAffinityTopology", |_| restrictions::limit_anti_affinity()),
@@ -67,12 +67,18 @@ const PLUGINS: [(&str, Build); 30] = [
     ("NodeRestriction", |_| Box::new(node_restriction::NodeRestriction)),
     ("TaintNodesByCondition", |_| defaults::taint_nodes()),
     ("AlwaysPullImages", |_| Box::new(restrictions::AlwaysPullImages)),
-    ("PodSecurity", |inputs| Box::new(pod_security::Enforcer(inputs.config.pod_security.clone()))),
+    ("PodSecurity", |inputs| {
+        Box::new(pod_security::Enforcer {
+            config: inputs.config.pod_security.clone(),
+            counter: inputs.dynamic.observer().map(observer::Observer::pod_security),
+        })
+    }),
     ("Priority", |_| defaults::priority()),
     ("DefaultTolerationSeconds", |inputs| defaults::tolerations(inputs.config.tolerations)),
     ("ExtendedResourceToleration", |_| restrictions::tolerate_extended_resources()),
     ("DefaultStorageClass", |_| defaults::storage_class()),
     ("StorageObjectInUseProtection", |_| defaults::storage_protection()),
+    ("OwnerReferencesPermissionEnforcement", |_| Box::new(owner_references::OwnerPermissions)),
     ("PersistentVolumeClaimResize", |_| Box::new(claim_resize::ClaimResize)),
     ("RuntimeClass", |_| defaults::runtime_class()),
     ("CertificateApproval", |_| certificates::approval()),

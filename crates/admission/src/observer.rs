@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use kinds::admission::pod_security::Standard;
 use registry::admission::Operation;
 use registry::internal::Timer;
 
@@ -16,6 +17,46 @@ pub trait Observer: std::fmt::Debug + Send + Sync {
     fn policy_checked(&self, check: &PolicyCheck<'_>);
     /// Gives the names of all webhooks, policies and bindings, whenever they change.
     fn configured(&self, names: &BTreeSet<&str>);
+    /// The counter of PodSecurity. Only an enabled plugin asks for it.
+    fn pod_security(&self) -> Box<dyn PodSecurityCounter>;
+}
+
+/// Counts what PodSecurity does.
+pub trait PodSecurityCounter: Send + Sync {
+    /// Records one event. A request can cause several.
+    fn count(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>);
+}
+
+/// What PodSecurity did with a pod or a pod template.
+#[derive(Debug, Clone, Copy)]
+pub enum PodSecurityEvent {
+    /// It applied a standard. For `audit` and `warn` only violations are reported.
+    Evaluated {
+        /// `enforce`, `audit` or `warn`.
+        mode: &'static str,
+        /// The standard of that mode.
+        standard: Standard,
+        /// Whether the pod meets it.
+        is_allowed: bool,
+    },
+    /// The user, namespace or RuntimeClass is exempt.
+    Exempt,
+    /// The namespace is missing, or has invalid labels.
+    Failed {
+        /// Whether nothing could be evaluated.
+        is_fatal: bool,
+    },
+}
+
+/// A request that PodSecurity has seen.
+#[derive(Debug, Clone, Copy)]
+pub struct PodSecurityRequest<'a> {
+    /// Whether it is a create, not an update.
+    pub is_create: bool,
+    /// Whether it is for a pod, not for an object with a pod template.
+    pub is_pod: bool,
+    /// Empty for the main resource.
+    pub subresource: &'a str,
 }
 
 /// A call to a webhook that has ended.

@@ -164,6 +164,10 @@ fn scenario(plugin: &str) -> (Vec<Value>, Value, &'static str) {
             (vec![class], claim(), "storageClassName")
         }
         "StorageObjectInUseProtection" => (vec![], claim(), "kubernetes.io/pvc-protection"),
+        "OwnerReferencesPermissionEnforcement" => {
+            let owners = json!([{ "apiVersion": "v1", "kind": "Node", "name": "n", "uid": "1", "blockOwnerDeletion": true }]);
+            (vec![], with(pod(), "metadata", "ownerReferences", owners), "can't set finalizers on")
+        }
         "PersistentVolumeClaimResize" => {
             let bound = with(claim(), "status", "phase", "Bound");
             let more = json!({ "requests": { "storage": "2Gi" } });

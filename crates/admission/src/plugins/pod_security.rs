@@ -5,15 +5,18 @@ use std::time::Duration;
 
 use api::status::Status;
 use kinds::admission::pod_security::{
-    ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Standard, Verdict, first_of_each,
+    ANNOTATION_PREFIX, NamespaceVerdict, Place, PodSecurity, Policy, Standard, Verdict,
+    first_of_each,
 };
-use registry::admission::{Admitting, Attributes, Phase, Plugin, Recorder};
+use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Recorder};
 use registry::blocking::{self, LONG_OBJECTS_MIN};
 use registry::errors;
 use registry::objects::ObjectEntry;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use validation::text::go_quote;
+
+use crate::observer::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
 
 /// The time limit for checking existing pods when a namespace's level is raised.
 const EXISTING_PODS_TIME_MAX: Duration = Duration::from_secs(1);
@@ -30,12 +33,15 @@ pub(super) const WORKLOADS: [(&str, &str); 8] = [
     ("batch", "CronJob"),
 ];
 
-pub(crate) struct Enforcer(pub(crate) PodSecurity);
+pub(crate) struct Enforcer {
+    pub(crate) config: PodSecurity,
+    pub(crate) counter: Option<Box<dyn PodSecurityCounter>>,
+}
 
 impl Plugin for Enforcer {
     fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
         let is_relevant = || match (request.group_kind(), request.subresource) {
-            (("", "Namespace"), "") | (("", "Pod"), "" | "ephemeralcontainers") => true,
+            (("", "Namespace"), "") | (("", "Pod"), "" | "ephemeralcontainers" | "resize") => true,
             (kind, subresource) => subresource.is_empty() && WORKLOADS.contains(&kind),
         };
         phase == Phase::Validate && is_relevant() && request.writes_object()
@@ -56,21 +62,33 @@ impl Enforcer {
         }
         let Some(found) = request.registry.served().stores.peek("", "namespaces", "", namespace)
         else {
+            self.count(request, PodSecurityEvent::Failed { is_fatal: true });
             let why = format!("failed to lookup namespace {}", go_quote(namespace));
             return if kind == "Pod" { Err(Status::internal_error(&why)) } else { Ok(()) };
         };
         let labels = json!(found.object.metadata.labels);
         let place = Place { user: &user.name, namespace, labels: &labels };
         let release = request.registry.features().release();
-        let Verdict { refused, warning, annotations } = match kind {
-            "Pod" => self.0.pod_in(release, place, object, request.old),
-            workload => self.0.template_in(release, place, workload, object),
+        let verdict = match kind {
+            "Pod" => self.config.pod_in(release, place, object, request.old),
+            workload => self.config.template_in(release, place, workload, object),
         };
+        let (policy, _) = Policy::of_labels(&labels, self.config.defaults);
+        events(&verdict, policy).for_each(|event| self.count(request, event));
+        let Verdict { refused, warning, annotations } = verdict;
         for (key, value) in annotations {
             recorder.annotate(format!("{ANNOTATION_PREFIX}{key}"), value);
         }
         warning.into_iter().for_each(|warning| recorder.warn(warning));
         refused.map_or(Ok(()), |why| Err(request.forbidden(object, &why.0)))
+    }
+
+    fn count(&self, request: &Attributes<'_>, event: PodSecurityEvent) {
+        let Some(counter) = &self.counter else { return };
+        let is_create = request.operation == Operation::Create;
+        let is_pod = request.group_kind() == ("", "Pod");
+        let subresource = request.subresource;
+        counter.count(event, PodSecurityRequest { is_create, is_pod, subresource });
     }
 
     fn check_namespace(
@@ -79,7 +97,7 @@ impl Enforcer {
         recorder: &dyn Recorder,
         object: &Value,
     ) -> Result<(), Status> {
-        match self.0.namespace(object, request.old) {
+        match self.config.namespace(object, request.old) {
             Err(invalid) => errors::invalid(request.resource, request.name, &invalid)?,
             Ok(NamespaceVerdict::Fine) => {}
             Ok(NamespaceVerdict::Warn(warning)) => recorder.warn(warning),
@@ -99,7 +117,7 @@ impl Enforcer {
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
         blocking::run(pods.len() >= LONG_OBJECTS_MIN, || {
             let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
-            self.0.existing_in(
+            self.config.existing_in(
                 request.registry.features().release(),
                 namespace,
                 standard,
@@ -108,6 +126,20 @@ impl Enforcer {
             )
         })
     }
+}
+
+/// What led to a verdict. All but a warning leaves an audit annotation.
+fn events(verdict: &Verdict, policy: Policy) -> impl Iterator<Item = PodSecurityEvent> {
+    let evaluated =
+        |mode, standard, is_allowed| PodSecurityEvent::Evaluated { mode, standard, is_allowed };
+    let annotated = verdict.annotations.iter().filter_map(move |(key, _)| match *key {
+        "exempt" => Some(PodSecurityEvent::Exempt),
+        "error" => Some(PodSecurityEvent::Failed { is_fatal: false }),
+        "enforce-policy" => Some(evaluated("enforce", policy.enforce, verdict.refused.is_none())),
+        "audit-violations" => Some(evaluated("audit", policy.audit, false)),
+        _ => None,
+    });
+    annotated.chain(verdict.warning.as_ref().map(|_| evaluated("warn", policy.warn, false)))
 }
 
 /// The uid of a pod's controller.

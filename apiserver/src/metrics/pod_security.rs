@@ -1,0 +1,116 @@
+//! The metrics of the admission plugin PodSecurity.
+
+use std::sync::Arc;
+
+use admission::internal::{PodSecurityCounter, PodSecurityEvent, PodSecurityRequest};
+use apf::metrics::Kind::Counter as Count;
+use apf::metrics::Metric;
+use apf::metrics::Stability::Alpha;
+use kinds::admission::pod_security::{Level, Standard, Version};
+
+use super::admission::Cache;
+use super::families::{Families, Labels, labels};
+use super::instruments::Counter;
+
+const EVALUATIONS: &str = "pod_security_evaluations_total";
+const EXEMPTIONS: &str = "pod_security_exemptions_total";
+const ERRORS: &str = "pod_security_errors_total";
+
+pub(super) const METRICS: &[Metric] = &[
+    Metric::new(
+        ERRORS,
+        Count,
+        Alpha,
+        &["fatal", "request_operation", "resource", "subresource"],
+        "Number of errors preventing normal evaluation. Non-fatal errors may result in the latest \
+         restricted profile being used for evaluation.",
+    ),
+    Metric::new(
+        EVALUATIONS,
+        Count,
+        Alpha,
+        &[
+            "decision",
+            "mode",
+            "policy_level",
+            "policy_version",
+            "request_operation",
+            "resource",
+            "subresource",
+        ],
+        "Number of policy evaluations that occurred, not counting ignored or exempt requests.",
+    ),
+    Metric::new(
+        EXEMPTIONS,
+        Count,
+        Alpha,
+        &["request_operation", "resource", "subresource"],
+        "Number of exempt requests, not counting ignored or out of scope requests.",
+    ),
+];
+
+pub(super) struct PodSecurityMetrics {
+    families: Arc<Families>,
+    counters: Cache<Counter>,
+}
+
+impl PodSecurityMetrics {
+    /// Exposes the series that kube-apiserver has from its start.
+    pub(super) fn new(families: Arc<Families>) -> Self {
+        let metrics = Self { families, counters: Cache::default() };
+        let privileged = PodSecurityEvent::Evaluated {
+            mode: "enforce",
+            standard: Standard::default(),
+            is_allowed: true,
+        };
+        let exempt = PodSecurityEvent::Exempt;
+        for (event, is_pod) in [(privileged, true), (exempt, true), (exempt, false)] {
+            for is_create in [true, false] {
+                let request = PodSecurityRequest { is_create, is_pod, subresource: "" };
+                metrics.with(event, request, |_| {});
+            }
+        }
+        metrics
+    }
+
+    fn with(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>, act: fn(&Counter)) {
+        let (name, mut all) = match event {
+            PodSecurityEvent::Evaluated { mode, standard, is_allowed } => {
+                (EVALUATIONS, self.evaluation(mode, standard, is_allowed))
+            }
+            PodSecurityEvent::Exempt => (EXEMPTIONS, Labels::new()),
+            PodSecurityEvent::Failed { is_fatal } => {
+                (ERRORS, labels([("fatal", &is_fatal.to_string())]))
+            }
+        };
+        all.extend(labels([
+            ("request_operation", if request.is_create { "create" } else { "update" }),
+            ("resource", if request.is_pod { "pod" } else { "controller" }),
+            ("subresource", request.subresource),
+        ]));
+        self.counters.with(&self.families.counters, name, all, act);
+    }
+
+    fn evaluation(&self, mode: &str, standard: Standard, is_allowed: bool) -> Labels {
+        let version = match (standard.level, standard.version) {
+            (Level::Privileged, _) => Version::Latest.to_string(),
+            // A namespace's label can have any number, which must not make a series of its own.
+            (_, Version::Minor(minor)) if self.families.release.cap(minor) < minor => {
+                "future".to_owned()
+            }
+            (_, version) => version.to_string(),
+        };
+        labels([
+            ("decision", if is_allowed { "allow" } else { "deny" }),
+            ("mode", mode),
+            ("policy_level", &standard.level.to_string()),
+            ("policy_version", &version),
+        ])
+    }
+}
+
+impl PodSecurityCounter for PodSecurityMetrics {
+    fn count(&self, event: PodSecurityEvent, request: PodSecurityRequest<'_>) {
+        self.with(event, request, Counter::inc);
+    }
+}

@@ -1,0 +1,141 @@
+//! OwnerReferencesPermissionEnforcement: an owner reference must not let a user delete an object,
+//! or hold up a deletion, without the permission for that.
+
+use std::collections::BTreeMap;
+
+use api::json::Fields as _;
+use auth::User;
+use auth::authorize::{self, Deferred, ResourceTarget, Target, Verdict};
+use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin};
+use registry::internal::serving::{self, Mapping};
+use serde_json::Value;
+use validation::text::go_quote;
+
+const FINALIZERS: &str = "finalizers";
+
+pub(crate) struct OwnerPermissions;
+
+impl Plugin for OwnerPermissions {
+    fn handles(&self, phase: Phase, request: &Attributes<'_>) -> bool {
+        // A write to a pod's status cannot change its owners, whatever a kubelet sends.
+        let is_pod_status = (request.group_kind(), request.subresource) == (("", "Pod"), "status");
+        phase == Phase::Validate
+            && matches!(request.operation, Operation::Create | Operation::Update)
+            && !request.is_admitted
+            && !is_pod_status
+    }
+
+    fn validate<'a>(&'a self, request: &'a Attributes<'a>, object: &'a Value) -> Admitting<'a> {
+        Box::pin(async move {
+            let (new, old) = (owners(object), request.old.map(owners).unwrap_or_default());
+            let Some(user) = request.user.filter(|_| new != old) else { return Ok(()) };
+            let blocking = newly_blocking(new, old);
+            let check = |authorizer: &Deferred<'_>| {
+                Check { request, user, authorizer }.change(object, &blocking)
+            };
+            let checked = request.registry.deferred_authorizer().settle(check).await;
+            checked.map_err(|denial| request.forbidden(object, &denial.to_string()))
+        })
+    }
+}
+
+/// Why a change of owners is forbidden, with kube-apiserver's messages.
+#[derive(Debug, thiserror::Error)]
+enum Denial {
+    #[error("cannot set an ownerRef on a resource you can't delete: {0}")]
+    Delete(String),
+    #[error(
+        "cannot set blockOwnerDeletion if an ownerReference refers to a resource you can't set \
+         finalizers on: {0}"
+    )]
+    Finalizers(String),
+    #[error(
+        "cannot set blockOwnerDeletion in this case because cannot find RESTMapping for APIVersion \
+         {api_version} Kind {kind}: no matches for kind {} in version {}",
+        go_quote(.kind),
+        go_quote(.api_version)
+    )]
+    UnknownKind { api_version: String, kind: String },
+}
+
+struct Check<'a> {
+    request: &'a Attributes<'a>,
+    user: &'a User,
+    authorizer: &'a Deferred<'a>,
+}
+
+impl Check<'_> {
+    fn change(&self, object: &Value, blocking: &[&Value]) -> Result<(), Denial> {
+        let request = self.request;
+        // The creator of an object could as well not create it.
+        if request.operation == Operation::Update {
+            let is_namespace = request.group_kind() == ("", "Namespace");
+            let target = ResourceTarget {
+                group: &request.resource.kind.group,
+                version: &request.resource.kind.version,
+                resource: &request.resource.described.plural,
+                subresource: request.subresource,
+                // Requests for a namespace are authorized within it.
+                namespace: if is_namespace { request.name } else { request.namespace },
+                name: object.member("metadata").text("name"),
+                ..ResourceTarget::default()
+            };
+            self.may("delete", target).map_err(Denial::Delete)?;
+        }
+        let any_owner = ResourceTarget {
+            group: "*",
+            version: "*",
+            resource: "*",
+            subresource: FINALIZERS,
+            name: "*",
+            ..ResourceTarget::default()
+        };
+        // Such a user may also name a kind that is not served yet.
+        if blocking.is_empty() || self.may("update", any_owner).is_ok() {
+            return Ok(());
+        }
+        blocking.iter().try_for_each(|owner| self.block(owner))
+    }
+
+    fn block(&self, owner: &Value) -> Result<(), Denial> {
+        let (api_version, kind) = (owner.text("apiVersion"), owner.text("kind"));
+        let unknown =
+            || Denial::UnknownKind { api_version: api_version.to_owned(), kind: kind.to_owned() };
+        let Mapping { plural, namespaced } =
+            serving::mapping(&self.request.registry.catalog, api_version, kind)
+                .ok_or_else(unknown)?;
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        let target = ResourceTarget {
+            group,
+            version,
+            resource: &plural,
+            subresource: FINALIZERS,
+            namespace: if namespaced { self.request.namespace } else { "" },
+            name: owner.text("name"),
+            ..ResourceTarget::default()
+        };
+        self.may("update", target).map_err(Denial::Finalizers)
+    }
+
+    /// The error has the authorizer's reason and failure, as Go prints the two.
+    fn may(&self, verb: &str, target: ResourceTarget<'_>) -> Result<(), String> {
+        let asked =
+            authorize::Attributes { user: self.user, verb, target: Target::Resource(target) };
+        let Verdict { authorization, failure, .. } = self.authorizer.verdict(&asked);
+        if authorization.is_allowed() {
+            return Ok(());
+        }
+        Err(format!("{}, {}", authorization.reason, failure.as_deref().unwrap_or("<nil>")))
+    }
+}
+
+fn owners(object: &Value) -> &[Value] {
+    object.member("metadata").items("ownerReferences")
+}
+
+/// The references that block the deletion of their owner, and did not before.
+fn newly_blocking<'v>(new: &'v [Value], old: &[Value]) -> Vec<&'v Value> {
+    let blocks = |owner: &Value| owner.flag("blockOwnerDeletion");
+    let blocked: BTreeMap<_, _> = old.iter().map(|it| (it.text("uid"), blocks(it))).collect();
+    new.iter().filter(|it| blocks(it) && blocked.get(it.text("uid")) != Some(&true)).collect()
+}
