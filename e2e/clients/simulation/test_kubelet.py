@@ -68,6 +68,25 @@ def test_a_bad_flag_ends_the_start(flags: str, cause: str) -> None:
     assert cause in result.stderr
 
 
+@pytest.mark.parametrize("command", ["exec shop -- true", "attach shop", "port-forward shop :80"])
+def test_kubectl_says_that_no_container_runs(simulation: Cluster, command: str) -> None:
+    start(simulation)
+    kubectl = ["kubectl", f"--kubeconfig={simulation.kubeconfig}", f"--namespace={simulation.namespace}"]
+    result = subprocess.run(
+        [*kubectl, *command.split()], capture_output=True, text=True, check=False, timeout=PATIENCE_SECONDS
+    )
+    assert "no container runs for pod shop" in result.stderr
+
+
+def test_a_connection_to_a_pod_is_a_bad_request(simulation: Cluster) -> None:
+    start(simulation)
+    simulation.create("services", "shop", spec={"selector": {"app": "shop"}, "ports": [{"port": 80}]})
+    eventually(lambda: "addresses" in simulation.get("endpoints/shop")["subsets"][0])
+    for target in [*(f"{SHOP}/{name}" for name in ("exec", "attach", "portforward", "proxy/")), "services/shop/proxy/"]:
+        refusal = simulation.refusal("GET", target)
+        assert (refusal[:3], "no container runs" in refusal) == ("400", True), target
+
+
 def test_a_log_has_timestamps_and_a_previous_run(simulation: Cluster) -> None:
     start(simulation, "a\n" * 1000)
     line = container(simulation)["state"]["running"]["startedAt"].replace("Z", ".000000000Z a\n")

@@ -1,6 +1,6 @@
 //! The `exec`, `attach`, `portforward`, `log` and `proxy` subresources. This server never connects
 //! to a node, so the responses are those of kube-apiserver for pods without a node and nodes
-//! without an address.
+//! without an address. For a simulated pod they say that no container runs.
 
 use api::status::{GroupResource, Status};
 use axum::body::Body;
@@ -158,9 +158,25 @@ async fn to_pod(call: &Call<'_>, connect: Connect) -> Result<Reply, Status> {
                 (404, Connect::Log) => Status::not_found(call.resource.group_resource(), node),
                 _ => status,
             })?;
+            if call.server.catalog.is_simulated() {
+                return Err(no_container("pod", &call.name, connect));
+            }
             Err(Status::other(format!("error dialing backend: {NO_CONNECTIONS}")))
         }
     }
+}
+
+/// A 400, because clients repeat a request after a server error, and this one can never succeed.
+fn no_container(kind: &str, name: &str, connect: Connect) -> Status {
+    let (subresource, _) = connect.described("");
+    Status::bad_request(format!(
+        "no container runs for {kind} {name}: this cluster is a simulation, and has no {subresource}"
+    ))
+}
+
+fn is_simulated(call: &Call<'_>, address: &Value) -> bool {
+    let address = address["ip"].as_str().and_then(|address| address.parse().ok());
+    call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
 }
 
 /// Gets an object by name, in the request's resource and namespace.
@@ -280,6 +296,9 @@ fn proxy_to_node(call: &Call<'_>) -> Result<Reply, Status> {
 async fn proxy_to_pod(call: &Call<'_>) -> Result<Reply, Status> {
     let target = Target::parse(&call.name, "pod")?;
     let pod = object(call, target.name).await?;
+    if is_simulated(call, &pod["status"]["podIPs"][0]) {
+        return Err(no_container("pod", target.name, Connect::Proxy));
+    }
     let address = pod["status"]["podIPs"][0]["ip"].as_str().unwrap_or_default();
     match address.parse::<std::net::IpAddr>() {
         Ok(address) if !address.is_loopback() && !address.is_unspecified() => Err(unreachable()),
@@ -310,8 +329,12 @@ async fn proxy_to_service(call: &Call<'_>) -> Result<Reply, Status> {
         let mut ports = subset["ports"].as_array().into_iter().flatten();
         addresses && ports.any(|port| port["name"].as_str().unwrap_or_default() == port_name)
     };
-    if subsets.iter().any(serves) {
-        return Err(unreachable());
+    match subsets.iter().find(|subset| serves(subset)) {
+        Some(subset) if is_simulated(call, &subset["addresses"][0]) => {
+            return Err(no_container("service", name, Connect::Proxy));
+        }
+        Some(_) => return Err(unreachable()),
+        None => {}
     }
     let asked = if subsets.is_empty() { name } else { &call.name };
     Err(unavailable(format!("no endpoints available for service {}", go_quote(asked))))
