@@ -25,6 +25,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::config::{Config, OBJECTS};
+use crate::handlers::rescale;
 use crate::metrics::{Endpoint, Files, Metrics};
 use crate::pki::{self, Authority, Pki};
 use crate::state::Server;
@@ -140,7 +141,7 @@ impl<'a> ControllerManager<'a> {
     /// Starts the simulation, if any. It follows [`Self::enforce`], so that the pods of loaded
     /// workloads pass the loaded webhooks and policies.
     pub(crate) async fn simulate(&self) -> Result<(), String> {
-        start_simulation(&self.client, &self.config.controllers, self.signer.clone()).await
+        start_simulation(&self.client, &self.config.controllers, self.signer.clone(), rescale).await
     }
 
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.

@@ -61,6 +61,7 @@ impl Background {
         // Last, because the first rule that matches wins.
         added.push("\n--simulate-state=shell-commands");
         let mut settings = options::cluster::settings(&self.flags, &added)?;
+        controllers::internal::use_local_paths(&mut settings.config.controllers);
         let release = settings.config.features().release();
         settings
             .config

@@ -36,6 +36,7 @@ use codec::accept::check_route;
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 
+pub(crate) use action::rescale;
 pub(crate) use route::{Place, Route, route};
 
 /// A request for objects of one resource.

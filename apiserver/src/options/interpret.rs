@@ -307,6 +307,7 @@ fn simulation(reader: &mut Reader<'_>) -> (u32, SimulationOptions) {
         node_names: names.into_iter().map(str::to_owned).collect(),
         rules: reader.array("simulate-state").join(";"),
         has_heartbeats: reader.boolean("simulate-heartbeats"),
+        has_local_paths: false,
     };
     if let Err(why) = options.rules.parse::<simulation::internal::Rules>() {
         reader.refuse(format!("--simulate-state: {why}"));

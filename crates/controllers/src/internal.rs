@@ -7,6 +7,7 @@ use simulation::internal::Signer;
 
 pub use crate::crd::api_services::take_over_from_crd;
 pub use crate::enabled::SimulationOptions;
+pub use crate::simulated::writer::{Rescale, Rescaled};
 pub use crate::system_objects::start::{OptionalObjects, start_system_objects};
 use crate::{Client, Controllers};
 
@@ -32,11 +33,20 @@ pub fn has_heartbeats(enabled: &Controllers) -> bool {
     enabled.simulation.as_ref().is_some_and(|it| it.options.has_heartbeats)
 }
 
-/// [`crate::simulated::start`], which with a signer also issues tokens and certificates.
+/// Makes the default StorageClass that of kind, if nodes are simulated.
+pub fn use_local_paths(enabled: &mut Controllers) {
+    if let Some(simulation) = &mut enabled.simulation {
+        simulation.options.has_local_paths = true;
+    }
+}
+
+/// [`crate::simulated::start`], which with a signer also issues tokens and certificates, and whose
+/// autoscalers write the subresource `scale`.
 pub async fn start_simulation(
     client: &Client,
     enabled: &Controllers,
     signer: Option<Arc<dyn Signer>>,
+    rescale: Rescale,
 ) -> Result<(), String> {
-    crate::simulated::start_with(client, enabled, signer).await
+    crate::simulated::start_with(client, enabled, signer, Some(rescale)).await
 }

@@ -6,7 +6,7 @@ use api::json::Fields;
 
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
-use crate::{autoscaler, job, node, state, volume};
+use crate::{autoscaler, job, node, placement, scheduler, state, volume};
 
 /// What a change affects.
 #[derive(Debug, Default)]
@@ -42,8 +42,15 @@ pub(crate) fn by(cluster: &Cluster, old: Option<&Object>, new: Option<&Object>) 
         Resource::Node => {
             may_fit = true;
             found.extend(cluster.list(Resource::DaemonSet, ""));
+            if old.is_none() {
+                let unbound = cluster.find(&Index::Unbound(Resource::Claim));
+                found.extend(
+                    unbound.filter(|it| it.annotation(volume::SELECTED_NODE) == Some(name)),
+                );
+            }
             if has_changed(&|old, new| {
                 old.status().member("addresses") != new.status().member("addresses")
+                    || !placement::evicting_taints(old).eq(placement::evicting_taints(new))
             }) {
                 for key in [Index::Running, Index::Ended] {
                     found.extend(cluster.find(&key(name.to_string())));
@@ -97,6 +104,11 @@ fn related<'a>(cluster: &'a Cluster, object: &'a Object, found: &mut Vec<&'a Obj
                 owner.is_none() || matches!(other.id.resource, Resource::Service | Resource::Budget)
             };
             found.extend(cluster.selecting(object).filter(reads));
+            if scheduler::is_unschedulable(object) {
+                found.extend(
+                    object.claims().filter_map(|it| cluster.get(Resource::Claim, namespace, it)),
+                );
+            }
             // A Deployment waits for old pods to go, which its ReplicaSets do not report.
             found.extend(
                 owner

@@ -1,15 +1,21 @@
 //! Keeps a workload between the `minReplicas` and `maxReplicas` of its HorizontalPodAutoscaler.
 //! There are no metrics, as in a cluster without a metrics server.
 
+use std::collections::BTreeSet;
+
 use api::json::Fields;
 use serde_json::Value;
 
 use crate::cluster::Index;
 use crate::object::{Id, Object, Resource, number};
-use crate::{Pass, conditions, time};
+use crate::{Pass, Verb, conditions, time};
 
 /// If somebody undoes a correction, it is repeated no more often than in Kubernetes.
 const REPEAT_SECONDS: i64 = 15;
+
+const ABLE: &str = "AbleToScale";
+const REJECTED: &str = "FailedUpdateScale";
+const NO_RESOURCE_METRIC: &str = "FailedGetResourceMetric";
 
 /// The workload that an autoscaler names, if its kind is simulated.
 pub(crate) fn target_of(autoscaler: &Object) -> Option<Id> {
@@ -26,45 +32,97 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         return pass.ignores(true, "the kind in spec.scaleTargetRef");
     };
     let (mut status, now) = (pass.object.status().clone(), pass.timestamp());
-    let able = match pass.cluster.object(&id) {
-        None => conditions::new("AbleToScale", false, "FailedGetScale", "the target is not found"),
-        Some(target) => {
-            let (reason, message) = scale(pass, target, &mut status);
-            let active = conditions::new("ScalingActive", false, reason, message);
-            conditions::set(&mut status, active, &now);
-            conditions::new("AbleToScale", true, "SucceededGetScale", "")
-        }
+    let found = if let Some(target) = pass.cluster.object(&id) {
+        scale(pass, target, &mut status)
+    } else {
+        let resource = format!("{}.{}", id.resource.plural(), id.resource.group());
+        let why = format!("{} {:?} not found", resource.trim_end_matches('.'), id.name);
+        let message =
+            format!("the HPA controller was unable to get the target's current scale: {why}");
+        pass.warn("FailedGetScale", why);
+        vec![conditions::new(ABLE, false, "FailedGetScale", &message)]
     };
-    conditions::set(&mut status, able, &now);
+    found.into_iter().for_each(|condition| conditions::set(&mut status, condition, &now));
+    // Tools judge by the first condition that they know, and a stored status may have another order.
+    if let Some(all) = status["conditions"].as_array_mut() {
+        all.sort_by_key(|condition| condition["type"] != ABLE);
+    }
     pass.plan.status_needs_writes = true;
     pass.set_status(status);
 }
 
-/// Returns why it scales no further, as a reason and a message.
-fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> (&'static str, &'static str) {
+/// Returns the conditions to set.
+fn scale(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Vec<Value> {
     let (spec, current) = (pass.object.spec(), target.replicas());
     status.set("currentReplicas", current);
-    if current == 0 {
+    let (reason, message) = if current == 0 && number(spec, "minReplicas") > 0 {
         status.set("desiredReplicas", 0);
-        return ("ScalingDisabled", "the target has no replicas");
-    }
-    if pass.cluster.find(&Index::Scaling(target.id.clone())).len() > 1
+        ("ScalingDisabled", "scaling is disabled since the replica count of the target is zero")
+    } else if pass.cluster.find(&Index::Scaling(target.id.clone())).len() > 1
         || pass.cluster.controller_of(target).is_some()
     {
-        return ("AmbiguousSelector", "another autoscaler or a Deployment scales the target");
-    }
+        ("AmbiguousSelector", "another autoscaler or a Deployment scales the target")
+    } else if let Some(condition) = correct(pass, target, status) {
+        return vec![condition];
+    } else {
+        (
+            miss_metrics(pass),
+            "the HPA was unable to compute the replica count: metrics are not simulated",
+        )
+    };
+    let able = "the HPA controller was able to get the target's current scale";
+    vec![
+        conditions::new(ABLE, true, "SucceededGetScale", able),
+        conditions::new("ScalingActive", false, reason, message),
+    ]
+}
+
+/// Brings the target within the limits if that is due, and returns the condition that says so.
+fn correct(pass: &mut Pass<'_>, target: &Object, status: &mut Value) -> Option<Value> {
+    let (spec, current) = (pass.object.spec(), target.replicas());
     let desired = current.max(number(spec, "minReplicas")).min(number(spec, "maxReplicas"));
     let repeats_at = time::after(&status["lastScaleTime"], Some(REPEAT_SECONDS))
         .filter(|_| number(status, "desiredReplicas") == desired);
-    if desired != current && repeats_at.is_none_or(|time| pass.has_reached(time)) {
-        let limit = if current < desired { "below Spec.Min" } else { "above Spec.Max" };
-        pass.update(target, |target| target["spec"].set("replicas", desired));
-        pass.event(
-            "SuccessfulRescale",
-            format!("New size: {desired}; reason: Current number of replicas {limit}Replicas"),
-        );
-        status.set("desiredReplicas", desired);
-        status.set("lastScaleTime", pass.timestamp());
+    if desired == current || repeats_at.is_some_and(|time| !pass.has_reached(time)) {
+        return None;
     }
-    ("FailedGetResourceMetric", "metrics are not simulated")
+    // A rejection leaves its plan's status out, so it gets a plan of its own.
+    if let Some(failure) = pass.failure.filter(|failure| failure.verb == Verb::Update)
+        && conditions::find(status, ABLE)["reason"] != REJECTED
+    {
+        let message = format!(
+            "the HPA controller was unable to update the target scale: {}",
+            failure.message
+        );
+        return Some(conditions::new(ABLE, false, REJECTED, &message));
+    }
+    let limit = if current < desired { "below Spec.Min" } else { "above Spec.Max" };
+    let change = format!("New size: {desired}; reason: Current number of replicas {limit}Replicas");
+    pass.plan.scales = true;
+    pass.if_rejected("FailedRescale", format!("{change}; error: "));
+    pass.update(target, |target| target["spec"].set("replicas", desired));
+    pass.event("SuccessfulRescale", change);
+    status.set("desiredReplicas", desired);
+    status.set("lastScaleTime", pass.timestamp());
+    let message = format!("the HPA controller was able to update the target scale to {desired}");
+    Some(conditions::new(ABLE, true, "SucceededRescale", &message))
+}
+
+/// Warns of each type of metric, and returns the reason of the first.
+fn miss_metrics(pass: &mut Pass<'_>) -> &'static str {
+    let metrics = pass.object.spec().items("metrics").iter();
+    let reasons: Vec<_> = metrics
+        .map(|metric| match metric.text("type") {
+            "ContainerResource" => "FailedGetContainerResourceMetric",
+            "External" => "FailedGetExternalMetric",
+            "Object" => "FailedGetObjectMetric",
+            "Pods" => "FailedGetPodsMetric",
+            _ => NO_RESOURCE_METRIC,
+        })
+        .collect();
+    for reason in BTreeSet::from_iter(&reasons).into_iter().chain([&"FailedComputeMetricsReplicas"])
+    {
+        pass.warn(reason, "metrics are not simulated");
+    }
+    reasons.first().unwrap_or(&NO_RESOURCE_METRIC)
 }

@@ -1,7 +1,7 @@
 //! The objects, with the indexes that keep work proportional to a change.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::{Entry, Values};
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::Map;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ pub struct Cluster {
     objects: Objects,
     index: BTreeMap<Index, Objects>,
     /// The node or address that an object is about to get.
-    reserved: BTreeMap<Id, Vec<Index>>,
+    reserved: BTreeMap<Id, BTreeSet<Index>>,
 }
 
 impl Cluster {
@@ -86,15 +86,21 @@ impl Cluster {
     pub(crate) fn replace(&mut self, id: &Id, value: Option<Value>) -> Affected {
         let new = value.map(|value| Arc::new(Object::new(id.clone(), value)));
         let old = self.remove(id);
+        let awaits_node = old.as_ref().zip(new.as_ref()).is_some_and(|(old, new)| {
+            old.uid() == new.uid() && new.is_active() && new.node().is_empty()
+        });
+        let had_room = !awaits_node && self.unreserve(id, |key| matches!(key, Index::Running(_)));
         self.insert(new.clone());
-        affected::by(self, old.as_deref(), new.as_deref())
+        let mut affected = affected::by(self, old.as_deref(), new.as_deref());
+        affected.may_fit |= had_room && new.is_none_or(|pod| pod.node().is_empty());
+        affected
     }
 
     /// Keeps other plans from taking the node's room or the address that this one is about to write.
     pub fn reserve(&mut self, id: &Id, plan: &Plan) {
         let Some(key) = &plan.reserved else { return };
         let object = self.remove(id);
-        self.reserved.entry(id.clone()).or_default().push(key.clone());
+        self.reserved.entry(id.clone()).or_default().insert(key.clone());
         self.insert(object);
     }
 
@@ -110,15 +116,25 @@ impl Cluster {
 
     /// Returns whether a binding has failed.
     pub(crate) fn end_reservation(&mut self, id: &Id, plan: &Plan) -> bool {
-        let Some(key) = &plan.reserved else { return false };
+        let Some(key) = plan.reserved.as_ref().filter(|_| !plan.keeps_reservation) else {
+            return false;
+        };
         let object = self.remove(id);
-        let mut others = self.reserved.remove(id).unwrap_or_default();
-        others.retain(|other| other != key);
-        self.reserved.extend((!others.is_empty()).then(|| (id.clone(), others)));
+        self.unreserve(id, |other| other == key);
         let has_failed = matches!(key, Index::Running(_))
             && object.as_ref().is_none_or(|pod| pod.node().is_empty());
         self.insert(object);
         has_failed
+    }
+
+    /// Returns whether there was such a reservation. The object must not be in the index.
+    fn unreserve(&mut self, id: &Id, is_it: impl Fn(&Index) -> bool) -> bool {
+        let Some(mut keys) = self.reserved.remove(id) else { return false };
+        let before = keys.len();
+        keys.retain(|key| !is_it(key));
+        let has_ended = keys.len() < before;
+        self.reserved.extend((!keys.is_empty()).then(|| (id.clone(), keys)));
+        has_ended
     }
 
     /// The objects of a resource.
@@ -182,7 +198,7 @@ impl Cluster {
         self.get(Resource::Node, "", self.node_name(pod))
     }
 
-    fn node_name<'a>(&'a self, pod: &'a Object) -> &'a str {
+    pub(crate) fn node_name<'a>(&'a self, pod: &'a Object) -> &'a str {
         let reserved = self.reserved.get(&pod.id).into_iter().flatten().find_map(|key| match key {
             Index::Running(node) => Some(node.as_str()),
             _ => None,
@@ -260,7 +276,7 @@ impl Cluster {
 
     fn keys(&self, object: &Object) -> Vec<Index> {
         let (resource, namespace) = (object.id.resource, || Arc::clone(&object.id.namespace));
-        let mut keys = self.reserved.get(&object.id).cloned().unwrap_or_default();
+        let mut keys = Vec::from_iter(self.reserved.get(&object.id).into_iter().flatten().cloned());
         keys.push(match object.controller() {
             Some(owner) => Index::Owned(resource, owner.text("uid").to_owned()),
             None => Index::Orphans(resource, namespace()),

@@ -8,8 +8,9 @@ pub use crate::affected::Affected;
 pub use crate::credentials::{Signed, Signer, TOKEN_TYPE};
 pub use crate::node::named_node;
 pub use crate::rules::Rules;
-pub use crate::run::{Memory, Refusal, Run, Step};
+pub use crate::run::{Memory, Recorded, Refusal, Run, Step};
 pub use crate::state::StateError;
+pub use crate::volume::new_local_path_class;
 use crate::{Cluster, Id, Plan, Resource};
 
 /// Sets the rules for all pods, and the keys without which nothing is signed.

@@ -18,6 +18,10 @@ const KILLED: u8 = 137;
 pub(crate) const CONTAINER_LISTS: [(&str, &str); 2] =
     [("initContainers", "initContainerStatuses"), ("containers", "containerStatuses")];
 
+/// The kubelet lists its conditions in this order, after all others.
+const OWN_CONDITIONS: [&str; 5] =
+    ["PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled"];
+
 /// What the containers are doing.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
@@ -47,9 +51,8 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
     let mut status = pod.status().clone();
     if pod.is_deleted {
-        let stops_cleanly =
-            pod.spec().text("restartPolicy") == "Always" && first(pod)["state"].has("running");
-        enter(pass, node, &mut status, Stage::Ended(if stops_cleanly { 0 } else { KILLED }), None);
+        let Some(code) = stop(pass) else { return };
+        enter(pass, node, &mut status, Stage::Ended(code), None);
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         enter(pass, node, &mut status, Stage::Ended(KILLED), None);
         status.set("reason", "DeadlineExceeded");
@@ -72,6 +75,24 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         container_events::note(pass, &status);
         pass.set_status(status);
     }
+}
+
+/// The exit code of a deleted pod's containers, once they have stopped.
+fn stop(pass: &mut Pass<'_>) -> Option<u8> {
+    let pod = pass.object;
+    if !first(pod)["state"].has("running") {
+        return Some(KILLED);
+    }
+    let takes = wanted(pass).map_or(0, |outcome| outcome.stops_in);
+    let grace = number(pod.metadata(), "deletionGracePeriodSeconds").saturating_mul(1000);
+    if takes.min(grace) > 0 {
+        // The timestamp is the end of the grace period, and lacks its fraction.
+        let killed = time::after(&pod.metadata()["deletionTimestamp"], Some(1)).unwrap_or(0);
+        if !pass.has_reached(killed.saturating_sub((grace - takes).max(0))) {
+            return None;
+        }
+    }
+    Some(if takes <= grace && pod.spec()["restartPolicy"] == "Always" { 0 } else { KILLED })
 }
 
 /// Ephemeral containers run until the pod ends.
@@ -290,7 +311,6 @@ fn set_conditions(pod: &Object, status: &mut Value, stage: Stage, now: &Value) {
         }
     };
     let readiness = |kind| conditions::new(kind, reason.is_empty(), reason, &message);
-    let scheduled = conditions::remove(status, "PodScheduled");
     for condition in [
         conditions::new("PodReadyToStartContainers", !matches!(stage, Stage::Ended(_)), "", ""),
         conditions::new(
@@ -304,10 +324,13 @@ fn set_conditions(pod: &Object, status: &mut Value, stage: Stage, now: &Value) {
     ] {
         conditions::set(status, condition, now);
     }
-    // The kubelet lists this one last.
-    match scheduled {
-        Some(scheduled) => status.push_item("conditions", scheduled),
-        None => conditions::set(status, conditions::new("PodScheduled", true, "", ""), now),
+    if conditions::find(status, "PodScheduled").is_null() {
+        conditions::set(status, conditions::new("PodScheduled", true, "", ""), now);
+    }
+    if let Some(all) = status["conditions"].as_array_mut() {
+        all.sort_by_key(|condition| {
+            OWN_CONDITIONS.iter().position(|own| condition["type"] == *own)
+        });
     }
 }
 

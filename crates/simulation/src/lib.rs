@@ -18,12 +18,14 @@ mod cron_job;
 mod daemon_set;
 mod deployment;
 mod disruption;
+mod eviction;
 mod expected;
 mod glob;
 #[doc(hidden)]
 pub mod internal;
 mod job;
 mod kubelet;
+mod local_path;
 #[cfg(test)]
 mod model;
 mod node;
@@ -73,7 +75,7 @@ pub enum Program {
 /// One control loop.
 #[derive(Debug)]
 pub struct Controller {
-    /// Its service account in `kube-system`, and the source of its events.
+    /// Its service account in `kube-system`.
     pub account: &'static str,
     /// Its names in `--controllers`.
     pub names: &'static [&'static str],
@@ -81,16 +83,19 @@ pub struct Controller {
     pub resource: Resource,
     /// The program that it stands in for.
     pub program: Program,
+    /// The source of its events, which for most is the account's name.
+    source: &'static str,
     sync: fn(&mut Pass<'_>),
 }
 
 macro_rules! controllers {
-    ($($program:ident $resource:ident $account:literal $names:tt $sync:path;)*) => {
+    ($($program:ident $resource:ident $account:literal $(as $source:literal)? [$($name:literal),*] $sync:path;)*) => {
         &[$(Controller {
             account: $account,
-            names: &$names,
+            names: &[$($name),*],
             resource: Resource::$resource,
             program: Program::$program,
+            source: [$($source,)? $account][0],
             sync: $sync,
         }),*]
     };
@@ -107,16 +112,16 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager ReplicaSet "replicaset-controller" ["replicaset"] replica_set::sync;
     ControllerManager Deployment "deployment-controller" ["deployment"] deployment::sync;
     ControllerManager StatefulSet "statefulset-controller" ["statefulset"] stateful_set::sync;
-    ControllerManager DaemonSet "daemon-set-controller" ["daemonset"] daemon_set::sync;
+    ControllerManager DaemonSet "daemon-set-controller" as "daemonset-controller" ["daemonset"] daemon_set::sync;
     ControllerManager Job "job-controller" ["job"] job::sync;
     ControllerManager Pod "job-controller" ["job"] job::release_orphan;
     ControllerManager Job "ttl-after-finished-controller" ["ttl-after-finished"] job::expire;
-    ControllerManager Claim "persistent-volume-binder" ["persistentvolume-binder"] volume::bind;
-    ControllerManager Volume "persistent-volume-binder" ["persistentvolume-binder"] volume::set_phase;
-    ControllerManager Service "endpointslice-controller" ["endpointslice"] service::sync_slices;
+    ControllerManager Claim "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::bind;
+    ControllerManager Volume "persistent-volume-binder" as "persistentvolume-controller" ["persistentvolume-binder"] volume::set_phase;
+    ControllerManager Service "endpointslice-controller" as "endpoint-slice-controller" ["endpointslice"] service::sync_slices;
     ControllerManager Service "endpoint-controller" ["endpoint", "endpoints"] service::sync_endpoints;
     ControllerManager Endpoints "endpoint-controller" ["endpoint", "endpoints"] service::collect_endpoints;
-    ControllerManager Budget "disruption-controller" ["disruption"] disruption::sync;
+    ControllerManager Budget "disruption-controller" as "controllermanager" ["disruption"] disruption::sync;
     Provider Claim "persistent-volume-provisioner" ["provisioner"] volume::provision;
     Provider Volume "persistent-volume-provisioner" ["provisioner"] volume::reclaim;
     Provider Service "service-controller" ["service", "service-lb"] service::balance;
@@ -126,29 +131,33 @@ pub static CONTROLLERS: &[Controller] = controllers! {
     ControllerManager Autoscaler "horizontal-pod-autoscaler" ["horizontalpodautoscaling", "horizontal-pod-autoscaler"] autoscaler::sync;
     ControllerManager Secret "tokens-controller" ["serviceaccount-token"] credentials::fill_secret;
     ControllerManager CertificateRequest "certificate-controller" ["csrsigning", "certificatesigningrequest-signing"] credentials::sign_request;
+    ControllerManager Pod "node-controller" as "taint-eviction-controller" ["taint-eviction"] eviction::sync;
 };
 
 impl Controller {
     /// Decides what to do about one object. `failure` is the rejected write of its last plan.
     #[must_use]
     pub fn plan(&self, cluster: &Cluster, id: &Id, now: Millis, failure: Option<&Failure>) -> Plan {
-        self.plan_within(cluster, id, now, failure, usize::MAX)
+        self.plan_within(cluster, id, now, failure, None, usize::MAX)
     }
 
-    /// [`Self::plan`], which creates no more than `allowance` units.
+    /// [`Self::plan`], which creates no more than `allowance` units. `deadline` is that of the last plan.
     fn plan_within(
         &self,
         cluster: &Cluster,
         id: &Id,
         now: Millis,
         failure: Option<&Failure>,
+        deadline: Option<Millis>,
         allowance: usize,
     ) -> Plan {
         let Some(object) = cluster.object(id) else { return Plan::default() };
         let (plan, budget) = (Plan::default(), Budget::new(object, allowance));
-        let mut pass = Pass { cluster, object, now, failure, plan, budget, took_last: false };
+        let mut pass =
+            Pass { cluster, object, now, failure, deadline, plan, budget, took_last: false };
         (self.sync)(&mut pass);
-        if !pass.plan.writes.is_empty() || !pass.plan.warnings.is_empty() {
+        let Plan { writes, warnings, reports, .. } = &pass.plan;
+        if !writes.is_empty() || !warnings.is_empty() || !reports.is_empty() {
             pass.plan.subject = object.reference();
         }
         pass.plan

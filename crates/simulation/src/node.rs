@@ -4,7 +4,7 @@ use api::json::Fields;
 use serde_json::{Value, json};
 
 use crate::object::{Resource, number};
-use crate::{Millis, Pass, Verb, address, conditions, time};
+use crate::{Millis, Pass, Verb, address, conditions, eviction, time};
 
 /// The most nodes that a server starts with.
 pub const NODES_MAX: u32 = 5000;
@@ -90,9 +90,8 @@ pub(crate) fn taint(pass: &mut Pass<'_>) {
         }
     }
     pass.ignores(
-        conditions::find(node.status(), "Ready")["status"] == "False"
-            || taints.iter().any(|taint| taint["effect"] == "NoExecute"),
-        "eviction by a NoExecute taint",
+        conditions::find(node.status(), "Ready")["status"] == "False",
+        "the NoExecute taint of a node that is not ready",
     );
     pass.update(node, |node| node.ensure("spec").set("taints", taints));
 }
@@ -134,7 +133,11 @@ pub(crate) fn collect_pod(pass: &mut Pass<'_>) {
         return;
     }
     if !pod.has_ended {
-        let mut status = pod.status().clone();
+        let mut status = if pod.node().is_empty() {
+            pod.status().clone()
+        } else {
+            eviction::disrupted(pass, "DeletionByPodGC", "PodGC: node no longer exists")
+        };
         status.set("phase", "Failed");
         pass.set_status(status);
     } else if !pod.is_deleted || number(pod.metadata(), "deletionGracePeriodSeconds") > 0 {

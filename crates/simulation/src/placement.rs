@@ -8,6 +8,7 @@ use api::json::Fields;
 use api::selector::{Condition, Requirement, Selector};
 use serde_json::{Value, json};
 
+use crate::Millis;
 use crate::cluster::{Cluster, Index};
 use crate::object::{Object, Resource};
 
@@ -15,22 +16,32 @@ pub(crate) const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecutio
 /// The effects of the taints that keep new pods away.
 pub(crate) const BLOCKING: [&str; 2] = ["NoSchedule", "NoExecute"];
 
+/// A node's `NoExecute` taints.
+pub(crate) fn evicting_taints(node: &Object) -> impl Iterator<Item = &Value> {
+    node.spec().items("taints").iter().filter(|taint| taint["effect"] == "NoExecute")
+}
+
 /// What the spec of a pod asks of a node's labels and taints.
 pub(crate) struct Demands<'a> {
     spec: &'a Value,
     affinity: NodeSelector,
-    /// Key, effect and value. An empty key or effect, and no value, stand for any.
-    tolerations: BTreeSet<(&'a str, &'a str, Option<&'a str>)>,
+    /// The position of the first toleration with this key, effect and value. An empty key or
+    /// effect, and no value, stand for any.
+    tolerations: BTreeMap<(&'a str, &'a str, Option<&'a str>), usize>,
 }
 
 impl<'a> Demands<'a> {
     pub(crate) fn of(spec: &'a Value) -> Self {
-        let tolerations = spec.items("tolerations").iter().map(|toleration| {
-            let value = (toleration.text("operator") != "Exists").then(|| toleration.text("value"));
-            (toleration.text("key"), toleration.text("effect"), value)
-        });
+        let tolerations =
+            spec.items("tolerations").iter().enumerate().rev().map(|(index, toleration)| {
+                let value =
+                    (toleration.text("operator") != "Exists").then(|| toleration.text("value"));
+                ((toleration.text("key"), toleration.text("effect"), value), index)
+            });
         let affinity = NodeSelector::new(&spec.member("affinity")["nodeAffinity"][REQUIRED]);
-        Self { spec, affinity, tolerations: tolerations.collect() }
+        let mut demands = Self { spec, affinity, tolerations: BTreeMap::new() };
+        demands.tolerations.extend(tolerations);
+        demands
     }
 
     /// Whether a pod that is not yet bound may stay on a node, given its taints with these effects.
@@ -45,19 +56,33 @@ impl<'a> Demands<'a> {
             && self.affinity.matches(node)
     }
 
+    /// A toleration of no seconds does not count, or each evicted pod's successor would come back.
     pub(crate) fn tolerate_node(&self, node: &Object, effects: &[&str]) -> bool {
-        node.spec().items("taints").iter().all(|taint| {
-            let [key, effect, value] = ["key", "effect", "value"].map(|field| taint.text(field));
-            !effects.contains(&effect) || self.tolerate(key, effect, value)
-        })
+        let taints = node.spec().items("taints").iter();
+        self.stay(taints.filter(|taint| effects.contains(&taint.text("effect")))) != Some(0)
     }
 
     pub(crate) fn tolerate(&self, key: &str, effect: &str, value: &str) -> bool {
-        [(key, effect), (key, ""), ("", effect), ("", "")].into_iter().any(|(key, effect)| {
-            [None, Some(value)]
-                .iter()
-                .any(|value| self.tolerations.contains(&(key, effect, *value)))
-        })
+        self.toleration(key, effect, value).is_some()
+    }
+
+    /// How long the pod tolerates all these taints; `None` if without a limit.
+    /// Upstream: `getMinTolerationTime`.
+    pub(crate) fn stay<'t>(&self, taints: impl IntoIterator<Item = &'t Value>) -> Option<Millis> {
+        let seconds = taints.into_iter().filter_map(|taint| {
+            let [key, effect, value] = ["key", "effect", "value"].map(|field| taint.text(field));
+            self.toleration(key, effect, value).map_or(Some(0), |it| it.int("tolerationSeconds"))
+        });
+        seconds.min().map(|seconds| seconds.max(0).saturating_mul(1000))
+    }
+
+    /// The first toleration that matches a taint.
+    fn toleration(&self, key: &str, effect: &str, value: &str) -> Option<&'a Value> {
+        let matching = [(key, effect), (key, ""), ("", effect), ("", "")]
+            .into_iter()
+            .flat_map(|(key, effect)| [(key, effect, None), (key, effect, Some(value))])
+            .filter_map(|wanted| self.tolerations.get(&wanted).copied());
+        self.spec.items("tolerations").get(matching.min()?)
     }
 }
 

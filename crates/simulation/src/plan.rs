@@ -29,6 +29,18 @@ pub struct Plan {
     pub(crate) status_needs_writes: bool,
     /// Normal events that are recorded if all writes succeed.
     pub(crate) notes: Vec<Event>,
+    /// Normal events that, like the warnings, each plan repeats.
+    pub(crate) reports: Vec<Event>,
+    /// The event for a rejected write, if not the usual one. The server's message is appended.
+    pub(crate) rejection: Option<Event>,
+    /// The source of the events, if not the controller's.
+    pub(crate) source: Option<String>,
+    /// Whether its update changes only `replicas`, and goes through the subresource `scale`.
+    pub(crate) scales: bool,
+    /// Whether the reservation outlasts this plan.
+    pub(crate) keeps_reservation: bool,
+    /// A time that no object records, and that the next plan is given.
+    pub(crate) deadline: Option<Millis>,
 }
 
 /// One request.
@@ -122,6 +134,8 @@ pub(crate) struct Pass<'a> {
     pub(crate) object: &'a Object,
     pub(crate) now: Millis,
     pub(crate) failure: Option<&'a Failure>,
+    /// That of the last plan.
+    pub(crate) deadline: Option<Millis>,
     pub(crate) plan: Plan,
     pub(crate) budget: Budget,
     /// Whether the plan had room for the last write.
@@ -208,6 +222,16 @@ impl<'a> Pass<'a> {
 
     pub(crate) fn note(&mut self, reason: &'static str, message: String) {
         self.plan.notes.push(Event { is_warning: false, reason, message });
+    }
+
+    /// A Normal event that is recorded once, whether or not anything is written.
+    pub(crate) fn report(&mut self, reason: &'static str, message: impl Into<String>) {
+        self.plan.reports.push(Event { is_warning: false, reason, message: message.into() });
+    }
+
+    /// Words the event for a rejected write.
+    pub(crate) fn if_rejected(&mut self, reason: &'static str, message: String) {
+        self.plan.rejection = Some(Event { is_warning: true, reason, message });
     }
 
     pub(crate) fn warn(&mut self, reason: &'static str, message: impl Into<String>) {

@@ -104,9 +104,8 @@ impl FromStr for Rule {
 
     fn from_str(text: &str) -> Result<Self, StateError> {
         let (outcome, conditions) = text.split_once(" if ").unwrap_or((text, ""));
-        if outcome != DEFAULT {
-            outcome.replace('#', "1").parse::<Outcome>()?;
-        }
+        let words = outcome.split(' ').map(|word| if word == DEFAULT { "ready" } else { word });
+        Vec::from_iter(words).join(" ").replace('#', "1").parse::<Outcome>()?;
         let mut rule = Self { outcome: outcome.to_owned(), ..Self::default() };
         // Without a glob it is one selector, in which `and` may be a value.
         let most = if conditions.contains('~') { usize::MAX } else { 1 };
@@ -213,6 +212,7 @@ mod tests {
             ("ready if", Err(StateError::Unknown("ready if".to_owned()))),
             ("ready for 5s", Err(StateError::Timed("5s".to_owned()))),
             ("ready for -1s then ready", Err(StateError::Timed("-1s then ready".to_owned()))),
+            ("default stops in 5", Err(StateError::Stop("5".to_owned()))),
             ("ready if name~a", Err(StateError::Condition("name~a".to_owned()))),
             ("exit # if image~*", Err(StateError::Numbers("exit #".to_owned()))),
             (&long, Err(StateError::Limit(256, "bytes in a glob"))),

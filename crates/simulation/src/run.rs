@@ -9,9 +9,10 @@ use serde_json::{Value, json};
 
 use crate::bounds::{self, ENDED_MAX, MILLIS_PER_UNIT};
 use crate::expected::{Creator, Marks};
+use crate::placement::{self, Demands};
 use crate::plan::is_same;
 use crate::{
-    Cluster, Controller, Event, Failure, Id, Millis, Plan, Resource, Verb, Write, backoff,
+    Cluster, Controller, Event, Failure, Id, Millis, Plan, Program, Resource, Verb, Write, backoff,
 };
 
 const RETRY_MAX: Millis = 10_000;
@@ -36,6 +37,8 @@ pub struct Memory {
     paid_at: Millis,
     /// The updates of the last plan, by a hash of the uid and the change.
     repeats: BTreeMap<u64, Repeat>,
+    /// That of the last plan.
+    deadline: Option<Millis>,
 }
 
 impl Memory {
@@ -59,6 +62,8 @@ pub struct Step {
     pub write: Write,
     /// Whether it is sent as a dry run.
     pub is_dry_run: bool,
+    /// Whether only the object's `replicas` are sent, to its subresource `scale`.
+    pub is_scale: bool,
     /// It is sent although a request has failed.
     is_due: bool,
     name: String,
@@ -76,13 +81,27 @@ pub enum Refusal {
     Rejected(String),
 }
 
+/// An Event object, and what to do if it exists.
+#[derive(Debug)]
+pub struct Recorded {
+    /// The Event.
+    pub object: Value,
+    /// Whether it tells of a write, so that a repetition is counted. Each plan repeats the others.
+    pub is_counted: bool,
+}
+
 /// One plan on its way to the server.
 #[derive(Debug)]
 pub struct Run {
     /// The plan, without its writes and warnings.
     pub plan: Plan,
-    /// The events to record after the writes.
-    pub events: Vec<Event>,
+    /// The events to record after the writes, besides the plan's reports.
+    pub(crate) events: Vec<Event>,
+    source: &'static str,
+    /// The node of the kubelet that runs it.
+    host: Option<String>,
+    /// The `NoExecute` taints of the node that the pods to be created name.
+    taints: Vec<Value>,
     steps: VecDeque<Step>,
     memory: Memory,
     creator: Option<Creator>,
@@ -107,12 +126,17 @@ impl Run {
         let subject = object.map(|it| (it.uid().to_owned(), it.generation())).unwrap_or_default();
         if memory.subject != subject {
             // The rejection stays, so that a condition that reports it does too.
-            let failure = memory.failure.filter(|_| memory.subject.0 == subject.0);
-            memory = Memory { subject, failure, ..Memory::default() };
+            let Memory { failure, deadline, .. } =
+                if memory.subject.0 == subject.0 { memory } else { Memory::default() };
+            memory = Memory { subject, failure, deadline, ..Memory::default() };
         }
         let owed = usize::try_from((memory.paid_at - now) / MILLIS_PER_UNIT).unwrap_or(0);
         let allowance = bounds::held_max(cluster).saturating_sub(owed);
-        let mut plan = controller.plan_within(cluster, id, now, memory.failure.as_ref(), allowance);
+        let failure = memory.failure.as_ref();
+        let mut plan =
+            controller.plan_within(cluster, id, now, failure, memory.deadline, allowance);
+        memory.deadline = plan.deadline;
+        let taints = taints_ahead(cluster, &plan.writes);
         let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
         for mut write in std::mem::take(&mut plan.writes) {
             let change = change_of(cluster, &write);
@@ -132,13 +156,22 @@ impl Run {
             if write.verb == Verb::Create && owed > ENDED_MAX {
                 write.event = None;
             }
-            steps.push_back(Step::new(write, change));
+            let is_scale = plan.scales && write.verb == Verb::Update;
+            steps.push_back(Step { is_scale, ..Step::new(write, change) });
         }
         let is_blocked = memory.failure.as_ref().is_some_and(|it| it.verb == Verb::Bind)
             && plan.reserved.is_none()
             && object.is_some_and(|pod| pod.node().is_empty());
         let creates = steps.iter().any(|step| step.write.verb == Verb::Create);
+        let is_kubelet = matches!(controller.program, Program::Kubelet | Program::Heartbeat);
+        let host = object.filter(|_| is_kubelet).map(|object| match id.resource {
+            Resource::Pod => object.node().to_owned(),
+            _ => object.name().to_owned(),
+        });
         Self {
+            source: controller.source,
+            host,
+            taints,
             events: std::mem::take(&mut plan.warnings),
             creator: object.filter(|_| creates).map(Creator::new),
             plan,
@@ -153,7 +186,30 @@ impl Run {
     /// Whether there is nothing to send.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty() && self.events.is_empty()
+        self.steps.is_empty() && self.events.is_empty() && self.plan.reports.is_empty()
+    }
+
+    /// The node of the kubelet that runs it, if one does.
+    #[must_use]
+    pub fn host(&self) -> Option<&str> {
+        self.host.as_deref()
+    }
+
+    /// The events to record after the writes.
+    pub fn take_events(&mut self, now: Millis) -> Vec<Recorded> {
+        let Self { plan: Plan { reports, source, subject, .. }, events, host, .. } = self;
+        let reports = reports.drain(..).map(|event| (false, event));
+        let events = events.drain(..).map(|event| (!event.is_warning, event));
+        let source = source.as_deref().unwrap_or(self.source);
+        let each = reports.chain(events).map(|(is_counted, event)| {
+            let mut object = event.object(subject, source, now);
+            if let Some(host) = host.as_deref() {
+                object["source"].set("host", host);
+                object.set("reportingInstance", host);
+            }
+            Recorded { object, is_counted }
+        });
+        each.collect()
     }
 
     /// The writes that are left, but for dry runs and the status.
@@ -204,7 +260,18 @@ impl Run {
         let mut missed = None;
         if let Some(creator) = self.creator.as_ref().filter(|_| verb == Verb::Create) {
             written.member("metadata").text("name").clone_into(&mut name);
-            missed = creator.misses(&step.marks, resource, &written);
+            let kind = resource.kind();
+            missed = creator.misses(&step.marks, resource, &written).map(|missed| {
+                format!("admission changes the {kind}'s {missed} so that it does not match")
+            });
+            // Only the response has all of a pod's tolerations.
+            if resource == Resource::Pod
+                && !self.taints.is_empty()
+                && Demands::of(&written["spec"]).stay(&self.taints) == Some(0)
+            {
+                missed =
+                    Some("a NoExecute taint of spec.nodeName evicts the pod at once".to_owned());
+            }
             if !is_dry_run {
                 let cost = Millis::try_from(step.units).unwrap_or(0) * MILLIS_PER_UNIT;
                 self.memory.paid_at = self.memory.paid_at.max(now) + cost;
@@ -217,9 +284,7 @@ impl Run {
         if self.steps.is_empty() && !self.has_failed {
             self.events.append(&mut self.plan.notes);
         }
-        if let Some(missed) = missed {
-            let kind = resource.kind();
-            let why = format!("admission changes the {kind}'s {missed} so that it does not match");
+        if let Some(why) = missed {
             self.fail(verb, Refusal::Rejected(why));
             // Any other stray is harmless, but this one would create pods that no Deployment counts.
             if resource == Resource::ReplicaSet && !is_dry_run {
@@ -234,7 +299,11 @@ impl Run {
     fn fail(&mut self, verb: Verb, refusal: Refusal) {
         if let (false, Refusal::Rejected(message)) = (self.has_failed, refusal) {
             let failure = Failure { verb, message: message.chars().take(MESSAGE_MAX).collect() };
-            self.events.extend(self.memory.failure.is_none().then(|| failure.event()));
+            let event = match self.plan.rejection.take().filter(|_| verb != Verb::UpdateStatus) {
+                Some(event) => Event { message: event.message + &failure.message, ..event },
+                None => failure.event(),
+            };
+            self.events.extend(self.memory.failure.is_none().then_some(event));
             self.memory.failure = Some(failure);
         }
         self.has_failed = true;
@@ -252,8 +321,11 @@ impl Run {
             (memory.failures, memory.failure) = (0, None);
             (plan.is_full && has_written).then_some(now)
         };
-        let matters =
-            has_failed || memory.strays > 0 || memory.paid_at > now || !memory.repeats.is_empty();
+        let matters = has_failed
+            || memory.strays > 0
+            || memory.paid_at > now
+            || !memory.repeats.is_empty()
+            || memory.deadline.is_some();
         (matters.then_some(memory), again.into_iter().chain(plan.wake).min())
     }
 }
@@ -262,8 +334,25 @@ impl Step {
     fn new(write: Write, change: Option<u64>) -> Self {
         let name = write.object.member("metadata").text("name").to_owned();
         let is_due = write.verb == Verb::UpdateStatus;
-        Self { write, is_dry_run: false, is_due, name, change, marks: Marks::new(), units: 0 }
+        Self {
+            write,
+            is_dry_run: false,
+            is_scale: false,
+            is_due,
+            name,
+            change,
+            marks: Marks::new(),
+            units: 0,
+        }
     }
+}
+
+/// The `NoExecute` taints that await new pods which name their node. All have the same template.
+fn taints_ahead(cluster: &Cluster, writes: &[Write]) -> Vec<Value> {
+    let pod = writes.iter().find(|it| (it.verb, it.resource) == (Verb::Create, Resource::Pod));
+    let node =
+        pod.and_then(|pod| cluster.get(Resource::Node, "", pod.object["spec"].text("nodeName")));
+    node.into_iter().flat_map(placement::evicting_taints).cloned().collect()
 }
 
 /// A hash of what an update changes, and in which object.

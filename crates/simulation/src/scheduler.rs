@@ -28,6 +28,9 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         return;
     }
     warn_of_ignored(pass);
+    if !pass.cluster.node_name(pod).is_empty() {
+        return resume(pass);
+    }
     match claims(pass).and_then(|claims| Ok((choose(pass, &claims)?, claims))) {
         Ok((node, claims)) => bind(pass, node, &claims),
         Err(why) => {
@@ -46,10 +49,32 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
     }
 }
 
-/// Claims that wait for a consumer are told the node first, and the pod is bound after them.
+pub(crate) fn is_unschedulable(pod: &Object) -> bool {
+    conditions::find(pod.status(), "PodScheduled")["reason"] == "Unschedulable"
+}
+
+/// Goes on with the node that the pod has kept for its volumes, or gives it up and starts again.
+fn resume(pass: &mut Pass<'_>) {
+    let (cluster, pod) = (pass.cluster, pass.object);
+    let chosen = cluster.node_of(pod).zip(claims(pass).ok());
+    match chosen
+        .filter(|(node, claims)| claims.iter().all(|it| volume::can_mount(cluster, it, node)))
+    {
+        Some((node, claims)) => bind(pass, node, &claims),
+        None => {
+            pass.plan.reserved = Some(Index::Running(cluster.node_name(pod).to_owned()));
+            pass.plan.wake = Some(pass.now);
+        }
+    }
+}
+
+/// Claims that wait for a consumer are told the node first, and the pod is bound after them. It
+/// keeps its room meanwhile, because their volumes may be tied to that node. Upstream: `assume`.
 fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
     let (pod, node) = (pass.object, node.name());
-    if claims.iter().all(|claim| volume::is_bound(claim)) {
+    pass.plan.reserved = Some(Index::Running(node.to_owned()));
+    pass.plan.keeps_reservation = !claims.iter().all(|claim| volume::is_bound(claim));
+    if !pass.plan.keeps_reservation {
         let metadata =
             json!({ "namespace": *pod.id.namespace, "name": pod.name(), "uid": pod.uid() });
         let binding = json!({
@@ -58,7 +83,6 @@ fn bind(pass: &mut Pass<'_>, node: &Object, claims: &[&Object]) {
         });
         let message = format!("Successfully assigned {}/{{name}} to {node}", pod.id.namespace);
         pass.write(Verb::Bind, Resource::Pod, binding).event("Scheduled", message);
-        pass.plan.reserved = Some(Index::Running(node.to_owned()));
     }
     for claim in claims.iter().filter(|claim| {
         !volume::is_bound(claim) && claim.annotation(volume::SELECTED_NODE) != Some(node)
@@ -91,7 +115,9 @@ fn is_taken(pass: &Pass<'_>, claim: &Object) -> bool {
     let mut users =
         pass.cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
     claim.spec()["accessModes"][0] == "ReadWriteOncePod"
-        && users.any(|pod| !pod.has_ended && pass.cluster.node_of(pod).is_some())
+        && users.any(|pod| {
+            pod.id != pass.object.id && !pod.has_ended && pass.cluster.node_of(pod).is_some()
+        })
 }
 
 /// Upstream: `schedulePod`.
@@ -140,8 +166,13 @@ fn objections(
         "didn't match Pod's node affinity/selector"
     } else if lacks_host_port(pass, node) {
         "didn't have free ports for the requested pod ports"
-    } else if !claims.iter().all(|claim| volume::can_mount(pass.cluster, claim, node)) {
-        "didn't find available persistent volumes to bind"
+    } else if let Some(claim) = claims.iter().find(|it| !volume::can_mount(pass.cluster, it, node))
+    {
+        if volume::is_bound(claim) {
+            "didn't match PersistentVolume's node affinity"
+        } else {
+            "didn't find available persistent volumes to bind"
+        }
     } else if node
         .metadata()
         .entries("labels")
@@ -194,8 +225,7 @@ fn warn_of_ignored(pass: &mut Pass<'_>) {
         spec.items("volumes").iter().any(|volume| volume.has("ephemeral")),
         "spec.volumes[].ephemeral",
     );
-    let is_waiting =
-        conditions::find(pass.object.status(), "PodScheduled")["reason"] == "Unschedulable";
+    let is_waiting = is_unschedulable(pass.object);
     pass.ignores(
         is_waiting && spec.int("priority") > Some(0) && spec["preemptionPolicy"] != "Never",
         "preemption by spec.priority",

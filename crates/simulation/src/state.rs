@@ -18,11 +18,13 @@ pub(crate) enum State {
     Exit(u8),
 }
 
-/// `STATE [for DURATION then STATE]`
+/// `STATE [for DURATION then STATE] [stops in DURATION]`
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Outcome {
     pub(crate) first: State,
     pub(crate) then: Option<(Millis, State)>,
+    /// How long running containers take to stop once their pod is deleted.
+    pub(crate) stops_in: Millis,
 }
 
 /// Why a state or a rule is invalid.
@@ -37,6 +39,8 @@ pub enum StateError {
     Selector(String),
     #[error("\"for {0:.100}\" is not like \"for 5s then ready\"")]
     Timed(String),
+    #[error("\"stops in {0:.100}\" is not like \"stops in 5s\"")]
+    Stop(String),
     #[error("\"{0:.100}\" is not image~GLOB or command~GLOB")]
     Condition(String),
     #[error("\"{0:.100}\" has more # than its globs")]
@@ -74,7 +78,7 @@ impl fmt::Display for State {
 
 impl From<State> for Outcome {
     fn from(first: State) -> Self {
-        Self { first, then: None }
+        Self { first, then: None, stops_in: 0 }
     }
 }
 
@@ -83,27 +87,34 @@ impl FromStr for Outcome {
 
     fn from_str(text: &str) -> Result<Self, StateError> {
         let text = single_spaced(text);
+        let (text, stop) = text.split_once(" stops in ").unwrap_or((&text, "0s"));
+        let stops_in = millis(stop).ok_or_else(|| StateError::Stop(stop.to_owned()))?;
         let Some((first, rest)) = text.split_once(" for ") else {
-            return text.parse::<State>().map(Self::from);
+            return Ok(Self { first: text.parse()?, then: None, stops_in });
         };
         let invalid = || StateError::Timed(rest.to_owned());
         let (duration, next) = rest.split_once(" then ").ok_or_else(invalid)?;
-        let nanos = api::time::parse_go_duration(duration).ok().filter(|nanos| *nanos >= 0);
-        let lasts = nanos.ok_or_else(invalid)? / 1_000_000;
-        Ok(Self { first: first.parse()?, then: Some((lasts, next.parse()?)) })
+        let lasts = millis(duration).ok_or_else(invalid)?;
+        Ok(Self { first: first.parse()?, then: Some((lasts, next.parse()?)), stops_in })
     }
+}
+
+fn millis(duration: &str) -> Option<Millis> {
+    let nanos = api::time::parse_go_duration(duration).ok().filter(|nanos| *nanos >= 0)?;
+    Some(nanos / 1_000_000)
 }
 
 impl Outcome {
     /// The end of a container ID, which says what is still to come. Rules are read only when a pod
     /// starts, and the status is where their verdict outlasts a restart.
     pub(crate) fn id_suffix(self) -> String {
-        match (self.first, self.then) {
-            (first, Some((lasts, next))) => {
-                format!("-state-{first} for {lasts}ms then {next}").replace(' ', "_")
-            }
-            (State::Exit(code), None) => format!("-exit-{code}"),
-            (_, None) => String::new(),
+        let Self { first, then, stops_in } = self;
+        let then = then.map(|(lasts, next)| format!(" for {lasts}ms then {next}"));
+        let stop = (stops_in > 0).then(|| format!(" stops in {stops_in}ms"));
+        match (first, String::from_iter(then.into_iter().chain(stop))) {
+            (_, times) if !times.is_empty() => format!("-state-{first}{times}").replace(' ', "_"),
+            (State::Exit(code), _) => format!("-exit-{code}"),
+            _ => String::new(),
         }
     }
 

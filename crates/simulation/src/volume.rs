@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use crate::cluster::{Cluster, Index};
 use crate::object::{Id, Object, Resource};
 use crate::placement::NodeSelector;
-use crate::{Pass, Verb};
+use crate::{Pass, Verb, local_path, scheduler};
 
 pub(crate) const SELECTED_NODE: &str = "volume.kubernetes.io/selected-node";
 const PROVISIONER: &str = "volume.kubernetes.io/storage-provisioner";
@@ -28,6 +28,15 @@ pub fn new_storage_class(classes: &[Value]) -> Option<Value> {
     let metadata = json!({ "name": "standard", "annotations": { IS_DEFAULT: "true" } });
     (!classes.iter().any(is_default))
         .then(|| json!({ "metadata": metadata, "provisioner": DRIVER }))
+}
+
+/// [`new_storage_class`] as kind has it.
+#[must_use]
+pub fn new_local_path_class(classes: &[Value]) -> Option<Value> {
+    let mut class = new_storage_class(classes)?;
+    class.set("provisioner", local_path::PROVISIONER);
+    class.set("volumeBindingMode", "WaitForFirstConsumer");
+    Some(class)
 }
 
 fn is_default(class: &Value) -> bool {
@@ -86,9 +95,11 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
         );
     }
     let selected = claim.annotation(SELECTED_NODE);
-    if claim.spec().has("volumeName") || (selected.is_none() && waits_for_consumer(cluster, claim))
-    {
+    if claim.spec().has("volumeName") {
         return;
+    }
+    if selected.is_none() && waits_for_consumer(cluster, claim) {
+        return report_waiting(pass);
     }
     if let Some(volume) = smallest_fit(
         cluster,
@@ -102,6 +113,14 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
                 claim["metadata"].ensure("annotations").set(key, provisioner);
             }
         });
+        pass.event(
+            "ExternalProvisioning",
+            format!(
+                "Waiting for a volume to be created either by the external provisioner \
+                 '{provisioner}' or manually by the system administrator. If volume creation is \
+                 delayed, please verify that the provisioner is running and correctly registered."
+            ),
+        );
     } else if !claim.spec().has("storageClassName")
         && class_name(claim).is_empty()
         && let Some(default) = cluster
@@ -110,11 +129,33 @@ pub(crate) fn bind(pass: &mut Pass<'_>) {
             .max_by_key(|class| class.created())
     {
         pass.update(claim, |claim| claim["spec"].set("storageClassName", default.name()));
-    } else if class(cluster, claim).is_none() && !class_name(claim).is_empty() {
+    } else if class_name(claim).is_empty() {
+        pass.report(
+            "FailedBinding",
+            "no persistent volumes available for this claim and no storage class is set",
+        );
+    } else if class(cluster, claim).is_none() {
         pass.warn(
             "ProvisioningFailed",
             format!("storageclass.storage.k8s.io {:?} not found", class_name(claim)),
         );
+    }
+}
+
+/// Upstream: `emitEventForUnboundDelayBindingClaim`.
+fn report_waiting(pass: &mut Pass<'_>) {
+    let (cluster, claim) = (pass.cluster, pass.object);
+    let mut pods =
+        cluster.find(&Index::Mounting(claim.id.namespace.clone(), claim.name().to_owned()));
+    match pods.find(|pod| pod.is_active() && scheduler::is_unschedulable(pod)) {
+        Some(pod) => pass.report(
+            "WaitForPodScheduled",
+            format!("waiting for pod {} to be scheduled", pod.name()),
+        ),
+        None => pass.report(
+            "WaitForFirstConsumer",
+            "waiting for first consumer to be created before binding",
+        ),
     }
 }
 
@@ -181,10 +222,21 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     {
         return;
     }
+    // A real one appends the name of its pod.
+    pass.plan.source = Some(format!("{named}_simulated"));
+    pass.report(
+        "Provisioning",
+        format!(
+            "External provisioner is provisioning volume for claim \"{}/{}\"",
+            claim.id.namespace,
+            claim.name()
+        ),
+    );
+    let failed = format!("failed to provision volume with StorageClass {:?}: ", class.name());
     pass.ignores(spec.has("dataSourceRef"), "spec.dataSource");
     pass.ignores(class.value.has("allowedTopologies"), "allowedTopologies of the StorageClass");
     let name = format!("pvc-{}", claim.uid());
-    let volume = json!({
+    let mut volume = json!({
         "metadata": { "name": name, "annotations": { PROVISIONED_BY: named } },
         "spec": {
             "capacity": { "storage": spec["resources"]["requests"]["storage"] },
@@ -194,9 +246,20 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
             "storageClassName": class.name(),
             "persistentVolumeReclaimPolicy": class.value["reclaimPolicy"],
             "mountOptions": class.value["mountOptions"],
-            "csi": { "driver": DRIVER, "volumeHandle": name },
         },
     });
+    match claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER) {
+        None => volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name })),
+        Some(_) if let Some(why) = local_path::refusal(claim) => {
+            return pass.warn("ProvisioningFailed", failed + why);
+        }
+        Some(selected) => match cluster.get(Resource::Node, "", selected) {
+            Some(node) => local_path::place(&mut volume, claim, node),
+            // The scheduler selects another node, or this one comes back.
+            None => return,
+        },
+    }
+    pass.if_rejected("ProvisioningFailed", failed);
     pass.create(Resource::Volume, volume)
         .event("ProvisioningSucceeded", "Successfully provisioned volume {name}");
 }

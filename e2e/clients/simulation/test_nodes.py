@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from cluster import Cluster, eventually, settles
-from objects import NODES, condition, is_active, is_ready, owners, pod, totals, workload
+from objects import NODES, claim, condition, is_active, is_ready, owners, pod, totals, workload
 
 AddNode = Callable[..., str]
 AGENT = "daemonsets/agent"
@@ -78,6 +78,37 @@ def test_pods_go_with_their_node(cluster: Cluster, add_node: AddNode) -> None:
     new = add_node("b")
     cluster.delete(f"nodes/{old}")
     eventually(lambda: hosts(cluster), [new])
+
+
+def test_a_taint_evicts_the_pods_that_do_not_tolerate_it(cluster: Cluster, add_node: AddNode) -> None:
+    node, taint = add_node("a"), {"key": "repair", "effect": "NoExecute"}
+    for name, seconds in {"brief": 1, "patient": 3600, "tolerant": None}.items():
+        cluster.create("pods", name, **pod(nodeName=node, tolerations=[{**taint, "tolerationSeconds": seconds}]))
+    cluster.create("pods", "plain", {"finalizers": ["example.com/keep"]}, spec=pod(nodeName=node)["spec"])
+    eventually(cluster.images, ["v1"] * 4)
+    cluster.patch(f"nodes/{node}", spec={"taints": [taint]})
+    eventually(lambda: cluster.condition("pods/plain", "DisruptionTarget"), ("True", "DeletionByTaintManager"))
+    cluster.patch("pods/plain", metadata={"finalizers": None})
+    settles(lambda: cluster.names("pods"), ["patient", "tolerant"])
+    cluster.patch(f"nodes/{node}", spec={"taints": None})
+    said = [
+        f"Marking for deletion Pod {cluster.namespace}/plain",
+        f"Cancelling deletion of Pod {cluster.namespace}/patient",
+    ]
+    eventually(lambda: all(line in cluster.events("TaintManagerEviction") for line in said))
+
+
+def test_events_name_their_source(cluster: Cluster) -> None:
+    cluster.create("daemonsets", "agent", spec=workload(pod(nodeSelector={"kubernetes.io/hostname": "node-1"})))
+    cluster.create("persistentvolumeclaims", "data", spec=claim(storageClassName=""))
+    expected = {
+        "SuccessfulCreate": {"component": "daemonset-controller"},
+        "FailedBinding": {"component": "persistentvolume-controller"},
+        "Started": {"component": "kubelet", "host": "node-1"},
+    }
+    eventually(
+        lambda: {it["reason"]: it["source"] for it in cluster.items("events") if it["reason"] in expected}, expected
+    )
 
 
 def test_daemons_follow_labels_and_taints_but_not_cordons(cluster: Cluster, add_node: AddNode) -> None:

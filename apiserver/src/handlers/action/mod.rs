@@ -22,6 +22,7 @@ use codec::json;
 use codec::protobuf::known;
 pub(crate) use connect::Connect;
 use registry::resources::GroupVersionKind;
+pub(crate) use scale::rescale;
 
 /// The operation of such a subresource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use api::decode::{Decoded, Tree, decode};
 use api::schema::TypeDef;
 use api::status::{GroupResource, Status};
+use controllers::internal::Rescaled;
 use registry::admission::{Attributes, Operation};
 use serde_json::Value;
 use storage::cache::Freshness;
@@ -18,7 +19,6 @@ use validation::object_meta::{self, Metadata, NameRule};
 use self::convert::{UNSET, replicas, scale_of, spec};
 use self::field_manager::FieldManager;
 use super::super::Call;
-use super::super::admission::SubresourceRequest;
 use super::super::options::{Write, WriteQuery};
 use super::super::patch::{PatchType, Patcher};
 use super::super::review::in_form;
@@ -27,11 +27,11 @@ use crate::request::read_body;
 use crate::response::Reply;
 use codec::accept::{self, Accepted, Transform};
 use codec::yaml;
-use registry::errors;
 use registry::internal::{CONFLICT_TRIES, in_this_release};
 use registry::objects::metadata;
 use registry::resources::GroupVersionKind;
 use registry::write::{UpdatedObject, WriteContext, precondition_failure};
+use registry::{Subresource, errors};
 
 fn kind() -> GroupVersionKind {
     GroupVersionKind::new("autoscaling", "v1", "Scale")
@@ -131,39 +131,64 @@ async fn write(
         let mut scale = propose(&convert::before_write(&call.resource, &live))?;
         context.check_name(&scale)?;
         call.check_given_namespace(&scale)?;
-        let parent = Box::pin(admit(call, &context, &mut scale, &live)).await?;
-        // Admission holds only for the parent that it has seen.
-        let is_outdated = AtomicBool::new(false);
-        let update = |now: &Value| {
-            if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
-                is_outdated.store(true, Ordering::Relaxed);
-                return Err(conflict(call));
-            }
-            Ok(UpdatedObject { object: parent.clone(), applied: true, uid: None })
-        };
-        let written = context.update(update).await;
-        if !is_outdated.into_inner() {
-            return Ok(scale_of(&call.resource, &written?.value(&call.resource)));
+        if let Some(scale) = attempt(&context, &mut scale, &live).await? {
+            return Ok(scale);
         }
     }
-    Err(conflict(call))
+    Err(conflict(&context))
 }
 
-fn conflict(call: &Call<'_>) -> Status {
-    Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED)
+/// The write of a simulated autoscaler: the replicas of `parent`, if it is still the stored object.
+pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<'_> {
+    (context.subresource, context.options.is_admitted) = (Subresource::SCALE, true);
+    Box::pin(async move {
+        let stored = context.live().await?.ok_or_else(|| conflict(&context))?;
+        let live = in_this_release(&context, &stored.object);
+        let old = convert::before_write(context.resource, &live);
+        let mut scale =
+            FieldManager::of(&context)?.update(&old, scale_of(context.resource, &parent));
+        attempt(&context, &mut scale, &live).await?.map(drop).ok_or_else(|| conflict(&context))
+    })
+}
+
+/// Admits and stores a Scale, and returns the new one. `None` if `live` is outdated.
+async fn attempt(
+    context: &WriteContext<'_>,
+    scale: &mut Value,
+    live: &Value,
+) -> Result<Option<Value>, Status> {
+    let parent = Box::pin(admit(context, scale, live)).await?;
+    // Admission holds only for the parent that it has seen.
+    let is_outdated = AtomicBool::new(false);
+    let update = |now: &Value| {
+        if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
+            is_outdated.store(true, Ordering::Relaxed);
+            return Err(conflict(context));
+        }
+        Ok(UpdatedObject { object: parent.clone(), applied: true, uid: None })
+    };
+    let written = context.update(update).await;
+    if is_outdated.into_inner() {
+        return Ok(None);
+    }
+    Ok(Some(scale_of(context.resource, &written?.value(context.resource))))
+}
+
+fn conflict(context: &WriteContext<'_>) -> Status {
+    Status::conflict(context.resource.group_resource(), context.name, errors::MODIFIED)
 }
 
 /// Validates the Scale of a built-in kind, even the metadata, which is not stored.
-fn validate(call: &Call<'_>, scale: &Value, live: &Value) -> Result<(), Status> {
-    if !call.resource.is_typed() {
+fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(), Status> {
+    if !context.resource.is_typed() {
         return Ok(());
     }
     let uid = metadata::text(live, "uid");
     if let Some(why) = precondition_failure("UID", metadata::uid(scale).as_deref(), uid) {
-        let resource = &format!("{}/scale", call.resource.described.plural);
+        let resource = &format!("{}/scale", context.resource.described.plural);
         return Err(Status::conflict(
-            GroupResource { resource, ..call.resource.group_resource() },
-            &call.name,
+            GroupResource { resource, ..context.resource.group_resource() },
+            context.name,
             &why,
         ));
     }
@@ -177,45 +202,54 @@ fn validate(call: &Call<'_>, scale: &Value, live: &Value) -> Result<(), Status> 
             "must be greater than or equal to 0",
         ));
     }
-    let found = kinds::rules::reword(found, call.server.catalog.features().release());
+    let found = kinds::rules::reword(found, context.registry.features().release());
     let kind = GroupResource { group: "autoscaling", resource: "Scale" };
-    errors::invalid_as(kind, &call.name, &found)
+    errors::invalid_as(kind, context.name, &found)
 }
 
 /// Mutates and validates the Scale, and returns its new parent. Admission never sees a parent.
 async fn admit(
-    call: &Call<'_>,
     context: &WriteContext<'_>,
     scale: &mut Value,
     live: &Value,
 ) -> Result<Value, Status> {
-    let (old, mut sent) = (scale_of(&call.resource, live), scale.clone());
+    let (old, mut sent) = (scale_of(context.resource, live), scale.clone());
     metadata::set(&mut sent, "managedFields", Value::Null);
     metadata::set(&mut sent, "namespace", live["metadata"]["namespace"].clone());
     if replicas(&sent) == UNSET {
         sent["spec"] = spec(0);
     }
-    let request = SubresourceRequest {
-        operation: Operation::Update,
-        subresource: "scale",
-        kind: &kind(),
-        object: &sent,
+    let (kind, options) = (kind(), &context.options);
+    let request = Attributes {
+        subresource: Subresource::SCALE.name,
+        kind: &kind,
         old: Some(&old),
+        user: options.user.as_deref(),
+        recorder: options.recorder.as_deref(),
+        dry_run: options.dry_run,
+        field_manager: options.names_manager.then_some(&options.manager),
+        field_validation: options.field_validation,
+        ..Attributes::new(
+            context.registry,
+            context.resource,
+            Operation::Update,
+            context.namespace,
+            context.name,
+        )
     };
-    let request = Attributes { dry_run: context.options.dry_run, ..call.attributes(&request) };
     let admission = &context.registry.admission;
     if let Some(mutated) = admission.mutate_unstored(&request, &sent).await?
         && replicas(&mutated) != replicas(&sent)
     {
         scale["spec"] = spec(replicas(&mutated));
     }
-    validate(call, scale, live)?;
-    let parent = convert::after_write(&call.resource, live, scale)?;
+    validate(context, scale, live)?;
+    let parent = convert::after_write(context.resource, live, scale)?;
     // Made from the parent, so that a client cannot invent the status.
-    let result = scale_of(&call.resource, &parent);
+    let result = scale_of(context.resource, &parent);
     let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);
     if ![0, version(&old)].contains(&version(&result)) {
-        return Err(conflict(call));
+        return Err(conflict(context));
     }
     admission.validate(&request, &result).await?;
     Ok(parent)

@@ -2,7 +2,7 @@
 
 mod queue;
 mod runner;
-mod writer;
+pub(crate) mod writer;
 
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
@@ -16,18 +16,20 @@ use simulation::internal::{self, Signer};
 use simulation::{CONTROLLERS, Cluster, Millis, Resource};
 
 use self::runner::Runner;
+use self::writer::Rescale;
 use crate::client::ResourceClient;
 use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
 pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
-    start_with(client, enabled, None).await
+    start_with(client, enabled, None, None).await
 }
 
 pub(crate) async fn start_with(
     client: &Client,
     enabled: &Controllers,
     signer: Option<Arc<dyn Signer>>,
+    rescale: Option<Rescale>,
 ) -> Result<(), String> {
     let Some(settings) = &enabled.simulation else { return Ok(()) };
     let rules = settings.options.rules.parse().map_err(|why| format!("--simulate-state: {why}"))?;
@@ -46,11 +48,13 @@ pub(crate) async fn start_with(
         };
         Box::pin(add_node(&nodes, node)).await.map_err(failed)?;
     }
-    if let Some(class) = simulation::new_storage_class(&client.served().objects(
-        "storage.k8s.io",
-        "storageclasses",
-        "",
-    )) {
+    let new_class = if settings.options.has_local_paths {
+        internal::new_local_path_class
+    } else {
+        simulation::new_storage_class
+    };
+    if let Some(class) = new_class(&client.served().objects("storage.k8s.io", "storageclasses", ""))
+    {
         let classes = client_for(client, Resource::StorageClass)?;
         Box::pin(
             classes.create_missing(
@@ -66,7 +70,8 @@ pub(crate) async fn start_with(
     if client_for(client, Resource::ServiceAccount).is_err() {
         enabled.retain(|index| CONTROLLERS[*index].resource != Resource::Secret);
     }
-    client.spawn(Runner::new(client, cluster, enabled, settings.options.has_heartbeats).run());
+    let has_heartbeats = settings.options.has_heartbeats;
+    client.spawn(Runner::new(client, cluster, enabled, has_heartbeats, rescale).run());
     Ok(())
 }
 

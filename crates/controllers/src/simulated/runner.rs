@@ -14,7 +14,7 @@ use tokio::time::Instant;
 
 use super::now;
 use super::queue::{Key, Queue};
-use super::writer::Writer;
+use super::writer::{Rescale, Writer};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
@@ -36,6 +36,7 @@ const PAUSE_PER_WAITING_POD: Duration = Duration::from_micros(200);
 
 pub(super) struct Runner {
     client: Client,
+    rescale: Option<Rescale>,
     informer: Informer,
     cluster: Cluster,
     queue: Queue,
@@ -57,10 +58,12 @@ impl Runner {
         cluster: Cluster,
         enabled: Vec<usize>,
         has_heartbeats: bool,
+        rescale: Option<Rescale>,
     ) -> Self {
         Self {
             client: client.clone(),
             informer: Informer::new(client, |store| resource_of(store).is_some()),
+            rescale,
             cluster,
             has_heartbeats,
             queue: Queue::default(),
@@ -219,12 +222,7 @@ impl Runner {
             self.finish(key, run);
             return true;
         }
-        let node = self
-            .cluster
-            .value(id)
-            .and_then(|pod| pod["spec"]["nodeName"].as_str())
-            .unwrap_or(&id.name);
-        let writer = Writer::new(&self.client, controller, node);
+        let writer = Writer::new(&self.client, controller, run.host(), self.rescale);
         self.tasks.spawn(async move {
             writer.carry_out(&mut run).await;
             if let Some(pause) = pause {

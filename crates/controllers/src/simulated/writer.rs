@@ -1,5 +1,6 @@
 //! Makes a plan's writes as the real controller's user, so that all of admission sees them.
 
+use std::pin::Pin;
 use std::sync::Arc;
 
 use api::json::Fields;
@@ -9,20 +10,26 @@ use registry::Subresource;
 use registry::admission::Recorder;
 use registry::objects::metadata;
 use registry::options::{DeleteOptions, Propagation};
-use registry::write::{Deleter, Deletion, UpdatedObject};
+use registry::write::{Deleter, Deletion, UpdatedObject, WriteContext};
 use serde_json::Value;
-use simulation::internal::{Refusal, Run, Step};
-use simulation::{Controller, Event, Program, Verb, Write};
+use simulation::internal::{Recorded, Refusal, Run, Step};
+use simulation::{Controller, Program, Resource, Verb, Write};
 
 use super::{client_for, now};
 use crate::Client;
 use crate::client::ResourceClient;
 
+/// Writes the `replicas` of an object to its subresource `scale`. Its uid and resourceVersion are preconditions.
+pub type Rescale = for<'a> fn(WriteContext<'a>, Value) -> Rescaled<'a>;
+/// The result of a [`Rescale`].
+pub type Rescaled<'a> = Pin<Box<dyn Future<Output = Result<(), Status>> + Send + 'a>>;
+
 pub(super) struct Writer {
     client: Client,
     user: Arc<User>,
     manager: &'static str,
-    source: &'static str,
+    /// Without it a scaled object is updated as a whole.
+    rescale: Option<Rescale>,
 }
 
 /// Nobody reads the warnings of these writes, and they are not audited.
@@ -37,12 +44,21 @@ impl Recorder for Unrecorded {
 
 impl Writer {
     /// `node` names the kubelet, if the controller is one.
-    pub(super) fn new(client: &Client, controller: &Controller, node: &str) -> Self {
+    pub(super) fn new(
+        client: &Client,
+        controller: &Controller,
+        node: Option<&str>,
+        rescale: Option<Rescale>,
+    ) -> Self {
         let (manager, name, groups): (_, _, &[&str]) = match controller.program {
             Program::Kubelet | Program::Heartbeat => {
-                ("kubelet", format!("system:node:{node}"), &["system:nodes"])
+                ("kubelet", format!("system:node:{}", node.unwrap_or_default()), &["system:nodes"])
             }
             Program::Scheduler => ("kube-scheduler", "system:kube-scheduler".to_owned(), &[]),
+            // The controller that issues tokens cannot depend on one.
+            Program::ControllerManager if controller.resource == Resource::Secret => {
+                ("kube-controller-manager", "system:kube-controller-manager".to_owned(), &[])
+            }
             Program::ControllerManager | Program::Provider => (
                 "kube-controller-manager",
                 format!("system:serviceaccount:kube-system:{}", controller.account),
@@ -51,7 +67,7 @@ impl Writer {
         };
         let user =
             User::new(name).with_groups(groups.iter().copied().chain(["system:authenticated"]));
-        Self { client: client.clone(), user: Arc::new(user), manager, source: controller.account }
+        Self { client: client.clone(), user: Arc::new(user), manager, rescale }
     }
 
     /// Sends a run's requests, and then records its events.
@@ -67,8 +83,8 @@ impl Writer {
             });
             run.record(step, response, now(&self.client));
         }
-        for event in std::mem::take(&mut run.events) {
-            if let Err(status) = Box::pin(self.record(&event, &run.plan.subject)).await {
+        for event in run.take_events(now(&self.client)) {
+            if let Err(status) = Box::pin(self.record(&event)).await {
                 tracing::debug!(error = status.message, "an event was not recorded");
             }
         }
@@ -88,6 +104,9 @@ impl Writer {
         context.options.user = Some(Arc::clone(&self.user));
         context.options.dry_run = step.is_dry_run;
         context.options.recorder = Some(Arc::new(Unrecorded));
+        if let Some(rescale) = self.rescale.filter(|_| step.is_scale) {
+            return rescale(context, object).await.map(|()| Value::Null);
+        }
         let decode =
             |object| context.decode(object).map(|(object, _)| object).map_err(Status::bad_request);
         match verb {
@@ -135,14 +154,12 @@ impl Writer {
         Ok(Value::Null)
     }
 
-    /// A Normal event that is repeated is counted. A Warning is written once, because each plan repeats it.
-    async fn record(&self, event: &Event, subject: &Value) -> Result<(), Status> {
+    async fn record(&self, Recorded { object: new, is_counted }: &Recorded) -> Result<(), Status> {
         let events = ResourceClient::find(&self.client, "", "events").map_err(Status::other)?;
-        let new = event.object(subject, self.source, now(&self.client));
-        let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(&new, field));
+        let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let context = events.context(self.manager, namespace, name, Subresource::NONE);
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {
-            return events.create_missing(&context, &new).await;
+            return events.create_missing(&context, new).await;
         }
         let repeated = |live: &Value| {
             let mut object = live.clone();
@@ -150,6 +167,6 @@ impl Writer {
             object.set("lastTimestamp", new["lastTimestamp"].clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        if event.is_warning { Ok(()) } else { context.update(repeated).await.map(drop) }
+        if *is_counted { context.update(repeated).await.map(drop) } else { Ok(()) }
     }
 }

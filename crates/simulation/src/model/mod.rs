@@ -2,9 +2,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 
+mod evictions;
 mod large;
 mod limits;
 mod timed;
+mod volumes;
 mod workloads;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,12 +16,15 @@ use fastrand::Rng;
 use serde_json::{Value, json};
 
 use crate::bounds::{PLAN_MAX, units};
-use crate::internal::{self, Memory, Refusal, Run};
+use crate::internal::{self, Memory, Recorded, Refusal, Run};
 use crate::node::LEASES;
 use crate::object::{Object, count};
 use crate::{CONTROLLERS, Cluster, Id, Millis, Program, Resource, Verb, Write, new_node, time};
 
 type Key = (Id, usize);
+
+/// Some tests have little memory.
+const EVENTS_MAX: usize = 500;
 
 /// A request as admission sees it.
 struct Request<'a> {
@@ -49,6 +54,8 @@ struct Model {
     has_conflicts: bool,
     /// The size of all that controllers have created.
     created: usize,
+    /// The recorded events by name.
+    events: BTreeMap<String, Value>,
 }
 
 impl Model {
@@ -65,6 +72,7 @@ impl Model {
             admission: |_| true,
             has_conflicts: true,
             created: 0,
+            events: BTreeMap::new(),
         };
         for index in 0..4 {
             model.create(Resource::Node, new_node(index, "v1", model.now));
@@ -162,10 +170,11 @@ impl Model {
     }
 
     fn delete(&mut self, id: &Id, is_graceful: bool) {
-        let (now, object) = (time::format(self.now), self.cluster.object(id).unwrap());
+        let object = self.cluster.object(id).unwrap();
         let waits = is_graceful && !object.node().is_empty() && !object.has_ended;
+        let end = time::format(self.now + 30_000 * i64::from(waits));
         self.edit(id, |object| {
-            object["metadata"].set("deletionTimestamp", now);
+            object["metadata"].set("deletionTimestamp", end);
             object["metadata"].set("deletionGracePeriodSeconds", 30 * i64::from(waits));
         });
     }
@@ -256,7 +265,12 @@ impl Model {
         }
     }
 
-    fn finish(&mut self, key: Key, run: Run) {
+    fn finish(&mut self, key: Key, mut run: Run) {
+        for Recorded { object, .. } in run.take_events(self.now) {
+            if self.events.len() < EVENTS_MAX {
+                self.events.insert(object["metadata"].text("name").to_owned(), object);
+            }
+        }
         let may_fit = internal::release(&mut self.cluster, &key.0, &run.plan);
         let (memory, again) = run.finish(self.now);
         self.memories.remove(&key);
@@ -285,6 +299,14 @@ impl Model {
 
     fn pods(&self, test: impl Fn(&Object) -> bool) -> i64 {
         count(self.cluster.list(Resource::Pod, ""), test)
+    }
+
+    /// `SOURCE: MESSAGE` of each event with this reason, sorted.
+    fn said(&self, reason: &str) -> Vec<String> {
+        let events = self.events.values().filter(|event| event["reason"] == reason);
+        let lines =
+            events.map(|it| format!("{}: {}", it["source"].text("component"), it.text("message")));
+        BTreeSet::from_iter(lines).into_iter().collect()
     }
 
     fn ready(&self) -> i64 {

@@ -21,7 +21,7 @@ impl Model {
         self.add(Resource::CronJob, "a", &spec)
     }
 
-    fn wait(&mut self, duration: Millis) {
+    pub(super) fn wait(&mut self, duration: Millis) {
         self.pass_time(duration, &|_| ());
     }
 
@@ -184,6 +184,44 @@ fn scale_with_two_autoscalers(mut model: Model) {
     assert_eq!(model.ready(), 3);
     model.settle(&|_| ());
     assert_eq!(model.ready(), 2);
+}
+
+#[test]
+fn an_autoscaler_orders_its_conditions_and_names_its_first_metric() {
+    for kind in ["Resource", "ContainerResource", "Pods", "Object", "External"] {
+        let mut model = Model::new(1);
+        model.workload(Resource::Deployment, json!({ "replicas": 1 }));
+        let target = json!({ "apiVersion": "apps/v1", "kind": "Deployment", "name": "a" });
+        let metrics = json!([{ "type": kind }, { "type": "Pods" }]);
+        let spec = json!({ "scaleTargetRef": target, "minReplicas": 2, "maxReplicas": 3, "metrics": metrics });
+        let id = model.add(Resource::Autoscaler, "a", &spec);
+        model.edit(&id, |it| it["status"]["conditions"] = json!([{ "type": "ScalingActive" }]));
+        model.settle(&|_| ());
+        let reasons =
+            model.status(&id)["conditions"].as_array().unwrap().iter().map(|it| &it["reason"]);
+        assert_eq!(
+            Vec::from_iter(reasons),
+            ["SucceededGetScale", &format!("FailedGet{kind}Metric")]
+        );
+    }
+}
+
+#[test]
+fn a_slow_pod_stops_in_its_time_or_is_killed_after_its_grace_period() {
+    for (takes, seconds, phase) in [("10s", 10, "Succeeded"), ("1h", 30, "Failed")] {
+        let mut model = Model::new(3);
+        model.cluster.rules = format!("default stops in {takes}").parse().unwrap();
+        let id = model.add(Resource::Pod, "a", &json!({ "containers": [{ "name": "c" }] }));
+        model.edit(&id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
+        model.wait(MINUTE);
+        model.delete(&id, true);
+        model.cluster.rules = Default::default();
+        model.restart();
+        model.wait(seconds * 1000);
+        assert_eq!(model.status(&id)["phase"], "Running");
+        model.wait(2000);
+        assert_eq!(model.status(&id)["phase"], phase);
+    }
 }
 
 #[derive(Debug)]

@@ -88,7 +88,9 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     assert_eq!(node["metadata"]["annotations"]["node.alpha.kubernetes.io/ttl"], "0");
     assert_eq!(node["status"]["conditions"][3]["message"], "kubelet is posting ready status");
     assert!(node["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap().starts_with("v1.35."));
-    assert_eq!(get("/apis/storage.k8s.io/v1/storageclasses/standard")["kind"], "StorageClass");
+    let class = get("/apis/storage.k8s.io/v1/storageclasses/standard");
+    assert_eq!(class["provisioner"], "rancher.io/local-path");
+    assert_eq!(class["volumeBindingMode"], "WaitForFirstConsumer");
     if let Some(kubectl) = e2e::replay::Tool::find() {
         let auth = |question| home.ok(&format!("'{}' auth {question}", kubectl.path.display()));
         assert_eq!(auth("whoami -o jsonpath={.status.userInfo.username}"), "kubernetes-admin");

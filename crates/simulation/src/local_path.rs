@@ -1,0 +1,45 @@
+//! What kind's provisioner does differently from others: its volumes are directories on one node.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use crate::object::Object;
+
+pub(crate) const PROVISIONER: &str = "rancher.io/local-path";
+const HOSTNAME: &str = "kubernetes.io/hostname";
+
+/// Why a claim cannot have such a volume, if it cannot.
+pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
+    let spec = claim.spec();
+    let is_shared = |mode: &Value| mode != "ReadWriteOnce" && mode != "ReadWriteOncePod";
+    if spec["volumeMode"] == "Block" {
+        Some("rancher.io/local-path does not support block volume provisioning")
+    } else if spec.has("selector") {
+        Some("claim.Spec.Selector is not supported")
+    } else if spec.items("accessModes").iter().any(is_shared) {
+        Some("NodePath only supports ReadWriteOnce and ReadWriteOncePod (1.22+) access modes")
+    } else {
+        None
+    }
+}
+
+/// Puts a claim's new volume on a node.
+pub(crate) fn place(volume: &mut Value, claim: &Object, node: &Object) {
+    let path = format!(
+        "/var/local-path-provisioner/{}_{}_{}",
+        volume["metadata"].text("name"),
+        claim.id.namespace,
+        claim.name()
+    );
+    let term = match node.labels().member(HOSTNAME).as_str() {
+        Some(host) => json!({ "matchExpressions": [is(HOSTNAME, host)] }),
+        None => json!({ "matchFields": [is("metadata.name", node.name())] }),
+    };
+    volume["metadata"]["annotations"].set("local.path.provisioner/selected-node", node.name());
+    volume["spec"].set("hostPath", json!({ "path": path, "type": "DirectoryOrCreate" }));
+    volume["spec"].set("nodeAffinity", json!({ "required": { "nodeSelectorTerms": [term] } }));
+}
+
+fn is(key: &str, value: &str) -> Value {
+    json!({ "key": key, "operator": "In", "values": [value] })
+}

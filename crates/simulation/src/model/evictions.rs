@@ -1,0 +1,126 @@
+//! `NoExecute` taints.
+
+use api::json::Fields;
+use serde_json::{Value, json};
+
+use super::Model;
+use crate::{Id, Resource, Verb, conditions};
+
+impl Model {
+    fn taint(&mut self, keys: &[&str]) {
+        let taints = keys.iter().map(|key| json!({ "key": key, "effect": "NoExecute" }));
+        let node = Resource::Node.id("", "node-0");
+        self.edit(&node, |node| node.ensure("spec").set("taints", Value::from_iter(taints)));
+    }
+
+    fn add_tolerant(&mut self, name: &str, seconds: &[Option<i64>]) -> Id {
+        self.add(Resource::Pod, name, &spec("node-0", seconds))
+    }
+
+    fn names(&self) -> Vec<&str> {
+        self.cluster.list(Resource::Pod, "").map(|pod| pod.name()).collect()
+    }
+}
+
+/// A pod that tolerates the key `a` once for each of `seconds`.
+fn spec(node: &str, seconds: &[Option<i64>]) -> Value {
+    let tolerations = seconds.iter().map(|seconds| {
+        json!({ "key": "a", "operator": "Exists", "effect": "NoExecute", "tolerationSeconds": seconds })
+    });
+    let tolerations = Value::from_iter(tolerations);
+    json!({ "nodeName": node, "tolerations": tolerations, "containers": [{ "name": "c" }] })
+}
+
+#[test]
+fn pods_go_after_the_time_of_their_first_matching_toleration() {
+    for mut model in (0..10).map(Model::new) {
+        model.add(Resource::Pod, "elsewhere", &spec("node-1", &[]));
+        model.add_tolerant("endless", &[Some(i64::MAX)]);
+        model.add_tolerant("negative", &[Some(-1)]);
+        let patient = model.add_tolerant("patient", &[Some(10), None]);
+        model.add_tolerant("plain", &[]);
+        model.add_tolerant("tolerant", &[None, Some(1)]);
+        model.wait(60_000);
+        model.taint(&["a"]);
+        model.wait(9000);
+        assert_eq!(model.names(), ["elsewhere", "endless", "patient", "tolerant"]);
+        model.edit(&patient, |pod| pod["spec"]["containers"][0].set("image", "new"));
+        model.wait(2000);
+        assert_eq!(model.names(), ["elsewhere", "endless", "tolerant"]);
+        model.taint(&["a", "b"]);
+        model.settle(&|_| ());
+        assert_eq!(model.names(), ["elsewhere"]);
+    }
+}
+
+#[test]
+fn the_tolerated_time_begins_anew_with_the_taint_and_with_a_restart() {
+    let mut model = Model::new(0);
+    let id = model.add_tolerant("a", &[Some(10)]);
+    model.edit(&id, |pod| pod["metadata"]["finalizers"] = json!(["example.com/keep"]));
+    for keys in [&["a"][..], &[], &["a"]] {
+        model.taint(keys);
+        model.wait(9000);
+    }
+    model.restart();
+    model.wait(9000);
+    assert_eq!(model.ready(), 1);
+    model.wait(2000);
+    let first = &model.status(&id)["conditions"][0];
+    assert_eq!([&first["type"], &first["reason"]], ["DisruptionTarget", "DeletionByTaintManager"]);
+    let expected = ["Cancelling deletion of", "Marking for deletion"]
+        .map(|what| format!("taint-eviction-controller: {what} Pod n/a"));
+    assert_eq!(model.said("TaintManagerEviction"), expected);
+}
+
+#[test]
+fn a_rejected_eviction_writes_nothing_more_until_it_is_allowed() {
+    let mut model = Model::new(0);
+    model.add_tolerant("a", &[]);
+    model.admission = |request| request.verb != Verb::Delete;
+    model.taint(&["a"]);
+    model.wait(5000);
+    let revision = model.revision;
+    model.wait(60_000);
+    assert_eq!((model.revision, model.ready()), (revision, 1));
+    model.admission = |_| true;
+    model.settle(&|_| ());
+    assert_eq!(model.pods(|_| true), 0);
+}
+
+#[test]
+fn no_pod_is_put_back_where_it_is_evicted_at_once() {
+    for (resource, ready) in
+        [(Resource::ReplicaSet, 8), (Resource::StatefulSet, 8), (Resource::DaemonSet, 3)]
+    {
+        let mut model = Model::new(0);
+        let template = json!({ "spec": spec("", &[Some(0)]) });
+        model.workload(resource, json!({ "replicas": 8, "template": template }));
+        model.settle(&|_| ());
+        model.taint(&["a"]);
+        model.settle(&|_| ());
+        assert_eq!((model.ready(), model.pods(|pod| pod.node() == "node-0")), (ready, 0));
+    }
+}
+
+#[test]
+fn an_owner_whose_pods_name_a_tainted_node_waits_for_the_end_of_the_taint() {
+    for resource in [Resource::ReplicaSet, Resource::StatefulSet] {
+        let mut model = Model::new(0);
+        let template = json!({ "spec": spec("node-0", &[]) });
+        let id = model.workload(resource, json!({ "replicas": 3, "template": template }));
+        for _ in 0..10 {
+            model.taint(&["a"]);
+            model.wait(30_000);
+            let revision = model.revision;
+            model.wait(60_000);
+            assert_eq!((model.revision, model.pods(|_| true)), (revision, 0));
+            let has_failed = conditions::holds(model.status(&id), "ReplicaFailure");
+            assert_eq!(has_failed, resource == Resource::ReplicaSet);
+            model.taint(&[]);
+            model.wait(30_000);
+            assert_eq!(model.ready(), 3);
+        }
+        assert!(model.said("FailedCreate")[0].ends_with("evicts the pod at once"));
+    }
+}

@@ -1,0 +1,95 @@
+//! Claims of kind's StorageClass.
+
+use serde_json::{Value, json};
+
+use super::Model;
+use crate::placement::REQUIRED;
+use crate::volume::{SELECTED_NODE, new_local_path_class};
+use crate::{Id, Resource};
+
+fn with_class(seed: u64) -> Model {
+    let mut model = Model::new(seed);
+    model.create(Resource::StorageClass, new_local_path_class(&[]).unwrap());
+    model
+}
+
+fn claim(mode: &str) -> Value {
+    json!({
+        "storageClassName": "standard", "accessModes": [mode],
+        "resources": { "requests": { "storage": "1Gi" } },
+    })
+}
+
+impl Model {
+    /// A pod with the claim `data`, which needs port 80 of the node with this host name.
+    fn add_user(&mut self, name: &str, host: &str) -> Id {
+        let spec = json!({
+            "nodeSelector": { "kubernetes.io/hostname": host },
+            "containers": [{ "name": "c", "ports": [{ "containerPort": 80, "hostPort": 80 }] }],
+            "volumes": [{ "name": "v", "persistentVolumeClaim": { "claimName": "data" } }],
+        });
+        self.add(Resource::Pod, name, &spec)
+    }
+}
+
+#[test]
+fn a_claim_waits_for_a_pod_and_its_volume_stays_on_that_node() {
+    let mut model = with_class(0);
+    let id = model.add(Resource::Claim, "data", &claim("ReadWriteOncePod"));
+    model.settle(&|_| ());
+    let waits =
+        "persistentvolume-controller: waiting for first consumer to be created before binding";
+    assert_eq!(model.said("WaitForFirstConsumer"), [waits]);
+    model.add_user("lost", "absent");
+    model.settle(&|_| ());
+    let waits = "persistentvolume-controller: waiting for pod lost to be scheduled";
+    assert_eq!(model.said("WaitForPodScheduled"), [waits]);
+    assert_eq!(model.cluster.ids(Resource::Volume), []);
+
+    let first = model.add_user("first", "node-2");
+    model.settle(&|_| ());
+    assert_eq!((model.ready(), &model.status(&id)["phase"]), (1, &json!("Bound")));
+    assert_eq!(model.cluster.object(&id).unwrap().annotation(SELECTED_NODE), Some("node-2"));
+    assert!(model.said("ExternalProvisioning")[0].contains("'rancher.io/local-path'"));
+    for reason in ["Provisioning", "ProvisioningSucceeded"] {
+        assert!(model.said(reason)[0].starts_with("rancher.io/local-path_"));
+    }
+
+    model.delete(&first, true);
+    let second = model.add_user("second", "node-1");
+    model.settle(&|_| ());
+    let why = model.status(&second)["conditions"][0]["message"].as_str().unwrap();
+    assert!(why.contains("1 node(s) didn't match PersistentVolume's node affinity"), "{why}");
+}
+
+#[test]
+fn pods_that_repel_each_other_get_their_volumes_on_different_nodes() {
+    for mut model in (0..30).map(with_class) {
+        let selector = json!({ "matchLabels": { "app": "a" } });
+        let term = json!({ "labelSelector": selector, "topologyKey": "kubernetes.io/hostname" });
+        let spec = json!({
+            "replicas": 4, "podManagementPolicy": "Parallel",
+            "template": { "spec": { "affinity": { "podAntiAffinity": { REQUIRED: [term] } } } },
+            "volumeClaimTemplates": [{ "metadata": { "name": "d" }, "spec": claim("ReadWriteOnce") }],
+        });
+        model.workload(Resource::StatefulSet, spec);
+        model.settle(&|_| ());
+        assert_eq!(model.ready(), 4);
+    }
+}
+
+#[test]
+fn a_shared_claim_is_refused_and_its_pod_keeps_its_room_until_it_goes() {
+    let mut model = with_class(0);
+    model.add(Resource::Claim, "data", &claim("ReadWriteMany"));
+    let waiting = model.add_user("waiting", "node-0");
+    model.settle(&|_| ());
+    assert!(model.said("ProvisioningFailed")[0].contains("NodePath only supports ReadWriteOnce"));
+    let other = model.add_user("other", "node-0");
+    model.edit(&other, |pod| pod["spec"]["volumes"] = json!([]));
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 0);
+    model.delete(&waiting, true);
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 1);
+}
