@@ -1,0 +1,49 @@
+//! The example of rules in docs/kind.md, as the page gives it.
+
+use e2e::case::{Body, Call};
+use e2e::http::Address;
+use e2e::target::{TOKENS, Target};
+use serde_json::{Value, json};
+
+use super::{Home, eventually};
+
+const PAGE: &str = include_str!("../../../../docs/kind.md");
+const PODS: &str = "/api/v1/namespaces/default/pods";
+
+#[test]
+fn an_image_is_missing_a_pod_is_slow_to_end_and_exec_is_refused() {
+    let example = PAGE.split("```").find(|block| block.contains("--simulate-state")).unwrap();
+    let (export, create) = example.trim_start_matches("sh\n").split_once('\n').unwrap();
+    let home = Home::new();
+    std::fs::copy(e2e::binary::home().join("data/tokens.csv"), home.path("tokens")).unwrap();
+    home.ok(&format!(
+        "{export}\nAPISERVER_FLAGS=\"$APISERVER_FLAGS --token-auth-file=tokens\"\n{create}"
+    ));
+    let target = Target::new(Address::parse(&home.listed("SERVER")).unwrap(), TOKENS);
+    let send = |call: Call| -> Value {
+        serde_json::from_slice(&target.call(&call).unwrap().body).unwrap()
+    };
+    let call = |method, name: &str| send(Call::of(method, format!("{PODS}/{name}")));
+
+    for (name, image) in [("lost", "app:missing"), ("slow", "app"), ("web", "app")] {
+        let metadata = json!({ "name": name, "labels": { "app": name } });
+        let pod = json!({ "metadata": metadata, "spec": { "containers": [{ "name": "c", "image": image }] } });
+        // The default service account may come after the start.
+        eventually(|| {
+            send(Call::of("POST", PODS).with_body(Body::Json(pod.clone())))["kind"] == "Pod"
+        });
+    }
+    let state = |name| call("GET", name)["status"]["containerStatuses"][0]["state"].take();
+    eventually(|| state("lost")["waiting"]["reason"] == "ImagePullBackOff");
+    eventually(|| ["slow", "web"].into_iter().all(|name| state(name)["running"].is_object()));
+    let refusal = call("GET", "web/exec?command=true");
+    assert_eq!(refusal["code"], 400);
+    assert!(PAGE.contains(refusal["message"].as_str().unwrap()), "{refusal}");
+
+    call("DELETE", "slow");
+    call("DELETE", "web");
+    eventually(|| call("GET", "web")["code"] == 404);
+    assert!(state("slow")["running"].is_object());
+    call("DELETE", "slow?gracePeriodSeconds=1");
+    eventually(|| call("GET", "slow")["code"] == 404);
+}
