@@ -23,6 +23,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The files of one store that a release wrote.
+#[derive(Clone, Copy)]
 struct Released {
     directory: &'static str,
     /// The revision of the store and the export.
@@ -31,13 +32,19 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: Released = Released::new("release-7004da05/simulated", 367, 39);
-const ON_SLED: [Released; 5] = [
+const SIMULATED: [Released; 2] = [
+    Released::new("release-7004da05/simulated", 367, 39),
+    Released::new("release-9e75e8b7/simulated", 422, 42),
+];
+const ON_SLED: [Released; 8] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
     Released::new("release-7004da05/encrypted", 254, 17).encrypted(),
-    SIMULATED,
+    Released::new("release-9e75e8b7", 257, 17),
+    Released::new("release-9e75e8b7/encrypted", 256, 17).encrypted(),
+    SIMULATED[0],
+    SIMULATED[1],
 ];
 
 impl Released {
@@ -153,8 +160,12 @@ fn a_released_export_imports_whole() {
 
 #[test]
 fn a_released_simulation_goes_on_with_its_pods_and_revisions() {
+    SIMULATED.iter().for_each(assert_simulation_goes_on);
+}
+
+fn assert_simulation_goes_on(simulated: &Released) {
     let directory = tempfile::tempdir().unwrap();
-    let launch = SIMULATED.launch(directory.path(), &[STORE, PKI].concat());
+    let launch = simulated.launch(directory.path(), &[STORE, PKI].concat());
     let server = launch.flag("--simulate-nodes=2").start().unwrap();
     let apps = "/apis/apps/v1/namespaces/shop";
     let get = |path: &str| call(&server, &Call::of("GET", path));
@@ -167,7 +178,7 @@ fn a_released_simulation_goes_on_with_its_pods_and_revisions() {
         assert!(e2e::clock::poll(PATIENCE, PAUSE, is_ready).is_some(), "{}", get(&path));
     }
     // Another hash of a template would have replaced the pods.
-    for (path, released) in SIMULATED.responses() {
+    for (path, released) in simulated.responses() {
         assert_eq!(get(&path)["metadata"]["uid"], released["metadata"]["uid"], "{path}");
     }
     for (resource, count) in [("replicasets", 1), ("controllerrevisions", 2)] {
@@ -178,15 +189,23 @@ fn a_released_simulation_goes_on_with_its_pods_and_revisions() {
 #[test]
 fn every_released_command_has_its_flags() {
     let directory = tempfile::tempdir().unwrap();
-    let launch = Launch::new(&binary::server().unwrap(), directory.path(), Backend::Memory);
+    let server = std::path::absolute(binary::server().unwrap()).unwrap();
+    let kind = directory.path().join("kind");
+    std::os::unix::fs::symlink(&server, &kind).unwrap();
     let releases = [
         include_str!("../data/release-49d33b7/flags.txt"),
         include_str!("../data/release-7004da05/flags.txt"),
+        include_str!("../data/release-9e75e8b7/flags.txt"),
     ];
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
-        let arguments: Vec<_> = command.split_whitespace().chain(["--help"]).collect();
-        let ended = launch.run_to_end(&arguments).unwrap();
+        let words: Vec<_> = command.split_whitespace().chain(["--help"]).collect();
+        let (program, arguments) = match words.as_slice() {
+            ["kind", arguments @ ..] => (&kind, arguments),
+            arguments => (&server, arguments),
+        };
+        let launch = Launch::new(program, directory.path(), Backend::Memory);
+        let ended = launch.run_to_end(arguments).unwrap();
         assert!(ended.status.success(), "{ended:?}");
         let words: Vec<_> = ended.stdout.split([' ', '\n', ',', '[', '=']).collect();
         let lost: Vec<_> = flags.split_whitespace().filter(|flag| !words.contains(flag)).collect();
@@ -201,10 +220,12 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 3] = [
+    const ON_ETCD: [Released; 5] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
+        Released::new("release-9e75e8b7/etcd", 264, 17),
+        Released::new("release-9e75e8b7/etcd-encrypted", 263, 17).encrypted(),
     ];
 
     struct Member(Child);

@@ -6,6 +6,7 @@ mod kind_rules;
 mod kubeconfig;
 mod load;
 mod process;
+mod released;
 
 use std::fs;
 use std::path::PathBuf;

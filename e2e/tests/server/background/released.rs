@@ -1,0 +1,125 @@
+//! Clusters that release 9e75e8b7 created. `data/release-9e75e8b7/README.md` describes the files.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, Read as _};
+use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+
+use e2e::os::Signal;
+use flate2::read::GzDecoder;
+use rustix::fs::{FlockOperation, fcntl_lock};
+use serde_json::Value;
+
+use super::{CONFIG, Home, STATE, eventually};
+
+const CLUSTERS: [&str; 2] = ["dev", "plain"];
+const LOCK_VARIABLE: &str = "E2E_HELD_LOCK";
+
+fn data(name: &str) -> PathBuf {
+    e2e::binary::home().join("data/release-9e75e8b7/clusters").join(name)
+}
+
+fn unpacked(path: &Path) -> String {
+    let mut text = String::new();
+    GzDecoder::new(File::open(path).unwrap()).read_to_string(&mut text).unwrap();
+    text
+}
+
+/// A home directory as the release left it.
+fn released_home() -> Home {
+    let home = Home::new();
+    home.write(CONFIG, &unpacked(&data("config.gz")));
+    home.write("other", &unpacked(&data("other.gz")));
+    for name in CLUSTERS {
+        let directory = home.path(STATE).join(name);
+        DirBuilder::new().recursive(true).mode(0o700).create(&directory).unwrap();
+        for file in data("state").join(name).read_dir().unwrap().map(|it| it.unwrap().path()) {
+            let text = unpacked(&file).replace("$HOME", home.0.path().to_str().unwrap());
+            fs::write(directory.join(file.file_stem().unwrap()), text).unwrap();
+        }
+    }
+    home
+}
+
+fn assert_listed(home: &Home, status: &str, [dev, plain]: [String; 2]) {
+    let list = home.ok("apiserver cluster list");
+    let rows = list.lines().skip(1).map(|row| row.split_whitespace().collect::<Vec<_>>().join(" "));
+    let expected = [
+        format!("dev {status} kind-dev https://127.0.0.1:37061 {dev}"),
+        format!("plain {status} apiserver-plain https://127.0.0.1:42353 {plain}"),
+    ];
+    assert_eq!(rows.collect::<Vec<_>>(), expected);
+}
+
+fn assert_nothing_is_left(home: &Home) {
+    let before = unpacked(&data("before.gz"));
+    assert_eq!([&home.read(CONFIG), &home.read("other")], [&before; 2]);
+    assert_eq!(home.files(STATE), [""; 0]);
+}
+
+#[test]
+fn stopped_clusters_are_listed_and_deleted_with_their_entries() {
+    for delete_dev in ["kind delete clusters --all", "apiserver cluster delete dev"] {
+        let home = released_home();
+        assert_listed(&home, "stopped", ["-"; 2].map(str::to_owned));
+        home.ok(delete_dev);
+        assert_eq!(home.files(STATE), ["plain"]);
+        home.ok("apiserver cluster delete plain");
+        assert_nothing_is_left(&home);
+    }
+}
+
+#[test]
+fn stopped_clusters_are_replaced() {
+    let home = released_home();
+    home.ok("kind create cluster --name dev; apiserver cluster create plain");
+    assert_eq!(home.ok("kind get nodes --name dev"), "dev-control-plane\n");
+    home.ok("apiserver cluster delete plain; kind --loglevel info delete cluster --name dev");
+    assert_nothing_is_left(&home);
+}
+
+/// Stands in for the release's server: a process that holds a write lock on `ID.lock`. It is this
+/// test program, and ends with its input.
+fn hold_lock(home: &Home, name: &str) -> Child {
+    let directory = format!("{STATE}/{name}");
+    let lock = home.files(&directory).into_iter().find(|file| file.contains(".lock")).unwrap();
+    let mut program = Command::new(std::env::current_exe().unwrap());
+    program.args(["--exact", "background::released::running_clusters_are_used_and_deleted"]);
+    program.env(LOCK_VARIABLE, home.path(&directory).join(lock));
+    program.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap()
+}
+
+#[test]
+fn running_clusters_are_used_and_deleted() {
+    if let Some(path) = std::env::var_os(LOCK_VARIABLE) {
+        let lock = File::options().write(true).open(path).unwrap();
+        fcntl_lock(&lock, FlockOperation::LockExclusive).unwrap();
+        io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
+        return;
+    }
+    let home = released_home();
+    let servers = CLUSTERS.map(|name| hold_lock(&home, name));
+    eventually(|| !home.ok("apiserver cluster list").contains("stopped"));
+    assert_listed(&home, "running", servers.each_ref().map(|it| it.id().to_string()));
+    assert_eq!(home.ok("kind get clusters"), "dev\n");
+    let nodes = home.ok("kind get nodes --name dev");
+    assert_eq!(nodes, "dev-control-plane\ndev-worker\ndev-worker2\n");
+    home.fails("kind create cluster --name dev", "already exist");
+    for name in CLUSTERS {
+        let printed = home.ok(&format!("apiserver cluster kubeconfig {name}"));
+        let stored = home.read(&format!("{STATE}/{name}/credentials.json"));
+        let stored: Value = serde_json::from_str(&stored).unwrap();
+        assert!(printed.contains(stored["user"]["client-key-data"].as_str().unwrap()), "{printed}");
+    }
+    // This writes the record again.
+    home.ok("kind export kubeconfig --name dev");
+    assert!(home.read(CONFIG).contains("current-context: kind-dev"));
+
+    home.ok("kind delete cluster --name dev; apiserver cluster delete plain");
+    for mut server in servers {
+        assert_eq!(server.wait().unwrap().signal(), Some(Signal::TERM.as_raw()));
+    }
+    assert_nothing_is_left(&home);
+}
