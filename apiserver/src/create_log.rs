@@ -1,15 +1,19 @@
 //! `--log-creates`: a file with a line for each object that a client has created.
 
 use std::fs::File;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Once;
 
 use registry::resources::Resource;
 
+use crate::lossy::Lossy;
+use crate::os;
+
 /// The open file. Several servers may share it, since each line is appended with one write.
 pub(crate) struct CreateLog {
     file: File,
+    lossy: Lossy,
     failed: Once,
 }
 
@@ -30,16 +34,21 @@ impl CreateLog {
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, OpenError> {
-        match File::options().create(true).append(true).open(path) {
-            Ok(file) => Ok(Self { file, failed: Once::new() }),
+        let opened = match os::is_pipe(path) {
+            // As a reader itself, the server lets the pipe keep its lines for one that comes later.
+            true => os::open_pipe(path).transpose().unwrap_or_else(|| os::open_both_ends(path)),
+            false => File::options().create(true).append(true).open(path),
+        };
+        match opened {
+            Ok(file) => Ok(Self { file, lossy: Lossy::new(), failed: Once::new() }),
             Err(source) => Err(OpenError { path: path.to_owned(), source }),
         }
     }
 
     /// Writes at once: a suite may never stop its server.
     pub(crate) fn note(&self, resource: &Resource) {
-        let line = format!("{}\n", resource.group_resource());
-        if let Err(error) = (&self.file).write_all(line.as_bytes()) {
+        let line = resource.group_resource().to_string();
+        if let Err(error) = self.lossy.write_line(&self.file, &line) {
             self.failed.call_once(|| tracing::warn!(%error, "--log-creates misses lines"));
         }
     }

@@ -47,6 +47,7 @@ mod handlers;
 mod health;
 mod load;
 pub mod logging;
+mod lossy;
 mod manifests;
 pub mod metrics;
 mod migration;

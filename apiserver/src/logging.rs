@@ -1,20 +1,14 @@
 //! Logs, to standard error. A log that cannot be written costs its lines and nothing else.
 
 use std::io::{self, Write};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 
 use crate::config::LoggingFormat;
-use crate::os;
+use crate::lossy::Lossy;
 
-/// How long a line waits for a reader that is behind.
-const PATIENCE: Duration = Duration::from_millis(100);
-
-/// The reader of standard error has stopped reading, so lines do not wait for it.
-static IS_STALLED: AtomicBool = AtomicBool::new(false);
+static STANDARD_ERROR: Lossy = Lossy::new();
 
 /// Starts logging. `verbosity` is that of `-v`: 0 for what people should know, 2 for one line a
 /// request, more for more.
@@ -47,6 +41,7 @@ impl Write for LineWriter {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(line);
         let text = text.strip_suffix('\n').unwrap_or(&text);
+        let write_line = |text: &str| STANDARD_ERROR.write_line(io::stderr().lock(), text);
         match self.0 {
             // Names from requests must neither forge a line nor reach a terminal.
             LoggingFormat::Text => write_line(&api::text::printable(text))?,
@@ -58,19 +53,4 @@ impl Write for LineWriter {
     fn flush(&mut self) -> io::Result<()> {
         Ok(())
     }
-}
-
-/// Writes no more than a pipe has room for, so that no thread of the server blocks on it.
-fn write_line(text: &str) -> io::Result<()> {
-    let mut stderr = io::stderr().lock();
-    for piece in format!("{text}\n").as_bytes().chunks(os::PIPE_BYTES) {
-        let patience = if IS_STALLED.load(Ordering::Relaxed) { Duration::ZERO } else { PATIENCE };
-        let is_writable = os::becomes_writable(&stderr, patience);
-        IS_STALLED.store(!is_writable, Ordering::Relaxed);
-        if !is_writable {
-            return Err(io::ErrorKind::WouldBlock.into());
-        }
-        stderr.write_all(piece)?;
-    }
-    Ok(())
 }

@@ -38,6 +38,23 @@ pub(crate) fn becomes_writable(file: &impl AsFd, within: Duration) -> bool {
     poll(&mut [PollFd::new(file, PollFlags::OUT)], Some(&timeout)) != Ok(0)
 }
 
+pub(crate) fn is_pipe(path: &Path) -> bool {
+    path.metadata().is_ok_and(|found| found.file_type().is_fifo())
+}
+
+/// Opens a named pipe for writes that never wait; `None` if it has no reader.
+pub(crate) fn open_pipe(path: &Path) -> io::Result<Option<File>> {
+    match open(path, OFlags::WRONLY | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty()) {
+        Err(rustix::io::Errno::NXIO) => Ok(None),
+        opened => Ok(Some(opened?.into())),
+    }
+}
+
+/// Like [`open_pipe`], but as a reader too, so that it needs no other.
+pub(crate) fn open_both_ends(path: &Path) -> io::Result<File> {
+    Ok(open(path, OFlags::RDWR | OFlags::NONBLOCK | OFlags::CLOEXEC, Mode::empty())?.into())
+}
+
 /// Whether a path exists and is not to be written. Root could write despite its mode.
 pub(crate) fn is_read_only(path: &Path) -> bool {
     path.metadata().is_ok_and(|metadata| {

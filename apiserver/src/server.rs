@@ -224,7 +224,7 @@ pub(crate) async fn start_with(
     let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
     let kubeconfig = pki.kubeconfig(url(address), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
     if config.writes_kubeconfig {
-        kubeconfig.write(&config.kubeconfig_out)?;
+        write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
     }
     let administrator = administrator(&pki)?;
     stopping.disarm();
@@ -501,6 +501,21 @@ impl Ready {
             let _in_time = shutdown.immediate.run_until_cancelled(closed).await;
         }
     }
+}
+
+/// A pipe takes it only when it has a reader, and a signal must end that wait.
+async fn write_kubeconfig(
+    kubeconfig: &Kubeconfig,
+    path: &std::path::Path,
+    shutdown: &Shutdown,
+) -> Result<(), StartError> {
+    if !crate::os::is_pipe(path) {
+        return Ok(kubeconfig.write(path)?);
+    }
+    let (kubeconfig, pipe) = (kubeconfig.clone(), path.to_owned());
+    let writing = aside(move || kubeconfig.write(&pipe).map_err(|error| error.to_string()));
+    let unread = || format!("stopped before --kubeconfig-out {} was read", path.display());
+    Ok(shutdown.initiated.run_until_cancelled(writing).await.ok_or_else(unread)??)
 }
 
 /// Starts blocking work on another thread at once.

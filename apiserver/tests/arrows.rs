@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 /// The modules of `apiserver`, lowest layer first.
 const MODULES: &[&str] = &[
     "os output_file shell exit selector",
+    "lossy",
     "config config_file create_log descriptors flow_state manifests remote",
     "admission_config authorization_config logging metrics outgoing pki",
     "object_counts store transport watch_lag",

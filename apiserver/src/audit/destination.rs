@@ -10,6 +10,7 @@ use api::time::Clock;
 
 use super::rotation::Rotating;
 use crate::config::{AuditLogFlags, LogPath};
+use crate::os;
 
 /// A destination for log lines.
 pub(super) trait Output: Send {
@@ -45,6 +46,23 @@ impl Output for File {
     }
 }
 
+/// A named pipe that had no reader at the start. The first event waits for one, and not the start,
+/// which no signal could end meanwhile.
+struct UnreadPipe {
+    path: PathBuf,
+    file: Option<File>,
+}
+
+impl Output for UnreadPipe {
+    fn write(&mut self, line: &str) -> io::Result<()> {
+        let file = match &mut self.file {
+            Some(file) => file,
+            none => none.insert(File::options().append(true).open(&self.path)?),
+        };
+        file.write_all(line.as_bytes())
+    }
+}
+
 /// Opens the log. A missing file is created with mode 0600.
 ///
 /// # Errors
@@ -58,14 +76,21 @@ pub(super) fn open(
         LogPath::StandardOutput => return Ok(Box::new(StandardOutput)),
         LogPath::File(path) => path,
     };
-    let opened = file(path).map_err(|source| OpenError { path: path.clone(), source })?;
+    let failed = |source| OpenError { path: path.clone(), source };
+    // Kept until the pipe is opened again, or its reader would see the end.
+    let pipe = os::is_pipe(path).then(|| os::open_pipe(path)).transpose().map_err(failed)?;
+    if let Some(None) = pipe {
+        tracing::warn!("--audit-log-path {} has no reader; events wait for one", path.display());
+        return Ok(Box::new(UnreadPipe { path: path.clone(), file: None }));
+    }
+    let opened = file(path).map_err(failed)?;
     match &flags.rotation {
-        None => Ok(Box::new(opened)),
-        Some(rotation) => {
+        // To rotate a pipe or a device would replace it with a plain file.
+        Some(rotation) if opened.metadata().map_err(failed)?.is_file() => {
             let rotating = Rotating::new(path.clone(), opened, rotation.clone(), Arc::clone(clock));
-            let rotating = rotating.map_err(|source| OpenError { path: path.clone(), source })?;
-            Ok(Box::new(rotating))
+            Ok(Box::new(rotating.map_err(failed)?))
         }
+        _ => Ok(Box::new(opened)),
     }
 }
 

@@ -149,7 +149,11 @@ fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
         true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
         false => String::new(),
     };
-    drop(writeln!(std::io::stdout(), "Ready at {}{next}", ready.url));
+    let line = format!("Ready at {}{next}", ready.url);
+    // A reader that has stalled must neither lose this line nor keep the server from serving.
+    let (writing, written) = std::sync::mpsc::sync_channel::<()>(0);
+    std::thread::spawn(move || drop((writeln!(std::io::stdout(), "{line}"), writing)));
+    let _ended = written.recv_timeout(std::time::Duration::from_secs(1));
 }
 
 fn serve_cluster(arguments: &[OsString], parent: Parent) -> Result<(), String> {

@@ -16,6 +16,7 @@ mod files;
 mod identity;
 mod life;
 mod paths;
+mod pipes;
 mod process;
 mod random;
 mod releases;

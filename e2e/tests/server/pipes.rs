@@ -1,0 +1,149 @@
+//! Outputs that are named pipes, with a reader that comes late or stops reading.
+
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::thread;
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::server::{Backend, Launch, Server, Signal};
+use rustix::fs::OFlags;
+use serde_json::json;
+use tempfile::TempDir;
+
+const PATIENCE: Duration = Duration::from_secs(120);
+const PAUSE: Duration = Duration::from_millis(20);
+const POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\n\
+    rules: [{level: Request, verbs: [create], resources: [{resources: [podtemplates]}]}]";
+
+struct Pipe(TempDir);
+
+impl Pipe {
+    fn new() -> Self {
+        let pipe = Self(tempfile::tempdir().unwrap());
+        assert!(Command::new("mkfifo").arg(pipe.path()).status().unwrap().success());
+        fs::write(pipe.0.path().join("policy"), POLICY).unwrap();
+        pipe
+    }
+
+    fn path(&self) -> PathBuf {
+        self.0.path().join("pipe")
+    }
+
+    /// Fills it, and returns a reader that never reads.
+    fn stall(&self) -> File {
+        let flags = OFlags::NONBLOCK.bits().cast_signed();
+        let mut file =
+            File::options().read(true).write(true).custom_flags(flags).open(self.path()).unwrap();
+        while file.write(b"\n").is_ok() {}
+        file
+    }
+
+    fn start(&self, flags: &str) -> Server {
+        let launch = Launch::new(&binary::server().unwrap(), self.0.path(), Backend::Memory);
+        flags.split(' ').fold(launch, Launch::flag).start().unwrap()
+    }
+
+    /// All that arrives from now until the server has done `work` and is stopped.
+    fn read(&self, server: Server, work: impl FnOnce(&Server)) -> String {
+        let path = self.path();
+        let reader = thread::spawn(|| io::read_to_string(File::open(path).unwrap()).unwrap());
+        // Returns when the reader has opened its end.
+        let writer = File::options().write(true).open(self.path()).unwrap();
+        work(&server);
+        stop(server);
+        drop(writer);
+        reader.join().unwrap()
+    }
+}
+
+fn create(server: &Server, count: usize, bytes: usize) {
+    let container = json!({ "name": "a", "image": "a", "args": ["x".repeat(bytes)] });
+    let template = json!({ "spec": { "containers": [container] } });
+    let object = json!({ "metadata": { "generateName": "a" }, "template": template });
+    let call = Call::of("POST", "/api/v1/namespaces/default/podtemplates");
+    let call = call.with_body(Body::Json(object));
+    for _ in 0..count {
+        assert_eq!(server.target().call(&call).unwrap().head.status, 201);
+    }
+}
+
+fn stop(mut server: Server) {
+    server.signal(Signal::TERM);
+    let status = server.wait(PATIENCE);
+    assert_eq!(status.and_then(|it| it.code()), Some(0), "{}", server.log_tail());
+}
+
+#[test]
+fn a_stalled_create_log_costs_its_lines_and_says_so() {
+    let pipe = Pipe::new();
+    let _reader = pipe.stall();
+    let server = pipe.start("--log-creates=pipe");
+    create(&server, 20, 1);
+    assert_eq!(server.log_tail().matches("--log-creates misses lines").count(), 1);
+    stop(server);
+}
+
+#[test]
+fn a_create_log_keeps_its_lines_for_a_reader_that_comes_later() {
+    let pipe = Pipe::new();
+    let server = pipe.start("--log-creates=pipe");
+    create(&server, 3, 1);
+    assert_eq!(pipe.read(server, |server| create(server, 4, 1)), "podtemplates\n".repeat(7));
+}
+
+#[test]
+fn a_batching_audit_log_that_nobody_reads_holds_up_no_start_request_or_shutdown() {
+    for has_reader in [false, true] {
+        let pipe = Pipe::new();
+        let _reader = has_reader.then(|| pipe.stall());
+        let server =
+            pipe.start("--audit-policy-file=policy --audit-log-path=pipe --audit-log-mode=batch");
+        create(&server, 20, 1);
+        stop(server);
+    }
+}
+
+#[test]
+fn an_audit_log_that_is_a_pipe_gets_every_event_and_is_not_rotated() {
+    for has_reader in [false, true] {
+        let pipe = Pipe::new();
+        let open = || File::options().read(true).write(true).open(pipe.path()).unwrap();
+        let early = has_reader.then(open);
+        let server =
+            pipe.start("--audit-policy-file=policy --audit-log-path=pipe --audit-log-maxsize=1");
+        let events = pipe.read(server, |server| {
+            drop(early);
+            create(server, 3, 600_000);
+        });
+        assert_eq!(events.lines().count(), 3);
+        assert!(pipe.path().metadata().unwrap().file_type().is_fifo());
+    }
+}
+
+/// Sends SIGTERM once the server handles it, which the file shows. Returns the exit code.
+fn terminate_after(mut server: Child, file: PathBuf) -> Option<i32> {
+    poll(PATIENCE, PAUSE, || file.exists().then_some(()));
+    e2e::os::kill(server.id(), Signal::TERM).unwrap();
+    poll(PATIENCE, PAUSE, || server.try_wait().unwrap());
+    drop(server.kill());
+    server.wait().unwrap().code()
+}
+
+#[test]
+fn a_signal_ends_a_server_whose_standard_output_or_kubeconfig_is_not_read() {
+    for (flag, code) in [("--kubeconfig-out=file", 0), ("--kubeconfig-out=pipe", 1)] {
+        let pipe = Pipe::new();
+        let _reader = pipe.stall();
+        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        command.args(["--secure-port=0", "--log-creates=started", flag]).current_dir(&pipe.0);
+        command.stdout(File::options().write(true).open(pipe.path()).unwrap());
+        let server = command.stderr(Stdio::null()).spawn().unwrap();
+        assert_eq!(terminate_after(server, pipe.0.path().join("started")), Some(code), "{flag}");
+    }
+}
