@@ -1,6 +1,7 @@
 //! The `apiserver` program: reads the command line, and serves or runs a command.
 
 mod run;
+mod run_environment;
 
 use std::ffi::OsString;
 use std::io::{Write as _, stdin};

@@ -1,6 +1,6 @@
 //! `apiserver run`: a temporary server around one command.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io;
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Child, Command, ExitCode, ExitStatus};
@@ -9,14 +9,12 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SI
 use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
+use super::run_environment::Environment;
 use crate::options::Run;
 use crate::test_server::{self, TestServer};
 use crate::{os, pki};
 
 const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
-/// One list for this command and the pytest plugin.
-const CLUSTER_VARIABLES: &str =
-    include_str!("../../../packaging/python/pytest_apiserver/cluster_variables.txt");
 
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RunError {
@@ -26,6 +24,8 @@ pub(super) enum RunError {
     Directory(#[source] io::Error),
     #[error(transparent)]
     Kubeconfig(#[from] pki::Error),
+    #[error("cannot prepare the command's environment: {0}")]
+    Environment(#[source] io::Error),
     #[error("--context {name:?} does not exist; the contexts are {known}")]
     Context { name: String, known: String },
     #[error("cannot run {program:?}: {source}")]
@@ -67,29 +67,18 @@ pub(super) fn run(
     }
     access.write(&kubeconfig)?;
 
-    let mut command = Command::new(&program);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| chooses_cluster(name)) {
-        command.env_remove(name);
-    }
-    // Terraform's providers read only the second.
-    command.args(arguments).env("KUBECONFIG", &kubeconfig).env("KUBE_CONFIG_PATH", &kubeconfig);
-    if std::env::var_os("KUBECACHEDIR").is_none() {
-        // kubectl would leave a discovery cache in ~/.kube for every port.
-        command.env("KUBECACHEDIR", directory.path().join("cache"));
-    }
-    let child = command.spawn().map_err(|source| RunError::Spawn { program, source })?;
+    let environment =
+        Environment::new(&kubeconfig, directory.path()).map_err(RunError::Environment)?;
+    let child =
+        Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
+    let child = child.map_err(|source| RunError::Spawn { program, source })?;
     // Raised after the spawn, so that the command inherits the original limit.
     crate::descriptors::raise_limit();
-    wait(child, &mut signals).map(exit_code).map_err(RunError::Wait)
-}
-
-/// Whether a client may prefer this variable to `KUBECONFIG`, and so reach the user's own cluster.
-fn chooses_cluster(name: &OsStr) -> bool {
-    let mut patterns = CLUSTER_VARIABLES.lines().filter(|line| !line.starts_with('#'));
-    patterns.any(|pattern| match pattern.strip_suffix('*') {
-        Some(prefix) => name.as_encoded_bytes().starts_with(prefix.as_bytes()),
-        None => name == pattern,
-    })
+    let status = wait(child, &mut signals).map_err(RunError::Wait)?;
+    if let Err(error) = environment.hand_back() {
+        tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
+    }
+    Ok(exit_code(status))
 }
 
 /// Waits for the command to end, and forwards signals to it meanwhile.

@@ -21,5 +21,6 @@ mod process;
 mod random;
 mod releases;
 mod run;
+mod run_environment;
 mod sequences;
 mod web_sockets;

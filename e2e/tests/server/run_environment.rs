@@ -1,0 +1,194 @@
+//! Shells and make under `apiserver run` keep its cluster, and their other settings.
+
+use std::fs;
+use std::process::{Command, Stdio};
+
+use e2e::binary;
+use tempfile::TempDir;
+
+/// Prints `server` if both variables name the server's kubeconfig, and then two other variables.
+const SHOW: &str = r#"grep -q 'server: https' "$KUBECONFIG" && [ "$KUBE_CONFIG_PATH" = "$KUBECONFIG" ] &&
+    echo "server ${HELM_KUBEAPISERVER-}$OTHER""#;
+const START_UP: &str = "set -eu; IFS=,; export KUBECONFIG=own HELM_KUBEAPISERVER=own OTHER=kept
+    unset KUBE_CONFIG_PATH; [ -e missing ] && . missing";
+
+/// A home directory, which is also the working directory.
+struct Home(TempDir);
+
+impl Home {
+    fn with(files: &[(&str, &str)]) -> Self {
+        let home = tempfile::tempdir().unwrap();
+        for (name, text) in files.iter().chain(&[("show", SHOW)]) {
+            let path = home.path().join(name);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let program = std::path::absolute(binary::server().unwrap()).unwrap();
+        std::os::unix::fs::symlink(program, home.path().join("apiserver")).unwrap();
+        Self(home)
+    }
+
+    /// Standard output of a command line if it succeeds, or else standard error.
+    fn run(&self, line: &str) -> Result<String, String> {
+        let mut shell = Command::new("sh");
+        shell.args(["-c", line]).current_dir(&self.0).stdin(Stdio::null()).env_clear();
+        shell.env("HOME", self.0.path()).env("PATH", std::env::var_os("PATH").unwrap());
+        let output = shell.output().unwrap();
+        let text = |bytes| String::from_utf8(bytes).unwrap();
+        if output.status.success() { Ok(text(output.stdout)) } else { Err(text(output.stderr)) }
+    }
+
+    #[track_caller]
+    fn keeps(&self, line: &str) {
+        assert_eq!(self.run(line).as_deref(), Ok("server kept\n"), "{line}");
+    }
+
+    #[expect(clippy::print_stderr, reason = "says why a test does nothing")]
+    fn lacks(&self, program: &str) -> bool {
+        let found = self.run(&format!("command -v {program}"));
+        found.inspect_err(|_| eprintln!("skipped: there is no {program}")).is_err()
+    }
+}
+
+#[test]
+fn a_start_up_file_sets_all_but_the_cluster() {
+    let nested = format!("export BASH_ENV=~/it\\'s; {START_UP}");
+    let home = Home::with(&[("start", START_UP), ("it's", &nested)]);
+    for line in [
+        "BASH_ENV=start ./apiserver run -- bash show",
+        "BASH_ENV='~/start' ./apiserver run -- bash -eu show",
+        "BASH_ENV='$(pwd)/start' ./apiserver run -- ./apiserver run -- bash show",
+        "BASH_ENV=\"it's\" ./apiserver run -- bash -c 'bash show; :'",
+        "BASH_ENV=start ./apiserver run -- bash -c '. $BASH_ENV; . ./show'",
+        "BASH_ENV=missing OTHER=kept ./apiserver run -- bash show",
+        "ENV=./start ./apiserver run -- sh -ic '. ./show'",
+    ] {
+        home.keeps(line);
+    }
+    let chosen = "env KUBECONFIG='a b' KUBE_TOKEN=c bash -c 'echo \"$KUBECONFIG $KUBE_TOKEN\"'";
+    assert_eq!(
+        home.run(&format!("BASH_ENV=start ./apiserver run -- {chosen}")).unwrap(),
+        "a b c\n"
+    );
+    assert_eq!(home.run("ENV=test ./apiserver run -- printenv ENV").unwrap(), "test\n");
+    let trace = home.run("BASH_ENV=start A=secret ./apiserver run -- bash -xc : 2>&1").unwrap();
+    assert!(!trace.contains("secret"), "{trace}");
+}
+
+#[test]
+fn a_read_only_variable_ends_the_shell() {
+    let home = Home::with(&[("start", "readonly KUBECONFIG=own")]);
+    let error = home.run("BASH_ENV=start ./apiserver run -- bash -c :").unwrap_err();
+    assert!(error.ends_with("Remove that, or unset BASH_ENV.\n"), "{error}");
+}
+
+#[test]
+fn what_is_appended_to_bash_env_reaches_later_steps() {
+    let home = Home::with(&[("start", "A=1\n")]);
+    let step = "BASH_ENV=start ./apiserver run -- bash -c 'echo B=2 >> $BASH_ENV'";
+    assert_eq!(home.run(&format!("{step}; cat start")).unwrap(), "A=1\nB=2\n");
+}
+
+#[test]
+fn zshenv_sets_all_but_the_cluster() {
+    let home = Home::with(&[(".zshenv", START_UP), ("z/.zshenv", START_UP), (".zshrc", "RC=read")]);
+    if home.lacks("zsh") {
+        return;
+    }
+    home.keeps("./apiserver run -- zsh -c 'zsh show; :'");
+    home.keeps("HOME=/missing ZDOTDIR=z ./apiserver run -- zsh show");
+    assert_eq!(home.run("./apiserver run -- zsh -dic 'echo $RC'").unwrap(), "read\n");
+}
+
+#[test]
+fn an_exported_function_does_not_redirect_the_program_that_it_hides() {
+    let home = Home::with(&[]);
+    for (body, expected) in [
+        ("KUBECONFIG=own echo function", "program\n"),
+        ("echo function; : --kubeconfig=own", "program\n"),
+        ("echo function; : --kubeconfig \"${KUBECONFIG}\" $KUBE_HOST", "function\n"),
+    ] {
+        let line = format!(
+            "bash -c 'basename() {{ {body}; }}; export -f basename
+            ./apiserver run -- bash -c \"basename program\"'"
+        );
+        assert_eq!(home.run(&line).unwrap(), expected, "{body}");
+    }
+}
+
+#[test]
+fn an_outer_make_overrides_all_but_the_cluster() {
+    let makefile = "outer:\n\t@./apiserver run -- $(MAKE) -s inner\ninner:\n\t@bash show\n";
+    let default = format!("export KUBECONFIG = own\n{makefile}");
+    let home = Home::with(&[("Makefile", makefile), ("default", &default), ("start", START_UP)]);
+    if home.lacks("make") {
+        return;
+    }
+    for line in [
+        "make -s KUBECONFIG='o w n' HELM_KUBEAPISERVER:=own OTHER=kept KUBE_CONFIG_PATH+=own",
+        "make -se KUBECONFIG=own OTHER=kept",
+        "make -s BASH_ENV=start",
+        "GNUMAKEFLAGS='KUBECONFIG=own' MAKEFLAGS=OTHER=kept ./apiserver run -- make -s inner",
+        "MAKEFLAGS='--eval=export\\ KUBECONFIG=own OTHER=kept' ./apiserver run -- make -s inner",
+        "mkdir 'a $b'; TMPDIR='a $b' MAKEFLAGS='KUBECONFIG=own OTHER=kept' \
+            ./apiserver run -- make -sf default inner",
+    ] {
+        home.keeps(line);
+    }
+    let other = r"k -- A=b\ KUBECONFIG=c MY_KUBECONFIG=d\\ ENV=test";
+    let printed = home.run(&format!("MAKEFLAGS='{other}' ./apiserver run -- printenv MAKEFLAGS"));
+    assert_eq!(printed.unwrap().trim_end(), other);
+}
+
+#[test]
+fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
+    let home = Home::with(&[
+        ("Makefile", "all:\n\t@sh show\n"),
+        ("default", "export OTHER = kept\nKUBECONFIG ?= own"),
+        ("outer", "include inner"),
+        ("inner", "export HELM_KUBEAPISERVER = own"),
+    ]);
+    if home.lacks("make") {
+        return;
+    }
+    home.keeps("MAKEFILES=default ./apiserver run -- make");
+    let error = home.run("MAKEFILES=outer ./apiserver run -- make").unwrap_err();
+    assert!(error.contains("a file of MAKEFILES sets HELM_KUBEAPISERVER"), "{error}");
+}
+
+/// The commands of the documentation, with a script as the suite.
+#[test]
+#[cfg(target_os = "linux")]
+#[expect(clippy::print_stderr, reason = "says why a test does nothing")]
+fn the_documented_network_namespace_reaches_its_server_alone() {
+    let manual = fs::read_to_string(binary::home().join("../docs/testing.md")).unwrap();
+    let recipe = manual.split("\n\n").find(|block| block.starts_with("    unshare ")).unwrap();
+    let own = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = own.local_addr().unwrap().port();
+    let suite = format!(
+        r#"#!/usr/bin/env bash
+        connects() {{ if (: <>/dev/tcp/127.0.0.1/$1) 2>/dev/null; then echo yes; else echo no; fi; }}
+        port=$(sed -n 's|.*server: https://127.0.0.1:||p' "$KUBECONFIG")
+        echo "server $(connects $port), own $(if [ $port = {port} ]; then echo no; else connects {port}; fi)"
+        ip -brief address show up | cut -d' ' -f1; id -u"#
+    );
+    let home = Home::with(&[("pytest", &suite), ("recipe", recipe)]);
+    let own_id = home.run("id -u").unwrap();
+    let mut users = vec![("", own_id.as_str())];
+    if own_id == "0\n" {
+        // Another user may have no access to the directory of the build.
+        home.run("cp apiserver copy; mv copy apiserver; chmod -R a+rX .").unwrap();
+        users.push(("setpriv --reuid=1234 --regid=1234 --clear-groups", "1234\n"));
+    }
+    for (switch, id) in users {
+        let run =
+            |line: &str| home.run(&format!("chmod +x pytest; PATH=$PWD:$PATH; {switch} {line}"));
+        if let Err(why) = run("unshare --map-current-user --net --keep-caps ip link set lo up") {
+            eprintln!("skipped: user {} gets no network namespace: {why}", id.trim());
+            continue;
+        }
+        assert_eq!(run("sh recipe").unwrap(), format!("server yes, own no\nlo\n{id}"));
+    }
+    own.set_nonblocking(true).unwrap();
+    assert_eq!(own.accept().unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+}
