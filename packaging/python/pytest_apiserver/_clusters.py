@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
+import pwd
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
@@ -15,12 +16,15 @@ from urllib.parse import urlsplit
 from ._targets import chooses_cluster
 
 _KUBECONFIG_BYTES_MAX = 16 << 20
+# Any file that a command names may be a copy, also a large program.
+_COPY_BYTES_MAX = 1 << 20
 # In JSON, or in YAML, where an anchor, a tag or a comment may come first. The plugin has no parser for that.
 _SERVER = re.compile(
     r"""server(?<![\w-]server)["']?\s*:\s*(?:[&!>|]\S{0,200}\s+|#.{0,200}\n\s*){0,9}["']?([^\s"',}]+)"""
 )
 _LOOPBACK_NAMES = ("localhost", "::1", "::", "0.0.0.0", "::ffff:127.0.0.1")
 _IN_CLUSTER_NAMES = ("kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local")
+_POD = "a pod's service account"
 LOOPBACK = "127.0.0.1"
 
 # Python 3.8 cannot evaluate this.
@@ -61,12 +65,38 @@ def _read(kubeconfig: str, _version: object) -> frozenset[Address]:
     return frozenset(filter(None, map(address_of, _SERVER.findall(text))))
 
 
+def kubeconfigs_of(environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """The files that a client with this environment may read, each with the variable that chooses it."""
+    homes = [environment.get("HOME", "")]
+    if not homes[0]:
+        # Go then looks in the working directory, and Python in the account's home.
+        with suppress(KeyError):
+            homes.append(pwd.getpwuid(os.getuid()).pw_dir)
+    if not environment.get("KUBECONFIG", "").strip(os.pathsep):
+        yield from (("KUBECONFIG", os.path.join(home, ".kube/config")) for home in homes)
+    for name, value in environment.items():
+        if name == "KUBECONFIG" or (chooses_cluster(name) and name.endswith(("CONFIG", "_PATH", "_PATHS"))):
+            for path in filter(None, value.split(os.pathsep)):
+                yield name, os.path.join(homes[-1], path[2:]) if path.startswith("~/") else path
+
+
+def servers_of(environment: Mapping[str, str]) -> Iterator[tuple[str, Address | None]]:
+    """The variables that name a server, each with that."""
+    for name in filter(chooses_cluster, environment):
+        value = environment[name]
+        if name.endswith("SERVICE_HOST"):
+            port = environment.get(name.replace("HOST", "PORT")) or environment.get("KUBERNETES_SERVICE_PORT", "443")
+            yield name, address_of(f"[{value}]:{port}" if ":" in value else f"{value}:{port}")
+        elif name.endswith(("_HOST", "_MASTER", "APISERVER", "OVERRIDE_URL")):
+            yield name, address_of(value)
+
+
 class OwnClusters:
     """All that the user's environment has named so far."""
 
     def __init__(self) -> None:
         # Each with the file or variable that names it.
-        self.addresses = {(name, 443): "a pod's service account" for name in _IN_CLUSTER_NAMES}
+        self.addresses = {(name, 443): _POD for name in _IN_CLUSTER_NAMES}
         self.files: set[str] = set()
         self.variables: set[tuple[str, str]] = set()
         self.homes: set[str] = set()
@@ -74,24 +104,36 @@ class OwnClusters:
     def learn(self, environment: Mapping[str, str]) -> None:
         home = environment.get("HOME") or os.path.expanduser("~")
         self.homes.add(home)
-        paths = environment.get("KUBECONFIG", "").split(os.pathsep)
+        paths = [path for _name, path in kubeconfigs_of(environment)]
         with suppress(OSError):
             paths.extend(str(path) for path in Path(home, ".kube").iterdir())
-        for name, value in environment.items():
-            if not chooses_cluster(name):
-                continue
-            self.variables.add((name, value))
-            if name.endswith("SERVICE_HOST"):
-                port = environment.get(name.replace("HOST", "PORT"))
-                port = port or environment.get("KUBERNETES_SERVICE_PORT", "443")
-                self._add([address_of(f"[{value}]:{port}" if ":" in value else f"{value}:{port}")], name)
-            elif name.endswith(("_HOST", "_MASTER", "APISERVER", "OVERRIDE_URL")):
-                self._add([address_of(value)], name)
-            elif name.endswith(("CONFIG", "_PATH", "_PATHS")):
-                paths.extend(value.split(os.pathsep))
-        for path in filter(None, map(os.path.expanduser, paths)):
-            self.files.add(os.path.realpath(path))
+        self.variables.update(item for item in environment.items() if chooses_cluster(item[0]))
+        for name, server in servers_of(environment):
+            self._add([server], name)
+        for path in paths:
+            with suppress(OSError):
+                self.files.add(os.path.abspath(path))
             self._add(servers_in(path), path)
+
+    def has_learnt(self, server: Address | None) -> bool:
+        """The names of a pod's own cluster do not count, since test data is full of them."""
+        return server is not None and self.addresses.get(server, _POD) != _POD
+
+    def named_by(self, path: str) -> frozenset[Address]:
+        """The user's clusters in a file that is one of the user's kubeconfigs under any name, or a copy of one."""
+        with suppress(OSError, ValueError):
+            if not S_ISREG((status := os.stat(path)).st_mode):
+                return frozenset()
+            for own in self.files:
+                with suppress(OSError):
+                    if os.path.samestat(status, os.stat(own)):
+                        return servers_in(path)
+            if 0 < status.st_size <= _COPY_BYTES_MAX:
+                found = frozenset(filter(self.has_learnt, servers_in(path)))
+                # A manifest may name a server too, as Argo CD's do.
+                if found and b"contexts" in Path(path).read_bytes().replace(b"\0", b""):
+                    return found
+        return frozenset()
 
     def _add(self, addresses: Iterable[Address | None], source: str) -> None:
         for found in filter(None, addresses):

@@ -21,7 +21,9 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from ._clusters import LOOPBACK, address_of
+from ._environment import StartUp, inherited
 from ._guard import Guard
+from ._programs import Programs
 from ._targets import Target
 
 if TYPE_CHECKING:
@@ -122,7 +124,7 @@ class Isolation:
     @pytest.hookimpl(hookwrapper=True, tryfirst=True)
     def pytest_runtest_makereport(self) -> Wrapper:
         report = (yield).get_result()
-        refusals, self._guard.refusals = self._guard.refusals, []
+        refusals = self._guard.take_refusals()
         programs, self._guard.programs_without_server = self._guard.programs_without_server, []
         causes = "\n".join(dict.fromkeys(refusals))
         if causes and not report.failed:
@@ -177,6 +179,8 @@ class Isolation:
             return
         if self._current is self._user:
             self._guard.own.learn(os.environ)
+            self._guard.own.learn(inherited())
+        self._start_up.undo()
         target.replace(self._current)
         if self._current is self._session_server and target is self._user:
             # What was set for the session's server stays set, like KUBECONFIG.
@@ -186,13 +190,27 @@ class Isolation:
         self._guard.target = None if target is self._user else target
         if target is self._user:
             self._no_server = None
+        else:
+            self._start_up.apply()
+
+    @cached_property
+    def _directory(self) -> Path:
+        return Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="pytest-apiserver-")))
+
+    @cached_property
+    def _start_up(self) -> StartUp:
+        start_up = StartUp(self._directory)
+        self._cleanup.callback(start_up.hand_back)
+        return start_up
 
     @cached_property
     def _placeholder(self) -> tuple[str, str]:
         """A kubeconfig that loads but reaches nothing, and a cache directory. Its first use installs the guard."""
         patch = self._cleanup.enter_context(pytest.MonkeyPatch.context())
         self._guard.own.learn(self._first_environment)
+        self._guard.refusals = self._directory / "refusals"
         self._guard.install(patch)
+        Programs(self._guard, self._start_up).install(patch)
         self._notice_late_requests(patch)
         # Held, so that no server gets the port.
         closed = self._cleanup.enter_context(socket.socket())
@@ -207,9 +225,8 @@ class Isolation:
             "contexts": [{"name": name, "context": {"cluster": name, "user": name}}],
             "current-context": name,
         }
-        directory = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="pytest-apiserver-")))
-        (directory / "kubeconfig").write_text(json.dumps(document))
-        return str(directory / "kubeconfig"), str(directory / "cache")
+        (self._directory / "kubeconfig").write_text(json.dumps(document))
+        return str(self._directory / "kubeconfig"), str(self._directory / "cache")
 
     def _notice_late_requests(self, patch: pytest.MonkeyPatch) -> None:
         """pytest calls no hook when `getfixturevalue` returns a fixture that is set up already."""

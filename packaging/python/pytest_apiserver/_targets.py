@@ -16,8 +16,8 @@ from types import ModuleType
 from typing import TYPE_CHECKING, Any
 
 _LISTED = Path(__file__).with_name("cluster_variables.txt").read_text().splitlines()
-_PATTERNS = [line for line in _LISTED if line and not line.startswith("#")]
-_STEMS = tuple(pattern.rstrip("*") for pattern in _PATTERNS)
+PATTERNS = [line for line in _LISTED if line and not line.startswith("#")]
+_STEMS = tuple(pattern.rstrip("*") for pattern in PATTERNS)
 # The official client and its asyncio forms copy KUBECONFIG into this constant when they are imported.
 _CONSTANT = "KUBE_CONFIG_DEFAULT_LOCATION"
 _GENERATED_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
@@ -29,7 +29,13 @@ if TYPE_CHECKING:
 
 def chooses_cluster(variable: str) -> bool:
     """Whether a client may prefer this variable to KUBECONFIG."""
-    return variable.startswith(_STEMS) and any(fnmatchcase(variable, pattern) for pattern in _PATTERNS)
+    return variable.startswith(_STEMS) and any(fnmatchcase(variable, pattern) for pattern in PATTERNS)
+
+
+def modules_with(name: str) -> list[ModuleType]:
+    """Those that have this attribute. Ordinary access to it would load a lazy module."""
+    modules = (module for module in list(sys.modules.values()) if issubclass(type(module), ModuleType))
+    return [module for module in modules if name in object.__getattribute__(module, "__dict__")]
 
 
 class Target:
@@ -67,10 +73,9 @@ def _places() -> Iterator[tuple[Place, Callable[[Target, Any], object]]]:
     for name in list(os.environ):
         if name in ("KUBECONFIG", "KUBECACHEDIR") or chooses_cluster(name):
             yield (None, name), _nothing
-    # Any module may hold a copy. Ordinary access to an attribute would load a lazy module.
-    for module in list(sys.modules.values()):
-        if issubclass(type(module), ModuleType) and _CONSTANT in object.__getattribute__(module, "__dict__"):
-            yield (module, _CONSTANT), _location
+    # Any module may hold a copy.
+    for module in modules_with(_CONSTANT):
+        yield (module, _CONSTANT), _location
     attributes: list[tuple[str, str, str, Callable[[Target, Any], object]]] = [
         ("kr8s._api", "Api", "_instances", lambda _target, _present: {}),
         ("lightkube.config.kubeconfig", "KubeConfig", "from_env", _from_env),

@@ -255,6 +255,122 @@ def test_subprocesses_go_to_the_server_or_are_refused(
     assert project.requests() == []
 
 
+def test_no_way_to_start_a_program_reaches_the_users_cluster(project: Project) -> None:
+    result = project.run(
+        """
+        import asyncio, contextlib, multiprocessing.util, pty, shlex, shutil
+        from os import posix_spawn, system
+        COPY, KUBECTL = dict(os.environ), shutil.which("kubectl")
+        def forked(start):
+            if (child := os.fork()) == 0: start()
+            os.waitpid(child, 0)
+        async def in_loop(command): await (await asyncio.create_subprocess_exec(*command)).wait()
+        WAYS = {
+            "system": lambda it: system(shlex.join(it)),
+            "spawn": lambda it: os.spawnv(os.P_WAIT, it[0], it),
+            "exec": lambda it: forked(lambda: os.execv(it[0], it)),
+            "posix-spawn": lambda it: os.waitpid(posix_spawn(it[0], it, COPY if lost else os.environ), 0),
+            "pty": pty.spawn,
+            "multiprocessing":
+                lambda it: os.waitpid(multiprocessing.util.spawnv_passfds(os.fsencode(it[0]), it, []), 0),
+            "asyncio": lambda it: asyncio.run(in_loop(it)),
+            "subprocess": lambda it: subprocess.run(it, close_fds=False),
+        }
+        lost = False
+        @pytest.mark.parametrize("way", WAYS)
+        def test_inherited(apiserver_session, way):
+            WAYS[way]([KUBECTL, "create", "configmap", way])
+            assert way in clients.names(apiserver_session.kubeconfig)
+        @pytest.mark.parametrize("way", WAYS)
+        def test_lost(apiserver_session, monkeypatch, way):
+            monkeypatch.setitem(globals(), "lost", True)
+            os.unsetenv("KUBECONFIG")
+            with contextlib.suppress(Exception): WAYS[way]([KUBECTL, "create", "configmap", f"lost-{way}"])
+            os.putenv("KUBECONFIG", os.environ["KUBECONFIG"])
+            assert way not in ("asyncio", "subprocess") or f"lost-{way}" in clients.names(os.environ["KUBECONFIG"])
+    """,
+        "-s",
+    )
+    result.assert_outcomes(passed=10, failed=6)
+    result.stdout.fnmatch_lines(["A command was refused: its KUBECONFIG could lead it to your own cluster.*"] * 6)
+    assert project.requests() == []
+
+
+def test_the_users_kubeconfig_is_recognised_under_any_name(project: Project) -> None:
+    result = project.run(f"""
+        import shutil
+        OWN = os.path.expanduser("~/.kube/config")
+        for directory in ("a b", "home"): os.mkdir(directory)
+        os.symlink(OWN, "a b/soft"), os.link(OWN, "a b/hard"), shutil.copy(OWN, "a b/copy")
+        os.symlink("../.kube", "home/.kube")
+        NAMES = ["soft", "hard", "copy", "../.kube/config", "~/.kube/config", "~/a b/hard"]
+        ENVIRONMENTS = [{{"KUBECONFIG": it}} for it in [*NAMES, "missing:hard", "", ":"]]
+        ENVIRONMENTS += [{{"KUBECONFIG": "", "HOME": it}} for it in ("../home", "..//")]
+        @pytest.mark.parametrize("at", range(len(ENVIRONMENTS)))
+        def test_corrected(apiserver_session, at):
+            env = {{**os.environ, **ENVIRONMENTS[at]}}
+            subprocess.run(["kubectl", "create", "configmap", f"a{{at}}"], env=env, cwd="a b", check=True)
+            assert f"a{{at}}" in clients.names(apiserver_session.kubeconfig)
+        @pytest.mark.parametrize("name", NAMES)
+        def test_refused(apiserver_session, monkeypatch, name):
+            monkeypatch.chdir("a b")
+            os.system(f"kubectl get pods --kubeconfig='{{name}}'")
+        def test_address(apiserver_session):
+            subprocess.run("true", env={{**os.environ, "KUBE_HOST": "localhost:{urlsplit(project.url).port}"}})
+        def test_harmless(apiserver_session, monkeypatch):
+            with open("application", "w") as file: file.write("destination: {{server: {project.url}}}")
+            monkeypatch.delenv("KUBECONFIG"), monkeypatch.setenv("HOME", "/missing")
+            assert os.system("cat application") == 0
+    """)
+    result.assert_outcomes(passed=12, failed=7)
+    result.stdout.fnmatch_lines(["E*A command was refused: it names your own kubeconfig*"] * 6 + [f"E*{REFUSED}"])
+    assert project.requests() == []
+
+
+@pytest.mark.parametrize(
+    ("variable", "value", "command"),
+    [
+        ("BASH_ENV", "~/start", "bash script"),
+        ("ENV", "./start", "sh -ic '. ./script'"),
+        ("ZDOTDIR", "", "zsh script"),
+        ("MAKEFLAGS", r"s -- OTHER=kept KUBECONFIG=.kube/config KUBE_HOST:=a\ b", "make"),
+        ("BASH_FUNC_kubectl%%", '() { KUBECONFIG=.kube/config command kubectl "$@"; }', "OTHER=kept bash script"),
+    ],
+)
+def test_shells_and_make_do_not_set_the_users_cluster_again(
+    project: Project, monkeypatch: pytest.MonkeyPatch, variable: str, value: str, command: str
+) -> None:
+    if not shutil.which(program := command.replace("OTHER=kept ", "").split()[0]):
+        pytest.skip(f"there is no {program}")
+    files = {"script": 'kubectl create configmap "$NAME-$OTHER$KUBE_HOST"', "Makefile": "all:\n\tsh script"}
+    files[".zshenv" if program == "zsh" else "start"] = "export KUBECONFIG=~/.kube/config KUBE_HOST=a OTHER=kept"
+    for name, text in files.items():
+        (project.pytester.path / name).write_text(f"{text}\n")
+    monkeypatch.setenv(variable, value)
+    result = project.run(f"""
+        COPY, COMMAND = dict(os.environ), {command!r}
+        def run(name, env): return subprocess.call(["bash", "-c", f"NAME={{name}} {{COMMAND}}"], env=env)
+        @pytest.fixture
+        def early(): assert run("early", None) != 0
+        def test_it(early, apiserver):
+            assert (run("copied", COPY), os.system(f"NAME=system {{COMMAND}}")) == (0, 0)
+            assert {{"copied-kept", "system-kept"}} <= clients.names(apiserver.kubeconfig)
+        def test_refused(apiserver):
+            env = {{**os.environ, {variable!r}: {value!r}, "NAME": "spawned"}}
+            os.spawnvpe(os.P_WAIT, "bash", ["bash", "-c", COMMAND], env)
+        def test_without_a_server(): assert os.environ[{variable!r}] == {value!r}
+    """)
+    result.assert_outcomes(passed=2, failed=1)
+    result.stdout.fnmatch_lines([f"A command was refused: its {variable} could lead it to your own cluster.*"])
+    assert project.requests() == []
+
+
+def test_what_is_appended_to_bash_env_reaches_later_steps(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("BASH_ENV", str(start := project.pytester.path / "start"))
+    project.run("def test_it(apiserver): os.system('echo A=1 >> $BASH_ENV')").assert_outcomes(passed=1)
+    assert start.read_text() == "A=1\n"
+
+
 def test_a_server_that_is_requested_late_isolates_too(project: Project) -> None:
     project.run("""
         import kubernetes
