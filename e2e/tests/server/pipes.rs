@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{FileTypeExt as _, OpenOptionsExt as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
@@ -127,7 +127,7 @@ fn an_audit_log_that_is_a_pipe_gets_every_event_and_is_not_rotated() {
 }
 
 /// Sends SIGTERM once the server handles it, which the file shows. Returns the exit code.
-fn terminate_after(mut server: Child, file: PathBuf) -> Option<i32> {
+fn terminate_after(mut server: Child, file: &Path) -> Option<i32> {
     poll(PATIENCE, PAUSE, || file.exists().then_some(()));
     e2e::os::kill(server.id(), Signal::TERM).unwrap();
     poll(PATIENCE, PAUSE, || server.try_wait().unwrap());
@@ -144,6 +144,6 @@ fn a_signal_ends_a_server_whose_standard_output_or_kubeconfig_is_not_read() {
         command.args(["--secure-port=0", "--log-creates=started", flag]).current_dir(&pipe.0);
         command.stdout(File::options().write(true).open(pipe.path()).unwrap());
         let server = command.stderr(Stdio::null()).spawn().unwrap();
-        assert_eq!(terminate_after(server, pipe.0.path().join("started")), Some(code), "{flag}");
+        assert_eq!(terminate_after(server, &pipe.0.path().join("started")), Some(code), "{flag}");
     }
 }

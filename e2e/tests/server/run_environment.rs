@@ -159,7 +159,6 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
 /// The commands of the documentation, with a script as the suite.
 #[test]
 #[cfg(target_os = "linux")]
-#[expect(clippy::print_stderr, reason = "says why a test does nothing")]
 fn the_documented_network_namespace_reaches_its_server_alone() {
     let manual = fs::read_to_string(binary::home().join("../docs/testing.md")).unwrap();
     let recipe = manual.split("\n\n").find(|block| block.starts_with("    unshare ")).unwrap();
