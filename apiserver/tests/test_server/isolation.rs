@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use apiserver::TestServer;
 use serde_json::{Value, json};
+use storage::sled::tools;
 
 use crate::client::Client;
-use crate::{wait_for_code, wait_until_gone};
+use crate::{CONFIG_MAPS, wait_for_code, wait_until_gone};
 
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const CLUSTER_ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/clusterroles";
@@ -145,4 +146,33 @@ async fn writes_that_time_out_leak_no_quota_and_share_no_node_port() {
     assert_eq!(stored["items"].as_array().unwrap().len(), 61);
     let (_, quota) = admin.get(&format!("{DEFAULT}/resourcequotas/b")).await;
     assert_eq!(quota["status"]["used"]["services.nodeports"], "61");
+}
+
+#[tokio::test]
+async fn an_owner_that_cannot_be_read_keeps_its_dependents() {
+    let directory = tempfile::tempdir().unwrap();
+    let (server, mut admin) = start(&directory).await;
+    let owned = |name: &str, owner: &str, uid: &Value| {
+        let owner = json!({"apiVersion": "v1", "kind": "ConfigMap", "name": owner, "uid": uid});
+        json!({"metadata": {"name": name, "ownerReferences": [owner]}})
+    };
+    let (_, owner) = admin.call("POST", CONFIG_MAPS, &json!({"metadata": {"name": "owner"}})).await;
+    let dependent = owned("dependent", "owner", &owner["metadata"]["uid"]);
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &dependent).await.0, 201);
+    drop(server);
+    let objects = directory.path().join("objects");
+    let mut contents = tools::read(&objects).unwrap();
+    let owner = contents.entries.iter_mut().find(|it| it.key.as_str().ends_with("/default/owner"));
+    owner.unwrap().value = "damaged".into();
+    std::fs::remove_dir_all(&objects).unwrap();
+    tools::import(&objects, &contents).unwrap();
+
+    let (_server, mut admin) = start(&directory).await;
+    // Each round lets the collector finish what it began before.
+    for _ in 0..3 {
+        let garbage = owned("garbage", "missing", &json!("1"));
+        assert_eq!(admin.call("POST", CONFIG_MAPS, &garbage).await.0, 201);
+        wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/garbage")).await;
+    }
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/dependent")).await.0, 200);
 }

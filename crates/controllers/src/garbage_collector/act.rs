@@ -34,7 +34,7 @@ pub(super) enum Outcome {
     Done,
     /// Retry soon.
     Failed(String),
-    /// An owner's kind is not served here, at least for now.
+    /// An owner cannot be looked up, at least for now.
     Undecided,
     /// Some owners were not found in the object's namespace.
     OwnersMissing(Box<MissingOwners>),
@@ -170,6 +170,10 @@ impl Actor {
             }
         }
         let found = found.as_ref().map(|entry| &entry.object.metadata);
+        // An object whose stored value cannot be read is cached without a uid.
+        if found.is_some_and(|found| found.uid.is_empty()) {
+            return Ok(OwnerState::Unknown);
+        }
         Ok(match found.filter(|found| found.uid == owner.uid) {
             None => OwnerState::Absent,
             Some(found) => {

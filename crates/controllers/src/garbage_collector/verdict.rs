@@ -16,7 +16,7 @@ pub(super) enum OwnerState {
     Unresolvable,
     /// An aggregated API server has its kind. It counts as existing for as long as that lasts.
     Aggregated,
-    /// Its kind is not served.
+    /// Its kind is not served, or its stored value cannot be read.
     Unknown,
 }
 
