@@ -101,9 +101,9 @@ impl std::fmt::Debug for AggregatedDiscovery {
 }
 
 impl Discovery for AggregatedDiscovery {
-    fn mapping(&self, api_service: &str, kind: &str) -> Option<Mapping> {
+    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<Mapping> {
         let (plural, namespaced) =
-            delegation::internal::resource_of_kind(&self.0, api_service, kind)?;
+            delegation::internal::resource_of_kind(&self.0, api_service, is_kind)?;
         Some(Mapping { plural, namespaced })
     }
 }

@@ -58,6 +58,7 @@ async fn blocking_a_deletion_needs_the_finalizers_of_the_owner() {
         (&["write"], owner("b/v1", "B", false), ""),
         (&["write", "delete"], owner("v1", "Secret", true), CANNOT_BLOCK),
         (&["write", "secret"], owner("v1", "Secret", true), ""),
+        (&["write", "secret"], owner("/v1", "secret", true), ""),
         (&["write", "secret"], owner("v1", "Node", true), CANNOT_BLOCK),
         (&["write", "secret"], owner("b/v1", "B", true), unknown),
         (&["write", "any"], owner("b/v1", "B", true), ""),

@@ -7,7 +7,7 @@ use crate::aggregation::Aggregator;
 pub fn resource_of_kind(
     aggregator: &Aggregator,
     api_service: &str,
-    kind: &str,
+    is_kind: &dyn Fn(&str) -> bool,
 ) -> Option<(String, bool)> {
-    aggregator.listing().remote(api_service)?.resource_of_kind(kind)
+    aggregator.listing().remote(api_service)?.resource_of_kind(is_kind)
 }

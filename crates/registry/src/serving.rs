@@ -43,7 +43,7 @@ pub struct Mapping {
 /// What aggregated API servers have listed in their discovery documents.
 pub trait Discovery: std::fmt::Debug + Send + Sync {
     /// The resource of a kind on the server of an APIService; `None` while that is unavailable.
-    fn mapping(&self, api_service: &str, kind: &str) -> Option<Mapping>;
+    fn mapping(&self, api_service: &str, is_kind: &dyn Fn(&str) -> bool) -> Option<Mapping>;
 }
 
 /// Lets [`mapping`] find the kinds of aggregated API servers.
@@ -78,7 +78,7 @@ pub fn api_service_of(served: &Served, group: &str, version: &str) -> Option<Str
     let ApiService { spec } = stored.object.parse().ok()?;
     let is_built_in = group.is_empty()
         || REVIEW_GROUPS.contains(&group)
-        || served.resources.is_typed_version(group, version);
+        || served.resources.of_version(group, version).any(|resource| resource.is_typed());
     // The group `b` with the version `v1.a` has the same name as `a.b` with `v1`.
     (spec.service.is_some() && spec.group == group && !is_built_in).then_some(name)
 }
@@ -95,17 +95,18 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> Location
     found.map_or(Location::Unserved, |(resource, store)| Location::Local(resource, store))
 }
 
-/// The resource of a kind, on whichever server it is.
+/// The resource of a kind, on whichever server it is. Like client-go's RESTMapper, it also knows a
+/// kind in lower case, and the core group's version with a slash before it.
 #[must_use]
 pub fn mapping(catalog: &Catalog, api_version: &str, kind: &str) -> Option<Mapping> {
-    match locate(&catalog.peek(), api_version, kind) {
-        Location::Local(resource, _) => Some(Mapping {
-            plural: resource.described.plural.clone(),
-            namespaced: resource.described.namespaced,
-        }),
-        Location::Aggregated(name) => catalog.discovery.as_ref()?.mapping(&name, kind),
-        Location::Unserved => None,
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let is_kind = |listed: &str| listed == kind || listed.to_ascii_lowercase() == kind;
+    let served = catalog.peek();
+    if let Some(name) = api_service_of(&served, group, version) {
+        return catalog.discovery.as_ref()?.mapping(&name, &is_kind);
     }
+    let found = served.resources.of_version(group, version).find(|it| is_kind(&it.kind.kind))?;
+    Some(Mapping { plural: found.described.plural.clone(), namespaced: found.described.namespaced })
 }
 
 /// Whether another server has the version of this custom resource.

@@ -30,9 +30,8 @@ impl Plugin for OwnerPermissions {
             let (new, old) = (owners(object), request.old.map(owners).unwrap_or_default());
             let Some(user) = request.user.filter(|_| new != old) else { return Ok(()) };
             let blocking = newly_blocking(new, old);
-            let check = |authorizer: &Deferred<'_>| {
-                Check { request, user, authorizer }.change(object, &blocking)
-            };
+            let check =
+                |authorizer: &Deferred<'_>| Check { request, user, authorizer }.change(&blocking);
             let checked = request.registry.deferred_authorizer().settle(check).await;
             checked.map_err(|denial| request.forbidden(object, &denial.to_string()))
         })
@@ -65,19 +64,17 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    fn change(&self, object: &Value, blocking: &[&Value]) -> Result<(), Denial> {
+    fn change(&self, blocking: &[&Value]) -> Result<(), Denial> {
         let request = self.request;
         // The creator of an object could as well not create it.
         if request.operation == Operation::Update {
-            let is_namespace = request.group_kind() == ("", "Namespace");
             let target = ResourceTarget {
                 group: &request.resource.kind.group,
                 version: &request.resource.kind.version,
                 resource: &request.resource.described.plural,
                 subresource: request.subresource,
-                // Requests for a namespace are authorized within it.
-                namespace: if is_namespace { request.name } else { request.namespace },
-                name: object.member("metadata").text("name"),
+                namespace: self.namespace(),
+                name: request.name,
                 ..ResourceTarget::default()
             };
             self.may("delete", target).map_err(Denial::Delete)?;
@@ -110,11 +107,19 @@ impl Check<'_> {
             version,
             resource: &plural,
             subresource: FINALIZERS,
-            namespace: if namespaced { self.request.namespace } else { "" },
+            namespace: if namespaced { self.namespace() } else { "" },
             name: owner.text("name"),
             ..ResourceTarget::default()
         };
         self.may("update", target).map_err(Denial::Finalizers)
+    }
+
+    /// The namespace in the request's path, which for an existing Namespace is its own name.
+    fn namespace(&self) -> &str {
+        match (self.request.group_kind(), self.request.operation) {
+            (("", "Namespace"), Operation::Update) => self.request.name,
+            _ => self.request.namespace,
+        }
     }
 
     /// The error has the authorizer's reason and failure, as Go prints the two.

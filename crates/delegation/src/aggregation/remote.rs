@@ -79,10 +79,13 @@ impl Remote {
     }
 
     /// The plural of a kind at the last check, and whether it is namespaced.
-    pub(crate) fn resource_of_kind(&self, kind: &str) -> Option<(String, bool)> {
+    pub(crate) fn resource_of_kind(
+        &self,
+        is_kind: &dyn Fn(&str) -> bool,
+    ) -> Option<(String, bool)> {
         let checked = self.checked.lock();
         let resources = checked.as_ref()?.resources.as_ref().ok()?;
-        let found = resources.iter().find(|it| it.member("responseKind").text("kind") == kind)?;
+        let found = resources.iter().find(|it| is_kind(it.member("responseKind").text("kind")))?;
         Some((found.text("resource").to_owned(), found.text("scope") == "Namespaced"))
     }
 

@@ -157,10 +157,14 @@ impl Resources {
         versions.any(|version| version.contains_key(plural))
     }
 
-    /// Whether the group version has any built-in resource.
-    pub(crate) fn is_typed_version(&self, group: &str, version: &str) -> bool {
+    /// The resources of a group version.
+    pub(crate) fn of_version(
+        &self,
+        group: &str,
+        version: &str,
+    ) -> impl Iterator<Item = &Arc<Resource>> {
         let version = self.index.get(group).and_then(|group| group.get(version));
-        version.is_some_and(|version| version.values().any(|resource| resource.is_typed()))
+        version.into_iter().flat_map(BTreeMap::values)
     }
 
     /// Whether the group has any built-in resource.
