@@ -164,7 +164,7 @@ pub(crate) async fn start_with(
     let offers_keys = stored_keys.is_none() && config.etcd.is_some();
     let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
     let (mut pki, mut authority, unsaved) =
-        prepare_pki(config, now, stored_keys.or(offered_keys.clone())).await?;
+        prepare_pki(settings, now, stored_keys.or(offered_keys.clone())).await?;
     let mut keys = TokenKeys::new(config, &pki)?;
     let listener = secure_serving::listen(settings, &pki)?;
     let address = listener.local_address().map_err(|error| error.to_string())?;
@@ -207,7 +207,7 @@ pub(crate) async fn start_with(
     if let Some(offered) = offered_keys {
         let stored = store::set_cluster_keys(&*backend, &offered).await?;
         if stored != offered {
-            (pki, authority, _) = prepare_pki(config, now, Some(stored)).await?;
+            (pki, authority, _) = prepare_pki(settings, now, Some(stored)).await?;
             secure_serving::replace(&listener, settings, &pki)?;
             keys = TokenKeys::new(config, &pki)?;
         }
@@ -275,14 +275,15 @@ fn follow_changes(
 }
 
 async fn prepare_pki(
-    config: &Config,
+    settings: &Settings,
     now: i64,
     shared: Option<ClusterKeys>,
 ) -> Result<(Pki, pki::Authority, pki::Unsaved), String> {
-    let config = config.clone();
+    let (config, mut hosts) = (settings.config.clone(), settings.server_names.clone());
     aside(move || {
-        Pki::prepare_with(&config, pki::hostname().as_deref(), now, shared)
-            .map_err(|error| error.to_string())
+        hosts.extend(pki::hostname());
+        let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
+        Pki::prepare_with(&config, &hosts, now, shared).map_err(|error| error.to_string())
     })
     .await
 }

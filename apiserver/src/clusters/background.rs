@@ -62,11 +62,9 @@ impl Background {
         added.push("\n--simulate-state=shell-commands");
         let mut settings = options::cluster::settings(&self.flags, &added)?;
         controllers::internal::use_local_paths(&mut settings.config.controllers);
+        settings.server_names.clone_from(&topology.server_names);
         let release = settings.config.features().release();
-        settings
-            .config
-            .load
-            .insert(0, kind::objects::initial(&self.cluster.name, topology, release));
+        settings.config.load.insert(0, kind::objects::initial(topology, release));
         Ok(settings)
     }
 

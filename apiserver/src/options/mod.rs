@@ -19,6 +19,7 @@ mod settings;
 mod shutdown_flags;
 mod spelling;
 pub(crate) mod unsupported;
+pub(crate) mod upstream;
 mod values;
 pub(crate) mod variable;
 

@@ -7,8 +7,7 @@ use clap::{Arg, Command};
 
 use super::flag::{self, Flag};
 use super::spelling::FORMER_NAMES;
-use super::tests::UPSTREAM_FLAGS;
-use super::{flags, parse_temporary, parser, unsupported};
+use super::{flags, parse_temporary, parser, unsupported, upstream};
 use crate::commands::setup_envtest;
 
 const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib options::reference";
@@ -71,7 +70,7 @@ fn topics() -> Vec<String> {
 }
 
 fn flag_row(flag: &Flag) -> [String; 4] {
-    let is_upstream = UPSTREAM_FLAGS.lines().any(|line| line.split(' ').next() == Some(flag.name));
+    let is_upstream = upstream::name(flag.name).is_some();
     let defaults = [
         (Some(flag.default).filter(|default| !default.is_empty()), ""),
         (flag::temporary_default(flag.name), " for `run`"),

@@ -122,14 +122,10 @@ fn kube_apiservers_flags_are_taken_even_without_effect() {
     assert_eq!(names, ["etcd-servers", "vmodule", "watch-cache"]);
 }
 
-/// The flags that kube-apiserver 1.33 and 1.34 log at `-v=1`, which includes the hidden ones: name,
-/// type and default.
-pub(super) const UPSTREAM_FLAGS: &str = include_str!("upstream-flags.txt");
-
 #[test]
 fn every_flag_of_kube_apiserver_is_taken_in_each_of_its_forms() {
-    assert_eq!(UPSTREAM_FLAGS.lines().count(), 175);
-    for line in UPSTREAM_FLAGS.lines() {
+    assert_eq!(upstream::UPSTREAM_FLAGS.lines().count(), 175);
+    for line in upstream::UPSTREAM_FLAGS.lines() {
         let mut columns = line.splitn(3, ' ');
         let [name, kind, default] = [(); 3].map(|()| columns.next().unwrap_or_default());
         let (flag, with_underscores) =

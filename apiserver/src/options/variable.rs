@@ -39,8 +39,13 @@ pub(super) fn interpret(
 
 /// Whether this process's variable has a flag.
 pub(crate) fn sets(flag: &str) -> bool {
-    let added = std::env::var_os(NAME).and_then(|value| parse(&value).ok());
-    added.is_some_and(|added| added.ids().any(|id| id == flag))
+    values(flag).is_some()
+}
+
+/// The values of a flag in this process's variable.
+pub(crate) fn values(flag: &str) -> Option<Vec<String>> {
+    let added = parse(&std::env::var_os(NAME)?).ok()?;
+    Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
 }
 
 fn parse(value: &OsStr) -> Result<ArgMatches, String> {

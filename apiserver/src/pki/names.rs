@@ -31,14 +31,14 @@ pub fn reachable(mut listening: SocketAddr) -> SocketAddr {
 }
 
 /// The subject alternative names of the generated serving certificate.
-pub(super) fn server(config: &Config, hostname: Option<&str>) -> Subject<'static> {
+pub(super) fn server(config: &Config, hosts: &[&str]) -> Subject<'static> {
     let mut names = vec!["localhost".to_owned()];
     names.extend(SERVICE_NAMES.map(str::to_owned));
     let mut addresses = vec![IpAddr::V4(Ipv4Addr::LOCALHOST), IpAddr::V6(Ipv6Addr::LOCALHOST)];
     let given = [config.service_address, config.advertise_address, Some(config.bind_address)];
     let given = given.into_iter().flatten().filter(|address| !address.is_unspecified());
     given.for_each(|address| add(&mut addresses, address));
-    for name in [hostname, config.external_hostname.as_deref()].into_iter().flatten() {
+    for name in hosts.iter().copied().chain(config.external_hostname.as_deref()) {
         match name.parse() {
             Ok(address) => add(&mut addresses, address),
             Err(_) => add(&mut names, name.to_ascii_lowercase()),

@@ -59,7 +59,7 @@ impl Pki {
     ///
     /// See [`Error`]; one line, which begins with the file at fault.
     pub fn prepare(config: &Config, hostname: Option<&str>, now: i64) -> Result<Self, Error> {
-        let (pki, _, unsaved) = Self::prepare_with(config, hostname, now, None)?;
+        let (pki, _, unsaved) = Self::prepare_with(config, hostname.as_slice(), now, None)?;
         unsaved.save().map(|()| pki)
     }
 
@@ -67,7 +67,7 @@ impl Pki {
     /// file to save.
     pub(crate) fn prepare_with(
         config: &Config,
-        hostname: Option<&str>,
+        hosts: &[&str],
         now: i64,
         shared: Option<ClusterKeys>,
     ) -> Result<(Self, Authority, Unsaved), Error> {
@@ -80,7 +80,7 @@ impl Pki {
         let (server_authority, Issued { certificate, key }) = match operators {
             Some(issued) => (issued.certificate.public_text()?, issued),
             None => {
-                let subject = names::server(config, hostname);
+                let subject = names::server(config, hosts);
                 let issued = home.certificate(&authority, SERVING, &subject, now)?;
                 (authority.certificate.clone(), issued)
             }

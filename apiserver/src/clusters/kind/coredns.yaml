@@ -8,7 +8,7 @@ metadata: {name: coredns, namespace: kube-system}
 data:
   Corefile: |
     .:53 {
-        kubernetes cluster.local
+        kubernetes $DOMAIN
     }
 ---
 apiVersion: v1
@@ -43,6 +43,7 @@ spec:
       serviceAccountName: coredns
       priorityClassName: system-cluster-critical
       tolerations:
+      - {key: CriticalAddonsOnly, operator: Exists}
       - {key: node-role.kubernetes.io/control-plane, effect: NoSchedule}
       containers:
       - name: coredns

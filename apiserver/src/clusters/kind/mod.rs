@@ -133,15 +133,10 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
         }
     };
     let cluster = target.name.cluster(config.name.clone())?;
-    for setting in config.ignored()? {
-        note(&format!("WARNING: {setting} has no effect in a simulated cluster"));
-    }
-    let topology = config.topology(&cluster.name)?;
-    let mut flags = config.flags(&topology);
-    if !crate::options::variable::sets("emulated-version") {
-        let release = config.release(image.as_deref())?;
-        flags.extend(release.map(|release| format!("--emulated-version={release}")));
-    }
+    let mut warnings = config::Warnings::default();
+    let plan = config::plan(config, &cluster.name, image.as_deref(), &mut warnings);
+    warnings.0.iter().for_each(|warning| note(&format!("WARNING: {warning}")));
+    let config::Plan { topology, flags, copies: _kept_until_started } = plan?;
     let files = Files::find(target.kubeconfig.as_deref())?;
     note(&format!("Creating cluster {:?} ...", cluster.name));
     Ok(lifecycle::create(&cluster, Some(topology), &flags, &files, note)?)

@@ -8,7 +8,7 @@ use features::Release;
 use registry::catalog::Served;
 use serde_json::{Value, json};
 
-use super::config::{Node, Role, Topology};
+use super::config::{CONTROL_PLANE, Node, Role, Taint, Topology};
 use crate::clusters::error::Error;
 use crate::config::ManifestSource;
 use crate::pki::{Identity, PendingRsaKey, Subject};
@@ -16,16 +16,15 @@ use crate::server::Ready;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";
-const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 const COMPONENTS: [&str; 4] =
     ["etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"];
 const READY_WAIT: Duration = Duration::from_secs(60);
 
 /// What the start loads: the nodes, before the simulation would create plain ones, and the
 /// administrator's permissions, which must hold from the first request on.
-pub(crate) fn initial(cluster: &str, topology: &Topology, release: Release) -> ManifestSource {
+pub(crate) fn initial(topology: &Topology, release: Release) -> ManifestSource {
     let is_alone = topology.nodes.len() == 1;
-    let nodes = topology.nodes.iter().map(|it| node(cluster, it, is_alone, release));
+    let nodes = topology.nodes.iter().map(|it| node(it, is_alone, release));
     let rbac = "rbac.authorization.k8s.io";
     let binding = json!({
         "apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding",
@@ -47,8 +46,9 @@ pub(crate) fn administrator(
     Ok((user, Identity::Certificate(pair)))
 }
 
-fn node(cluster: &str, node: &Node, is_alone: bool, release: Release) -> Value {
-    let Node { name, role, labels: own } = node;
+fn node(node: &Node, is_alone: bool, release: Release) -> Value {
+    let (name, Node { role, labels: own, provider_id, taints, pod_ranges, .. }) =
+        (node.object_name(), node);
     // A label's value has at most 63 characters.
     let hostname = name.get(..63).unwrap_or(name).trim_end_matches(['-', '.']);
     let mut labels = json!({
@@ -56,13 +56,14 @@ fn node(cluster: &str, node: &Node, is_alone: bool, release: Release) -> Value {
         "kubernetes.io/os": "linux", "beta.kubernetes.io/os": "linux",
         "kubernetes.io/arch": "amd64", "beta.kubernetes.io/arch": "amd64",
     });
-    // Suites recognize kind by it.
-    let mut spec = json!({ "providerID": format!("kind://docker/{cluster}/{name}") });
+    let spec = json!({
+        "providerID": provider_id, "taints": taints,
+        "podCIDR": pod_ranges.first(), "podCIDRs": pod_ranges,
+    });
     if *role == Role::ControlPlane {
         labels[CONTROL_PLANE] = "".into();
         if !is_alone {
             labels["node.kubernetes.io/exclude-from-external-load-balancers"] = "".into();
-            spec["taints"] = json!([{ "key": CONTROL_PLANE, "effect": "NoSchedule" }]);
         }
     }
     for (key, value) in own {
@@ -89,12 +90,13 @@ pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Er
     let (served, version) = (catalog.now(), catalog.features().release().git_version());
     let mut pods = Vec::new();
     for node in topology.nodes.iter().filter(|node| node.role == Role::ControlPlane) {
-        let node = served.object("", "nodes", "", &node.name).unwrap_or_default();
+        let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
         pods.extend(COMPONENTS.map(|component| mirror_pod(component, &node["metadata"], &version)));
     }
     let address = dns_address(&served).map(|address| address.to_string()).unwrap_or_default();
+    let dns = include_str!("coredns.yaml").replace("$ADDRESS", &address);
     let texts = [
-        Some(include_str!("coredns.yaml").replace("$ADDRESS", &address)),
+        (!topology.skips_dns).then(|| dns.replace("$DOMAIN", &topology.dns_domain)),
         topology.has_kube_proxy.then(|| include_str!("kube-proxy.yaml").replace("$TAG", &version)),
         topology.has_kindnet.then(|| include_str!("kindnet.yaml").to_owned()),
     ];
@@ -155,15 +157,29 @@ fn is_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -> bool
             >= Some(topology.nodes.len() as u64)
     };
     let takes_pods = |node: &Node| {
-        let node = served.object("", "nodes", "", &node.name).unwrap_or_default();
-        node["spec"].items("taints").iter().all(|it| it["key"] != "node.kubernetes.io/not-ready")
+        let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
+        let mut taints = node["spec"].items("taints").iter();
+        !taints
+            .any(|it| it["key"] == "node.kubernetes.io/not-ready" && it["effect"] == "NoSchedule")
     };
     let runs = |pod: &Value| status("", "pods", pod["metadata"].text("name"))["phase"] == "Running";
-    status("apps", "deployments", "coredns")["availableReplicas"] == 2
+    let dns = status("apps", "deployments", "coredns");
+    let dns_count =
+        if topology.nodes.iter().any(takes_dns) { "availableReplicas" } else { "replicas" };
+    (topology.skips_dns || dns[dns_count] == 2)
         && (!topology.has_kube_proxy || runs_everywhere("kube-proxy"))
         && (!topology.has_kindnet || runs_everywhere("kindnet"))
         && mirror_pods.iter().all(runs)
         && topology.nodes.iter().all(takes_pods)
+}
+
+/// Whether CoreDNS tolerates the node's taints. As in kind, it stays pending if no node takes it.
+fn takes_dns(node: &Node) -> bool {
+    node.taints.iter().all(|Taint { key, value, effect }| {
+        let is_usual =
+            key == CONTROL_PLANE && effect == "NoSchedule" && value.iter().all(String::is_empty);
+        is_usual || key == "CriticalAddonsOnly" || effect == "PreferNoSchedule"
+    })
 }
 
 fn list(items: &[Value]) -> ManifestSource {

@@ -5,14 +5,13 @@ use e2e::http::Address;
 use e2e::target::{TOKENS, Target};
 use serde_json::{Value, json};
 
-use super::{CONFIG, Home, PRODUCTION, STATE, eventually};
+use super::{Home, eventually};
 
-const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
+pub(super) const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
 const THREE_NODES: &str = "\
 name: dev
 runtimeConfig: {autoscaling/v1: false}
 networking: {serviceSubnet: 10.7.0.0/16}
-kubeadmConfigPatches: ['apiServer: {certSANs: [a]}', 'skipPhases: [addon/coredns]']
 featureGates:
 nodes:
 - role: control-plane
@@ -25,7 +24,11 @@ nodes:
 ";
 
 /// Returns what the command printed, and a function that gets a path.
-fn create(home: &Home, flags: &str, arguments: &str) -> (String, impl Fn(&str) -> Value + use<>) {
+pub(super) fn create(
+    home: &Home,
+    flags: &str,
+    arguments: &str,
+) -> (String, impl Fn(&str) -> Value + use<>) {
     std::fs::copy(e2e::binary::home().join("data/tokens.csv"), home.path("tokens")).unwrap();
     let said = home.ok(&format!(
         "APISERVER_FLAGS='--token-auth-file=tokens {flags}' kind create cluster {arguments} 2>&1"
@@ -84,7 +87,8 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     let (said, get) = create(&home, "--emulated-version=1.35", &format!("-q {image}"));
     assert_eq!(said, "This cluster is a simulation by apiserver. It runs no containers.\n");
     let node = get("/api/v1/nodes/kind-control-plane");
-    assert_eq!(node["spec"], json!({ "providerID": "kind://docker/kind/kind-control-plane" }));
+    let (id, range) = ("kind://docker/kind/kind-control-plane", "10.244.0.0/24");
+    assert_eq!(node["spec"], json!({ "providerID": id, "podCIDR": range, "podCIDRs": [range] }));
     assert_eq!(node["metadata"]["annotations"]["node.alpha.kubernetes.io/ttl"], "0");
     assert_eq!(node["status"]["conditions"][3]["message"], "kubelet is posting ready status");
     assert!(node["status"]["nodeInfo"]["kubeletVersion"].as_str().unwrap().starts_with("v1.35."));
@@ -98,29 +102,6 @@ fn a_single_node_takes_pods_and_the_variable_overrides_the_image() {
     }
     home.ok("kind delete cluster; kind delete cluster");
     home.fails("kind export kubeconfig", "ERROR: unknown cluster \"kind\"");
-}
-
-#[test]
-fn a_config_that_is_wrong_or_would_change_access_is_refused() {
-    let home = Home::new();
-    for (config, error) in [
-        ("kubeadmConfigPatches: ['apiServer: {extraArgs: {a: b}}']", "sets \"apiServer\""),
-        ("nodes: [{kubeadmConfigPatches: ['bootstrapTokens: []']}]", "sets \"bootstrapTokens\""),
-        ("kubeadmConfigPatchesJSON6902: [{patch: '[{path: /apiServer/a}]'}]", "sets \"apiServer\""),
-        (r#"kubeadmConfigPatches: ["dns: {}\n---\napiServer: {}"]"#, "more than one document"),
-        ("nodes: [{role: worker}]", "at least one control-plane"),
-        ("nodes: [{labels: {release: 1.10}}]", "\"release\" would be read as 1.1: put it in"),
-        ("nodes: [{labels: {spot: yes}}]", "\"spot\" would be read as true"),
-        ("nodes: [{labels: {v: 1.1}}, {labels: {v: 1.10}}]", "\"v\" would be read as 1.1"),
-        ("kubeadmConfigPatches: ['apiServer: {certSANs: [], extraArgs: {}}']", "\"apiServer\""),
-        ("kubeadmConfigPatches: ['skipPhases: [bootstrap-token]']", "sets \"skipPhases\""),
-        ("node: []", "unknown field `node`"),
-        ("featureGates: {Nope: true}", "Nope"),
-    ] {
-        home.write("config", &format!("{HEAD}{config}"));
-        home.fails("kind create cluster --config config", error);
-    }
-    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod entries;
 mod kind;
+mod kind_config;
 mod kind_rules;
 mod kubeconfig;
 mod load;

@@ -1,0 +1,268 @@
+//! What kind's configuration file and its kubeadm patches make of a cluster.
+
+use base64::Engine as _;
+use serde_json::{Value, json};
+
+use super::kind::{HEAD, create};
+use super::{CONFIG, Home, PRODUCTION, STATE, eventually};
+
+const POLICY: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
+
+fn start(home: &Home, release: &str, config: &str) -> (String, impl Fn(&str) -> Value + use<>) {
+    home.write("config", &format!("{HEAD}{config}"));
+    create(home, "", &format!("--config config --image kindest/node:v{release}.0"))
+}
+
+/// A cluster whose API server has these fields, and the directory `files` at `/in`.
+fn with_files(api_server: &str) -> String {
+    format!(
+        "kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  apiServer:
+    extraVolumes:
+    - {{name: a, hostPath: /node, mountPath: /in}}
+    - {{name: b, hostPath: /node, mountPath: /read-only, readOnly: true}}
+    - {{name: c, hostPath: /tmp, mountPath: /tmp}}
+    extraArgs: {api_server}
+nodes: [{{extraMounts: [{{hostPath: ./files, containerPath: /node/}}]}}]"
+    )
+}
+
+#[test]
+fn each_node_reads_its_own_document_after_the_patches_of_cluster_and_node() {
+    let config = "
+kubeadmConfigPatches:
+- |
+  kind: JoinConfiguration
+  nodeRegistration: {kubeletExtraArgs: {node-labels: pool=all}}
+  ---
+  kind: InitConfiguration
+  nodeRegistration: {taints: []}
+nodes:
+- role: worker
+  labels: {replaced: by-the-patch}
+  kubeadmConfigPatches:
+  - '{kind: InitConfiguration, nodeRegistration: {kubeletExtraArgs: {node-labels: pool=no}}}'
+  - '{kind: JoinConfiguration, nodeRegistration: {taints: [{key: a, effect: NoSchedule}]}}'
+- role: control-plane
+- role: control-plane
+- role: worker
+  kubeadmConfigPatches:
+  - |
+    kind: JoinConfiguration
+    nodeRegistration:
+      name: renamed
+      kubeletExtraArgs: {node-labels: pool=own, register-with-taints: 'b=c:NoExecute', v: '3'}";
+    for release in ["1.35", "1.36"] {
+        let home = Home::new();
+        let (said, get) = start(&home, release, config);
+        let role =
+            json!([{ "key": "node-role.kubernetes.io/control-plane", "effect": "NoSchedule" }]);
+        for (name, pool, range, taints) in [
+            ("kind-control-plane", json!(null), 0, json!(null)),
+            ("kind-control-plane2", json!("all"), 1, role),
+            ("kind-worker", json!("all"), 2, json!([{ "key": "a", "effect": "NoSchedule" }])),
+            (
+                "renamed",
+                json!("own"),
+                3,
+                json!([{ "key": "b", "value": "c", "effect": "NoExecute" }]),
+            ),
+        ] {
+            let node = get(&format!("/api/v1/nodes/{name}"));
+            let (labels, spec) = (&node["metadata"]["labels"], &node["spec"]);
+            assert_eq!((&labels["pool"], &labels["replaced"]), (&pool, &Value::Null), "{name}");
+            assert_eq!(spec["taints"], taints, "{name}");
+            assert_eq!(spec["podCIDR"], format!("10.244.{range}.0/24"));
+        }
+        assert!(
+            said.contains("kind-worker does not read its patch of InitConfiguration"),
+            "{said}"
+        );
+        assert!(said.contains("nodeRegistration.kubeletExtraArgs.v has no effect"), "{said}");
+        assert!(!said.contains("node-labels"), "{said}");
+        assert!(home.ok("kind get nodes").ends_with("kind-worker2\n"));
+    }
+}
+
+#[test]
+fn a_patch_applies_only_to_the_version_that_kind_uses_for_the_release() {
+    let config = "
+runtimeConfig: {events.k8s.io/v1: false}
+kubeadmConfigPatches:
+- |
+  apiVersion: kubeadm.k8s.io/v1beta3
+  kind: ClusterConfiguration
+  apiServer: {extraArgs: {runtime-config: autoscaling/v1=false, enable_aggregator_routing: 'true'}}
+kubeadmConfigPatchesJSON6902:
+- group: kubeadm.k8s.io
+  version: v1beta4
+  kind: ClusterConfiguration
+  patch: '[{op: add, path: /apiServer/extraArgs/-, value: {name: runtime-config, value: node.k8s.io/v1=false}}]'";
+    for (release, unused, served) in
+        [("1.35", "v1beta4", [true, false, true]), ("1.36", "v1beta3", [false, true, false])]
+    {
+        let home = Home::new();
+        let (said, get) = start(&home, release, config);
+        let groups = get("/apis").to_string();
+        assert_eq!(
+            ["events.k8s.io/v1", "autoscaling/v1", "node.k8s.io/v1"].map(|it| groups.contains(it)),
+            served
+        );
+        assert!(said.contains(&format!("kubeadm.k8s.io/{unused} is not applied")), "{said}");
+    }
+}
+
+#[test]
+fn families_ranges_and_add_ons_follow_the_patches() {
+    let home = Home::new();
+    let config = "
+networking: {ipFamily: dual}
+kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  networking: {podSubnet: '10.96.0.0/14,fd00:1::/56', dnsDomain: example.test}
+  controllerManager: {extraArgs: {node-cidr-mask-size-ipv4: '20'}}
+  proxy: {disabled: true}
+- '{kind: InitConfiguration, nodeRegistration: {taints: [{key: node.kubernetes.io/not-ready, effect: NoExecute}, {key: a, effect: NoSchedule}]}}'";
+    let (_, get) = start(&home, "1.36", config);
+    let node = get("/api/v1/nodes/kind-control-plane");
+    assert_eq!(node["spec"]["podCIDRs"], json!(["10.97.0.0/20", "fd00:1::/64"]));
+    let services = get("/apis/networking.k8s.io/v1/servicecidrs/kubernetes");
+    assert_eq!(services["spec"]["cidrs"], json!(["10.96.0.0/16", "fd00:10:96::/112"]));
+    let issuer = get("/.well-known/openid-configuration")["issuer"].take();
+    assert_eq!(issuer, "https://kubernetes.default.svc.example.test");
+    assert_eq!(get("/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")["code"], 404);
+    let dns = get("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app=kube-dns");
+    assert_eq!(dns["items"][0]["status"]["phase"], "Pending");
+}
+
+#[test]
+fn the_certificate_has_the_added_names() {
+    let home = Home::new();
+    home.write(
+        "config",
+        &format!(
+            "{HEAD}kubeadmConfigPatches: ['{{kind: ClusterConfiguration, apiServer: {{certSANs: [merged.test]}}}}']
+kubeadmConfigPatchesJSON6902:
+- {{kind: ClusterConfiguration, patch: '[{{op: add, path: /apiServer/certSANs/-, value: \"*.added.test\"}}]'}}"
+        ),
+    );
+    home.ok("APISERVER_FLAGS=--cert-dir=pki kind create cluster --config config");
+    let pem = home.read("pki/apiserver.crt");
+    let lines = pem.lines().skip(1).take_while(|line| !line.starts_with('-'));
+    let der = base64::engine::general_purpose::STANDARD.decode(lines.collect::<String>()).unwrap();
+    for name in ["merged.test", "*.added.test", "kind-control-plane", "localhost"] {
+        assert!(String::from_utf8_lossy(&der).contains(name), "{name}");
+    }
+}
+
+#[test]
+fn mounts_lead_to_the_files_of_flags_and_to_those_that_they_name() {
+    let home = Home::new();
+    home.ok("mkdir files tmp");
+    home.write("files/policy", POLICY);
+    home.write("files/token", "secret");
+    home.write("files/kubeconfig", "users: [{name: '*', user: {tokenFile: token}}]");
+    let admission = "
+apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins: [{name: ValidatingAdmissionWebhook, path: /read-only/webhooks}]";
+    home.write("files/admission", admission);
+    let webhooks = "
+apiVersion: apiserver.config.k8s.io/v1
+kind: WebhookAdmissionConfiguration
+kubeConfigFile: /in/kubeconfig";
+    home.write("files/webhooks", webhooks);
+    let config = with_files(
+        "{audit-policy-file: /in/a/../policy, audit-log-path: /in/logs/audit, bind-address: 192.0.2.1, \
+         admission-control-config-file: /in/admission, \
+         service-account-signing-key-file: /etc/kubernetes/pki/sa.key}",
+    );
+    home.write("config", &format!("{HEAD}{config}"));
+    let (said, get) = create(&home, "", "--config config");
+    assert!(said.contains("extraArgs.bind-address has no effect"), "{said}");
+    assert!(!said.contains("extraMounts"), "{said}");
+    get("/api/v1/namespaces/audited");
+    eventually(|| home.read("files/logs/audit").contains("/namespaces/audited"));
+
+    home.ok("kind delete cluster; TMPDIR=$PWD/tmp kind create cluster --config config");
+    assert_eq!(home.files("tmp"), [""; 0]);
+}
+
+#[test]
+fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
+    let home = Home::new();
+    home.ok("mkdir files; ln -s ../policy files/link; ln -s ../new files/dangling");
+    home.write("policy", POLICY);
+    home.write("files/policy", POLICY);
+    let (outside, log) = (home.path("policy"), home.path("log"));
+    let (outside, log) = (outside.display(), log.display());
+    home.write("files/webhook", &format!("users: [{{user: {{tokenFile: '{outside}'}}}}]"));
+    for (flags, error) in [
+        (&*format!("{{audit-policy-file: '{outside}'}}"), "is in none of"),
+        ("{audit-policy-file: policy}", "/policy is in none of apiServer.extraVolumes"),
+        ("{audit-policy-file: /in/../policy}", "/policy is in none of apiServer.extraVolumes"),
+        ("{token-auth-file: /tmp/a}", "--token-auth-file: /tmp/a is in none of the extraMounts"),
+        ("{audit-policy-file: /in/link}", "outside its mount"),
+        ("{audit-log-path: /in/dangling}", "outside its mount"),
+        ("{audit-log-path: /read-only/log}", "/read-only/log is mounted read-only"),
+        ("{audit-webhook-config-file: /in/webhook}", "policy is in none of"),
+        ("{data-dir: /in/data}", "unknown flag: --data-dir"),
+        ("{'load=policy': ''}", "unknown flag: --load=policy"),
+        ("{tracing-config-file: /in/policy}", "exporting traces is not supported"),
+    ] {
+        home.write("config", &format!("{HEAD}{}", with_files(flags)));
+        home.fails("kind create cluster --config config", error);
+    }
+    let flags = format!("{{audit-policy-file: /in/policy, audit-log-path: '{log}'}}");
+    let (said, get) = start(&home, "1.34", &with_files(&flags));
+    assert!(said.contains("log is not mounted"), "{said}");
+    get("/api/v1/namespaces/audited");
+    eventually(|| {
+        home.read(&format!("{STATE}/kind/apiserver.log")).contains("/namespaces/audited")
+    });
+    assert!(!home.path("log").exists() && !home.path("new").exists());
+}
+
+#[test]
+fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
+    let home = Home::new();
+    home.ok("mkdir patches; touch patches/kube-apiserver+json.yaml");
+    let patch = |kind: &str, fields: &str| {
+        format!("kubeadmConfigPatches: ['{{kind: {kind}Configuration, {fields}}}']")
+    };
+    let of_pods = patch("Init", "patches: {directory: /p}")
+        + "\nnodes: [{extraMounts: [{hostPath: patches, containerPath: /p}]}]";
+    let steps = "[{op: remove, path: /nothing}]";
+    for (config, error) in [
+        (&*patch("Cluster", "apiServer: {extraArgs: {a: b}}"), "unknown flag: --a"),
+        (&patch("Cluster", "apiServer: {extraArgs: {v: 2}}"), "extraArgs.v must be a string"),
+        (&patch("Cluster", "apiServer: [a]"), "apiServer must be a mapping"),
+        (&patch("Cluster", "apiServer: {certSANs: [a b]}"), "invalid certSANs: \"a b\""),
+        (&patch("Init", "bootstrapTokens: []"), "sets bootstrapTokens"),
+        (&patch("Init", "skipPhases: [bootstrap-token]"), "\"bootstrap-token\" in skipPhases"),
+        (&of_pods, "changes the API server's pod by kube-apiserver+json.yaml"),
+        (
+            &format!(
+                "kubeadmConfigPatchesJSON6902: [{{kind: InitConfiguration, patch: '{steps}'}}]"
+            ),
+            "failed to apply a kubeadm patch to InitConfiguration",
+        ),
+        ("networking: {ipFamily: both}", "invalid ipFamily: both"),
+        ("networking: {kubeProxyMode: None}", "invalid kubeProxyMode: None"),
+        ("networking: {ipFamily: ipv6, podSubnet: 10.0.0.0/16}", "expected IPv6 CIDR"),
+        ("networking: {podSubnet: 10.0.0.0/25}", "node ranges of /24"),
+        ("nodes: [{role: worker}]", "at least one control-plane"),
+        ("nodes: [{labels: {release: 1.10}}]", "\"release\" would be read as 1.1: put it in"),
+        ("nodes: [{labels: {spot: yes}}]", "\"spot\" would be read as true"),
+        ("nodes: [{labels: {v: 1.1}}, {labels: {v: 1.10}}]", "\"v\" would be read as 1.1"),
+        ("node: []", "unknown field `node`"),
+        ("featureGates: {Nope: true}", "Nope"),
+    ] {
+        home.write("config", &format!("{HEAD}{config}"));
+        home.fails("kind create cluster --config config", error);
+    }
+    assert_eq!((home.read(CONFIG), home.files(STATE).len()), (PRODUCTION.into(), 0));
+}
