@@ -118,8 +118,7 @@ fn keep_off_namesake(
     list: &[PathBuf],
     note: Note<'_>,
 ) -> Result<(), Error> {
-    // With a file that cannot be read, kubectl goes nowhere.
-    let (Ok(before), Ok(mut source)) = (View::read(list), Source::read(path)) else {
+    let (before, Ok(mut source)) = (View::of_readable(list), Source::read(path)) else {
         return Ok(());
     };
     entries.take_from(&mut source);

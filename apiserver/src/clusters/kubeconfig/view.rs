@@ -37,6 +37,11 @@ impl View {
         paths.iter().map(|path| Source::read(path)).collect::<Result<_, _>>().map(Self)
     }
 
+    /// What kubectl will see once the files that cannot be read are mended or gone.
+    pub(super) fn of_readable(paths: &[PathBuf]) -> Self {
+        Self(paths.iter().filter_map(|path| Source::read(path).ok()).collect())
+    }
+
     /// The view after one file has changed.
     pub(super) fn with(&self, changed: &Source) -> Self {
         let pick =

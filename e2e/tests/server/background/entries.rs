@@ -156,7 +156,7 @@ fn delete_does_not_uncover_a_cluster_of_the_same_name() {
         create(&home, "kind create cluster");
         home.write("first", &first.to_string());
         home.write("real", &real);
-        home.ok("KUBECONFIG=first:own:real kind delete cluster");
+        home.ok("echo [ > bad; KUBECONFIG=first:own:bad:real kind delete cluster");
         assert_eq!(read(&home, deciding)["current-context"], current);
         assert_eq!((&read(&home, "own")["clusters"], &home.read("real")), (&json!([]), &real));
     }
