@@ -13,10 +13,10 @@ use signal_hook::consts::{SIGKILL, SIGTERM};
 
 use super::disk::if_found;
 use super::error::Error;
-use super::kind::Topology;
 use super::kubeconfig::{self, Entries, Files};
 use super::notes::{self, Note};
 use super::state::{Cluster, Record, Status};
+use super::topology::Topology;
 use super::wait::holds_within;
 use crate::options::variable;
 use crate::os;

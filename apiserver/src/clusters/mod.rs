@@ -11,6 +11,7 @@ mod kubeconfig;
 mod lifecycle;
 mod notes;
 mod state;
+mod topology;
 mod wait;
 
 pub(crate) use self::error::Error;

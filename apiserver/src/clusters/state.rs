@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::disk::{create_private, if_found};
 use super::error::Error;
-use super::kind::Topology;
 use super::kubeconfig::Entries;
+use super::topology::Topology;
 use crate::{os, output_file};
 
 const NAME_BYTES_MAX: usize = 63;

@@ -13,7 +13,6 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 
 use self::config::ConfigError;
-pub(super) use self::config::Topology;
 use self::load::LoadError;
 use self::parser::{Create, Delete, Export, Get, Kind, Load, Name, Target, VERSION, Verb};
 use super::disk::{FileError, if_found};

@@ -8,8 +8,9 @@ use features::Release;
 use registry::catalog::Served;
 use serde_json::{Value, json};
 
-use super::config::{CONTROL_PLANE, Node, Role, Taint, Topology};
+use super::config::CONTROL_PLANE;
 use crate::clusters::error::Error;
+use crate::clusters::topology::{Node, Role, Taint, Topology};
 use crate::config::ManifestSource;
 use crate::pki::{Identity, PendingRsaKey, Subject};
 use crate::server::Ready;

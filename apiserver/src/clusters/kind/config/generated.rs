@@ -7,9 +7,9 @@ use api::json::Fields as _;
 use features::Release;
 use serde_json::{Value, json};
 
-use super::Role;
 use super::file::{Config, NodeConfig, text};
 use super::kubeadm::{CLUSTER, INIT, JOIN, KUBELET, PROXY, V1BETA3, V1BETA4};
+use crate::clusters::topology::Role;
 
 const PORT: u16 = 6443;
 /// No Secret is made of it here, so it lets nobody in.

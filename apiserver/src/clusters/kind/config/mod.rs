@@ -19,7 +19,6 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use features::Release;
-use serde::{Deserialize, Serialize};
 use tempfile::TempDir;
 use validation::format::{Unit, dns_subdomain};
 
@@ -30,65 +29,10 @@ use self::generated::Generator;
 use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
 use self::patches::Patches;
+use crate::clusters::topology::{Node, Role, Taint, Topology};
 use crate::options::variable;
 
 pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
-
-/// What the objects of a cluster are made from. Release 9e75e8b7 recorded only the fields that have
-/// no default.
-#[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Topology {
-    pub(super) nodes: Vec<Node>,
-    pub(super) has_kindnet: bool,
-    pub(super) has_kube_proxy: bool,
-    #[serde(default)]
-    pub(super) skips_dns: bool,
-    #[serde(default)]
-    pub(super) dns_domain: String,
-    /// Further names and addresses for the serving certificate.
-    #[serde(default)]
-    pub(crate) server_names: Vec<String>,
-}
-
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Node {
-    /// The name that its container would have.
-    pub(super) name: String,
-    pub(super) role: Role,
-    pub(super) labels: BTreeMap<String, String>,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    registered_as: Option<String>,
-    #[serde(default)]
-    pub(super) provider_id: String,
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) taints: Vec<Taint>,
-    #[serde(default)]
-    pub(super) pod_ranges: Vec<String>,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub(super) struct Taint {
-    pub(super) key: String,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) value: Option<String>,
-    pub(super) effect: String,
-}
-
-impl Node {
-    /// The name of its Node.
-    pub(super) fn object_name(&self) -> &str {
-        self.registered_as.as_deref().unwrap_or(&self.name)
-    }
-}
-
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum Role {
-    #[default]
-    #[serde(alias = "")]
-    ControlPlane,
-    Worker,
-}
 
 /// How to start a cluster.
 pub(super) struct Plan {

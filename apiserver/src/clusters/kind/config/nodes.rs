@@ -3,7 +3,8 @@
 use ipnet::IpNet;
 
 use super::kubeadm::{self, Document};
-use super::{CONTROL_PLANE, ConfigError, Node, Role, Taint, network};
+use super::{CONTROL_PLANE, ConfigError, network};
+use crate::clusters::topology::{Node, Role, Taint};
 
 pub(super) const TAINTS: &str = "a list of taints whose key, value and effect are strings";
 const KUBELET_FLAGS: [&str; 4] =
