@@ -100,10 +100,13 @@ impl Crd {
     pub(super) fn migrated(&self, stored: &[u8]) -> Option<Bytes> {
         let mut object = self.stranded(stored)?;
         object.set("apiVersion", &*self.storage);
-        // A manager in a removed version would make every apply fail.
-        let managers = object.present_mut("metadata").map(|it| it.items_mut("managedFields"));
-        for manager in managers.into_iter().flatten().filter(|it| self.lacks_version_of(it)) {
-            manager.set("apiVersion", &*self.storage);
+        if let Some(Value::Array(managers)) = object.pointer_mut("/metadata/managedFields") {
+            // A manager in a removed version would make every apply fail.
+            for manager in managers.iter_mut().filter(|it| self.lacks_version_of(it)) {
+                manager.set("apiVersion", &*self.storage);
+            }
+            // One that wrote through several versions has an entry for each.
+            *managers = patch::internal::join_updates(std::mem::take(managers));
         }
         // Copied, so that the store does not retain the buffer's spare capacity.
         Some(Bytes::copy_from_slice(&codec::json::to_vec(&object)))

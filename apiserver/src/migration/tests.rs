@@ -98,6 +98,35 @@ async fn objects_are_migrated_once_even_if_replicas_start_together() {
 }
 
 #[tokio::test]
+async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
+    let entry = |manager: &str, version: &str, day: u8, fields: &[&str]| {
+        let fields = Value::from_iter(fields.iter().map(|name| (format!("f:{name}"), json!({}))));
+        json!({ "manager": manager, "operation": "Update", "apiVersion": format!("a.b/{version}"),
+            "time": format!("2025-01-0{day}T00:00:00Z"), "fieldsType": "FieldsV1", "fieldsV1": fields })
+    };
+    let of_status = |version| {
+        let mut entry = entry("one", version, 1, &["status"]);
+        entry["subresource"] = json!("status");
+        entry
+    };
+    let object = |version: &str, entries: &[Value]| json!({ "apiVersion": format!("a.b/{version}"), "metadata": { "managedFields": entries } });
+    let before = [
+        entry("one", "v0", 1, &["a"]),
+        entry("other", "v0", 1, &["b"]),
+        of_status("v1"),
+        entry("one", "v1", 3, &["c"]),
+        entry("one", "v2", 2, &["d"]),
+    ];
+    let after =
+        [entry("one", "v2", 3, &["a", "c", "d"]), entry("other", "v2", 1, &["b"]), of_status("v2")];
+    let store = with_note(EARLY_NOTE).await;
+    put(&store, "/registry/a.b/things/early", object("v1", &before).to_string()).await;
+    run(&store).await;
+    let migrated = api::json::parse(&read_things(&store).await.2[0].value);
+    assert_eq!(migrated, Some(object("v2", &after)));
+}
+
+#[tokio::test]
 async fn what_a_later_release_wrote_stays() {
     let store = with_note(r#"{"unixSeconds":10,"eventsExpireSince":10,"releases":["1.37"]}"#).await;
     let before = entries(&store).await;

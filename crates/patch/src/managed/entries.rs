@@ -226,6 +226,35 @@ pub fn decoding_error(object: &Value) -> Option<String> {
     Entries::decode(super::metadata::managed_fields(object)).err().map(|why| why.to_string())
 }
 
+/// Joins the `Update` entries that have one manager, version and subresource, of which decoding
+/// would keep only the last. The first gets all their fields and the latest time.
+#[must_use]
+pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
+    let mut joined = Vec::with_capacity(entries.len());
+    let mut updates: BTreeMap<Identity, (usize, Vec<Owned>)> = BTreeMap::new();
+    for (index, entry) in entries.into_iter().enumerate() {
+        if let Ok((identity, owned)) = decode_entry(index, &entry)
+            && identity.operation == Operation::Update
+        {
+            let (_, alike) = updates.entry(identity).or_insert((joined.len(), Vec::new()));
+            alike.push(owned);
+            if alike.len() > 1 {
+                continue;
+            }
+        }
+        joined.push(entry);
+    }
+    for (identity, (place, mut alike)) in updates {
+        let Some(mut all) = alike.pop().filter(|_| !alike.is_empty()) else { continue };
+        for owned in alike {
+            all.time = all.time.max(owned.time);
+            all.fields.add(owned.fields);
+        }
+        joined[place] = encode_entry(&identity, &all, all.fields.to_fields_v1());
+    }
+    joined
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;

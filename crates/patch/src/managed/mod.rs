@@ -6,7 +6,7 @@
 
 mod apply;
 mod conflict;
-mod entries;
+pub(crate) mod entries;
 mod last_applied;
 mod metadata;
 mod ownership;
