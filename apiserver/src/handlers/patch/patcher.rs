@@ -7,6 +7,7 @@ use api::status::{Cause, GroupResource, Status};
 use codec::body::{FieldValidation, no_kind, not_text};
 use codec::{json, raw};
 use kinds::raw::RawMember;
+use patch::internal::{spent_patch, unknown_fields};
 use patch::{Patched, go_text};
 use registry::errors;
 use registry::resources::GroupVersionKind;
@@ -44,7 +45,13 @@ impl Patcher<'_> {
         let Patched { value, mut problems } = self.merged(target)?;
         // The document is rendered only on an error, by applying the patch again.
         let rejected = |why: String| undecodable(&self.shown(live), &why);
-        let (object, further) = self.decoded(value).map_err(rejected)?;
+        let (object, mut further) = self.decoded(value).map_err(rejected)?;
+        if self.patch_type == PatchType::Strategic && !further.is_empty() {
+            let patched = self.merged(live.clone())?.value;
+            let paths = unknown_fields(self.type_def, &patched, further.len());
+            further =
+                paths.iter().map(|path| format!("unknown field {}", go_quote(path))).collect();
+        }
         problems.extend(further);
         match self.field_validation {
             FieldValidation::Strict if !problems.is_empty() => {
@@ -73,7 +80,8 @@ impl Patcher<'_> {
     /// The patched document for error messages. For a strategic merge patch, they show the patch.
     fn shown(&self, live: &Value) -> String {
         if self.patch_type == PatchType::Strategic {
-            return go_text::plain(&self.patch.clone().into_value());
+            let patch = self.patch.clone().into_value();
+            return go_text::plain(&spent_patch(self.type_def, live, patch));
         }
         let text = |patched: Patched| String::from_utf8(json::to_vec(&patched.value)).ok();
         self.merged(live.clone()).ok().and_then(text).unwrap_or_default()
@@ -82,9 +90,7 @@ impl Patcher<'_> {
     fn decoded(&self, mut value: Value) -> Result<Decoded, String> {
         if self.patch_type == PatchType::Strategic {
             patch::restore(self.type_def, &mut value)?;
-            let (object, mut unknown) = (self.decode)(value)?;
-            unknown.sort();
-            return Ok((object, unknown));
+            return (self.decode)(value);
         }
         if let Some(kind) = self.kind {
             check_kind(kind, &value)?;

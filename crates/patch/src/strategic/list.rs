@@ -32,6 +32,27 @@ pub(super) fn merge(
     order::enforce(merged, &patch, &target, lookup)
 }
 
+/// The order that `$setElementOrder` takes as the stored one. kube-apiserver merges in place before
+/// it reads that order, so as many new items as the patch deleted count as stored, after the others.
+pub(super) fn stored_order(
+    target: Vec<Value>,
+    patch: &[Value],
+    lookup: ListLookup<'_>,
+) -> Result<Vec<Value>, PatchError> {
+    let deletes = patch.iter().any(|item| item[PATCH] == "delete");
+    let Some(key) = lookup.merge_key().filter(|_| deletes) else { return Ok(target) };
+    let length = target.len();
+    let (mut order, patch) = carry_out_directives(target, patch.to_vec(), key)?;
+    let mut places = Places::of(&order, Some(key));
+    for item in patch {
+        if order.len() < length && places.find(&item).is_none() {
+            places.add(&item, order.len());
+            order.push(item);
+        }
+    }
+    Ok(order)
+}
+
 /// `$deleteFromPrimitiveList`: the list without the given scalars.
 pub(super) fn delete(
     target: Vec<Value>,
@@ -51,7 +72,7 @@ pub(super) fn delete(
 }
 
 fn no_merge_key_declared(item: Lookup<'_>) -> PatchError {
-    PatchError::Internal(format!("cannot merge lists without merge key for {}", item.name()))
+    PatchError::Internal(format!("cannot merge lists without merge key for {}", item.kind()))
 }
 
 /// Whether the items of the lists are maps; they all have to be of one type.

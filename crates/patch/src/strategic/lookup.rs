@@ -1,6 +1,7 @@
 //! Schema lookups for strategic merge patches.
 
 use api::schema::{PatchMerge, Shape, TypeDef};
+use openapi::marks::{PatchStrategy, patch_strategy};
 
 use crate::PatchError;
 
@@ -34,17 +35,19 @@ impl ListLookup<'_> {
 }
 
 impl<'s> Lookup<'s> {
-    pub(super) fn name(self) -> &'s str {
-        match self {
-            Self::Struct(type_def) => &type_def.name,
-            Self::Raw => "RawExtension",
-            Self::Other(name) => name,
-        }
-    }
-
     /// The type of the map field `name`.
     pub(super) fn map_member(self, name: &str) -> Result<Self, PatchError> {
         self.shape(name).map(Self::of)
+    }
+
+    /// Whether a patch replaces the map field `name` instead of being merged into it.
+    pub(super) fn replaces(self, name: &str) -> bool {
+        let Self::Struct(type_def) = self else { return false };
+        match patch_strategy(&type_def.openapi_name, name) {
+            Some(PatchStrategy::Replace) => true,
+            // These only tell clients to send `$retainKeys`, which is obeyed in any map.
+            Some(PatchStrategy::RetainKeys | PatchStrategy::MergeRetainKeys) | None => false,
+        }
     }
 
     /// The item type and patch strategy of the list field `name`.
@@ -65,7 +68,7 @@ impl<'s> Lookup<'s> {
             ))
         };
         if matches!(self, Self::Raw) {
-            return Err(no_field(self.name()));
+            return Err(no_field("RawExtension"));
         }
         let Self::Struct(type_def) = self else {
             return Err(PatchError::Internal(format!(
@@ -86,7 +89,8 @@ impl<'s> Lookup<'s> {
         }
     }
 
-    fn kind(self) -> &'static str {
+    /// The kind of Go type, for error messages.
+    pub(super) fn kind(self) -> &'static str {
         match self {
             Self::Struct(_) | Self::Raw => "struct",
             Self::Other(kind) => kind,

@@ -54,6 +54,7 @@ fn merge_member(
         return Ok(false);
     }
     let after = match (before, patch) {
+        (Some(Value::Object(_)), patch @ Value::Object(_)) if lookup.replaces(name) => Some(patch),
         (Some(Value::Object(before)), Value::Object(patch)) => {
             Some(Value::Object(merge(before, patch, lookup.map_member(name)?)?))
         }
@@ -119,7 +120,8 @@ fn merge_ordered_lists(
             Some(before) => list::merge(before.clone(), patched_items.clone(), list_lookup)?,
             None => patched_items.iter().cloned().filter_map(without_directives).collect(),
         };
-        let before = before.unwrap_or_default();
+        let before = before.map(|before| list::stored_order(before, patched_items, list_lookup));
+        let before = before.transpose()?.unwrap_or_default();
         list::are_maps(&[&before, patched_items])?;
         let ordered = order::enforce(merged, &element_order, &before, list_lookup)?;
         target.insert(name.to_owned(), Value::Array(ordered));

@@ -8,6 +8,7 @@ mod map;
 mod order;
 mod places;
 mod restore;
+pub(crate) mod shown;
 
 use api::decode::Tree;
 use api::schema::TypeDef;
