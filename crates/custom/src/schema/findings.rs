@@ -32,7 +32,8 @@ pub fn check_object(
 pub fn check_status(schema: &Schema, object: &Value, old: &Value) -> Findings {
     let status = schema.root().property("status").zip(object.get("status"));
     let errors = status.map(|(node, status)| {
-        validate_subschema(node, status, old.get("status"), &Path::new("status"))
+        // A missing status counts as `null`, so ratcheting lets an apply of `null` pass.
+        validate_subschema(node, status, Some(&old["status"]), &Path::new("status"))
     });
     finish(schema, errors.unwrap_or_default(), object, Some(old))
 }

@@ -151,7 +151,7 @@ impl Schema {
     }
 
     /// Removes the fields that the schema does not declare, leaving the root's `apiVersion`, `kind`
-    /// and `metadata` alone. Returns their paths, such as `spec.items[0].x`, sorted as in
+    /// and `metadata` alone. Returns their paths, such as `spec.items[0].x`, ordered as in
     /// kube-apiserver's `unknown field` warnings.
     pub fn prune(&self, object: &mut Value) -> Vec<String> {
         prune::prune(self.root(), object, true)

@@ -15,12 +15,17 @@ pub(crate) const META: [&str; 3] = ["apiVersion", "kind", "metadata"];
 /// The maximum number of pruned paths that are reported.
 const REPORTED_MAX: usize = 1_000;
 
-/// Prunes a value and returns the sorted paths of the removed fields, like Kubernetes'
-/// `PruneWithOptions`. If `is_resource` is set, its `apiVersion`, `kind` and `metadata` are kept.
+/// Prunes a value and returns the paths of the removed fields: first, sorted, those that the schema
+/// lacks, then, sorted, those in the metadata of embedded resources. If `is_resource` is set, the
+/// value's own `apiVersion`, `kind` and `metadata` are kept.
 pub(crate) fn prune(node: &Node, value: &mut Value, is_resource: bool) -> Vec<String> {
     let mut pruner = Pruner { path: String::new(), pruned: Vec::new() };
-    pruner.value(Some(node), value, Scope { preserve: false, is_resource, is_root: true });
-    pruner.pruned.sort();
+    pruner.value(Some(node), value, Scope { preserve: false, is_resource });
+    let undeclared = pruner.pruned.len();
+    pruner.embedded(node, value, false);
+    let (undeclared, in_metadata) = pruner.pruned.split_at_mut(undeclared);
+    undeclared.sort();
+    in_metadata.sort();
     pruner.pruned
 }
 
@@ -30,8 +35,6 @@ struct Scope {
     preserve: bool,
     /// Whether the value is a resource, with `apiVersion`, `kind` and `metadata`.
     is_resource: bool,
-    /// Whether the value is the top-level one, whose metadata the caller prunes.
-    is_root: bool,
 }
 
 struct Pruner {
@@ -64,16 +67,13 @@ impl Pruner {
             return;
         }
         let is_resource = node.is_some_and(|node| node.embedded);
-        self.value(node, value, Scope { preserve, is_resource, is_root: false });
+        self.value(node, value, Scope { preserve, is_resource });
     }
 
     fn prune_fields(&mut self, node: Option<&Node>, fields: &mut Map<String, Value>, scope: Scope) {
         let mut unknown = BTreeSet::new();
         for (name, value) in fields.iter_mut() {
             if scope.is_resource && META.contains(&name.as_str()) {
-                if name == "metadata" && !scope.is_root {
-                    self.typed(name, &ObjectMeta::shape(), value);
-                }
                 continue;
             }
             let length = self.path.len();
@@ -97,6 +97,38 @@ impl Pruner {
         }
         if !unknown.is_empty() {
             fields.retain(|name, _| !unknown.contains(name));
+        }
+    }
+
+    /// Prunes the metadata of embedded resources. Unlike other pruned fields, kube-apiserver reports
+    /// these with the keys of maps in brackets.
+    fn embedded(&mut self, node: &Node, value: &mut Value, is_resource: bool) {
+        let length = self.path.len();
+        match (value, &node.items) {
+            _ if !is_resource && !node.contains.embedded => {}
+            (Value::Object(fields), _) => {
+                for (name, child) in fields {
+                    if is_resource && name == "metadata" {
+                        self.typed(name, &ObjectMeta::shape(), child);
+                    } else if let Some(schema) = node.field(name) {
+                        if node.is_declared(name) {
+                            self.push_field(name);
+                        } else {
+                            self.path.extend(["[", clipped(name), "]"]);
+                        }
+                        self.embedded(schema, child, schema.embedded);
+                        self.path.truncate(length);
+                    }
+                }
+            }
+            (Value::Array(items), Some(schema)) => {
+                for (index, item) in items.iter_mut().enumerate() {
+                    self.path.push_str(&format!("[{index}]"));
+                    self.embedded(schema, item, schema.embedded);
+                    self.path.truncate(length);
+                }
+            }
+            _ => {}
         }
     }
 

@@ -74,7 +74,7 @@ fn pruning_descends_into_lists_maps_and_declared_fields_of_preserved_objects() {
     }});
     let pruned = schema.prune(&mut object);
     let expected =
-        ["spec.embedded.metadata.g", "spec.list[1].b", "spec.map.k.c", "spec.open.closed.f"];
+        ["spec.list[1].b", "spec.map.k.c", "spec.open.closed.f", "spec.embedded.metadata.g"];
     assert_eq!(pruned, expected);
     assert_eq!(object["spec"]["open"], json!({"d": {"e": 1}, "closed": {}}));
     assert_eq!(object["spec"]["embedded"]["spec"], json!({"h": 1}));

@@ -53,6 +53,10 @@ impl Strategy for CustomStrategy {
 
     fn normalize(&self, object: &mut Value) {
         decode::whole_floats_to_integers(object);
+        // Only an applied status can be `null` and valid without being nullable.
+        if object.get("status").is_some_and(Value::is_null) {
+            self.schema.drop_nulls(object);
+        }
     }
 
     fn rejection_warnings(&self, object: &Value, old: &Value, errors: &ErrorList) -> Vec<String> {
