@@ -132,7 +132,7 @@ pub(crate) fn shown_as(type_name: &str, value: &Value) -> Shown {
     Shown::json(&internal::kept(type_name, value))
 }
 
-/// Compares two values, and the quantities in them by their amounts.
+/// Compares two values, and the quantities in them by their amounts. An empty list is an absent one.
 pub(crate) fn is_same(new: &Value, old: &Value) -> bool {
     if let (Value::Array(new), Value::Array(old)) = (new, old) {
         return new.len() == old.len() && new.iter().zip(old).all(|(new, old)| is_same(new, old));
@@ -157,8 +157,14 @@ pub(crate) fn same_quantities(new: &Value, old: &Value) -> bool {
 
 fn same_fields(new: &Value, old: &Value, same: fn(&str, &Value, &Value) -> bool) -> bool {
     let (Value::Object(new), Value::Object(old)) = (new, old) else { return new == old };
-    new.len() == old.len()
-        && new.iter().all(|(name, new)| old.get(name).is_some_and(|old| same(name, new, old)))
+    // A write to a subresource keeps its empty lists until it is stored.
+    let is_set = |(_, value): &(&String, &Value)| match value {
+        Value::Array(items) => !items.is_empty(),
+        value => !value.is_null(),
+    };
+    new.iter().filter(is_set).count() == old.iter().filter(is_set).count()
+        && (new.iter().filter(is_set))
+            .all(|(name, new)| old.get(name).is_some_and(|old| same(name, new, old)))
 }
 
 /// Rejects a change of `field`. Upstream: `ValidateImmutableField`.

@@ -45,7 +45,7 @@ fn look(node: Node<'_>, value: &Value, path: &mut Vec<PathElement>, found: &mut 
     }
 }
 
-/// Replaces each atomic list of `to` with the one in the same place of `from`.
+/// Replaces each atomic list and each `null` of `to` with the value in the same place of `from`.
 pub fn copy_atomics(type_def: &TypeDef, from: &Value, to: &mut Value) {
     copy(Node::Struct(type_def), from, to);
 }
@@ -53,6 +53,7 @@ pub fn copy_atomics(type_def: &TypeDef, from: &Value, to: &mut Value) {
 fn copy(node: Node<'_>, from: &Value, to: &mut Value) {
     match to {
         _ if from.is_null() => {}
+        Value::Null => to.clone_from(from),
         Value::Array(_) if node.is_atomic() => to.clone_from(from),
         Value::Array(items) => {
             for (index, item) in items.iter_mut().enumerate() {

@@ -42,9 +42,9 @@ impl WriteContext<'_> {
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
         let (sent, mut object) = (object, self.resource.without_empty(object));
-        // kube-apiserver compares atomic lists as Go values, in which an empty list is not a missing one.
+        // kube-apiserver compares Go values. An empty list differs from a missing one in an atomic
+        // list, and wherever Go writes the missing one as `null`.
         if let Cow::Owned(pruned) = &mut object
-            && live.is_some()
             && self.resource.is_typed()
         {
             copy_atomics(self.resource.type_def(), sent, pruned);

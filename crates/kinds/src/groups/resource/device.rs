@@ -2,8 +2,8 @@
 
 use api::json::Fields;
 use features::Change;
-use serde_json::Value;
-use validation::field::{Error, Path};
+use serde_json::{Value, json};
+use validation::field::{Error, Path, Shown};
 
 use super::device_names::{each, qualified, set};
 use super::{device_capacity, device_names};
@@ -85,6 +85,15 @@ fn validate_attribute(errors: &mut Errors, attribute: &Value, path: &Path) {
             errors.push(Error::required(path, detail));
         }
         1 => {}
+        _ if !errors.features.has(Change::DeviceValidationTags) => {
+            let shown = json!({
+                "IntValue": attribute["int"],
+                "BoolValue": attribute["bool"],
+                "StringValue": attribute["string"],
+                "VersionValue": attribute["version"],
+            });
+            errors.push(Error::invalid(path, Shown::json(&shown), detail));
+        }
         _ => errors.push(Error::invalid(path, "", detail)),
     }
 }

@@ -174,7 +174,11 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
             }
         }
     }
-    checks::immutable_of_type(errors, &spec, before, path, ("template", "PodTemplateSpec"));
+    // The error shows the template as it was sent.
+    if !checks::is_same(spec.member("template"), before.member("template")) {
+        let sent = job.member("spec");
+        checks::immutable_of_type(errors, sent, before, path, ("template", "PodTemplateSpec"));
+    }
 }
 
 #[cfg(test)]
