@@ -3,6 +3,7 @@
 pub use crate::bench::cluster::comparison::Comparison;
 pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::bench::kind::measure as measure_kind;
+pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
 
 /// `e2e diff --metrics`.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use e2e::bench::Baseline;
 use e2e::diff::{self, KubeApiserver, Plan, sequences};
-use e2e::internal::Oracle;
 use e2e::internal::metrics::{self, Observed};
+use e2e::internal::{Oracle, diff_applies};
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -40,6 +40,9 @@ pub(crate) struct Diff {
     /// Send fixed traffic instead of mutants, and compare the metrics. --save then records kube-apiserver's.
     #[arg(long, requires = "emulated_version", conflicts_with = "sequences")]
     metrics: bool,
+    /// Let this kubectl apply one mutant over another, client-side. --count then counts objects.
+    #[arg(long, conflicts_with_all = ["oracle", "sequences", "metrics"])]
+    kubectl: Option<PathBuf>,
     /// A file or folder with more objects and CRDs to start from; may be repeated.
     #[arg(long)]
     manifests: Vec<PathBuf>,
@@ -126,7 +129,10 @@ impl Diff {
             let report = sequences::run(reference, candidate, &plan)?;
             (report.to_string(), save.map(|folder| report.save(folder)), report.is_clean())
         } else {
-            let report = diff::run(reference, candidate, &plan)?;
+            let report = match &self.kubectl {
+                Some(kubectl) => diff_applies(kubectl, reference, candidate, &plan)?,
+                None => diff::run(reference, candidate, &plan)?,
+            };
             (report.to_string(), save.map(|folder| report.save(folder)), report.is_clean())
         };
         print_line(text.trim_end());

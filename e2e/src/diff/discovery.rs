@@ -37,13 +37,18 @@ impl Resource {
         self.subresources.contains(&subresource)
     }
 
-    pub(super) fn collection(&self) -> String {
-        self.collection_in(match self.kind.as_str() {
+    /// The namespace of its objects, if they have one.
+    pub(super) fn namespace(&self) -> Option<&'static str> {
+        self.namespaced.then_some(match self.kind.as_str() {
             // Use another namespace: admission caches these objects, and would apply them to the
             // mutants of other kinds.
             "LimitRange" | "ResourceQuota" => "kube-public",
             _ => "default",
         })
+    }
+
+    pub(super) fn collection(&self) -> String {
+        self.collection_in(self.namespace().unwrap_or_default())
     }
 
     pub(super) fn collection_in(&self, namespace: &str) -> String {

@@ -37,10 +37,8 @@ pub(super) fn run(
     report: &mut Report,
 ) -> Result<(), Error> {
     let (rng, left) = (SeededRng::new(plan.seed), plan.count.unwrap_or(usize::MAX));
-    let mut explorer = Explorer { pair, report, examples: Examples::default(), rng, left };
-    for subject in &mut subjects {
-        explorer.check_seeds(subject)?;
-    }
+    let examples = check_seeds(pair, &mut subjects, report)?;
+    let mut explorer = Explorer { pair, report, examples, rng, left };
     while explorer.left > 0 && !end.is_some_and(Deadline::passed) {
         let until_reached = plan.count.is_none();
         let Some((subject, deck)) = choose(&subjects, until_reached, &mut explorer.rng) else {
@@ -48,11 +46,7 @@ pub(super) fn run(
         };
         explorer.batch(&mut subjects[subject], deck)?;
     }
-    for subject in &subjects {
-        let tally = report.kinds.entry(subject.resource.title()).or_default();
-        tally.fields = subject.decks.iter().map(|deck| deck.size()).sum();
-        tally.reached = subject.decks.iter().map(|deck| deck.reached()).sum();
-    }
+    report.count_fields(&subjects);
     Ok(())
 }
 
@@ -90,15 +84,20 @@ fn without_status(seed: &Rc<Value>) -> Rc<Value> {
     Rc::new(seed)
 }
 
-impl Explorer<'_> {
-    fn send(&mut self, trial: &Trial) -> Result<Option<Exchange>, Error> {
-        let exchange = self.pair.run(trial)?;
-        exchange.iter().for_each(|exchange| self.report.count(trial, exchange));
-        Ok(exchange)
-    }
+fn send(pair: &mut Pair, trial: &Trial, report: &mut Report) -> Result<Option<Exchange>, Error> {
+    let exchange = pair.run(trial)?;
+    exchange.iter().for_each(|exchange| report.count(trial, exchange));
+    Ok(exchange)
+}
 
-    /// Sends each seed unchanged, and keeps those that both servers accept.
-    fn check_seeds(&mut self, subject: &mut Subject) -> Result<(), Error> {
+/// Sends each seed unchanged, and keeps those that both servers accept. Returns their values.
+pub(super) fn check_seeds(
+    pair: &mut Pair,
+    subjects: &mut [Subject],
+    report: &mut Report,
+) -> Result<Examples, Error> {
+    let mut examples = Examples::default();
+    for subject in subjects {
         let resource = &subject.resource;
         for seed in std::mem::take(&mut subject.seeds) {
             let stores = seed.is_built_in && resource.is_stored;
@@ -121,20 +120,22 @@ impl Explorer<'_> {
             });
             let mut is_valid = true;
             for trial in std::iter::once(create).chain(status) {
-                let Some(Exchange { outcomes, .. }) = self.send(&trial)? else { continue };
+                let Some(Exchange { outcomes, .. }) = send(pair, &trial, report)? else { continue };
                 is_valid &= outcomes.iter().all(|outcome| outcome.is_accepted());
                 if seed.is_built_in && !outcomes[0].is_accepted() {
-                    self.report.rejected_seeds.push(outcomes[0].message().to_owned());
+                    report.rejected_seeds.push(outcomes[0].message().to_owned());
                 }
             }
             if is_valid {
-                self.examples.learn(&subject.schema, 0, &seed.object);
+                examples.learn(&subject.schema, 0, &seed.object);
                 subject.seeds.push(seed);
             }
         }
-        Ok(())
     }
+    Ok(examples)
+}
 
+impl Explorer<'_> {
     fn batch(&mut self, subject: &mut Subject, deck: usize) -> Result<(), Error> {
         let operation = subject.decks[deck].operation;
         let mut seeds: Vec<_> = usable(subject, operation).collect();
@@ -154,14 +155,14 @@ impl Explorer<'_> {
                 subject.seeds.remove(chosen);
                 // The rejection may be a difference that a dry run does not show.
                 let store = Trial { operation: Operation::Store, edits: Vec::new(), ..trial };
-                return self.send(&store).map(|_| ());
+                return send(self.pair, &store, self.report).map(|_| ());
             };
             let deck = &mut subject.decks[deck];
             let (occurrences, body) = (deck.draw(&mut self.rng), trial.unedited(&stored));
             trial.edits =
                 mutate::edits(&deck.schema, &self.examples, body, &occurrences, &mut self.rng);
             self.left -= 1;
-            let exchange = self.send(&trial)?;
+            let exchange = send(self.pair, &trial, self.report)?;
             if exchange.is_some_and(|e| e.outcomes.iter().all(|outcome| outcome.is_accepted())) {
                 self.promote(subject, &trial);
             }

@@ -1,6 +1,7 @@
 //! The differential tester: sends the same mutants of valid objects to kube-apiserver (the
 //! reference) and to this project's server (the candidate), and reports where they differ.
 
+pub(crate) mod applies;
 mod compare;
 mod deck;
 mod discovery;
@@ -31,6 +32,8 @@ pub use compare::Class;
 pub use report::{Report, Tally};
 pub use servers::{KubeApiserver, launch, launch_for_sequences};
 
+use self::pair::Pair;
+use self::seeds::Subject;
 use crate::clock::Deadline;
 use crate::error::Error;
 use crate::target::Target;
@@ -61,9 +64,21 @@ pub struct Plan {
 ///
 /// If a manifest folder cannot be read, a kind is unknown, or a server stops responding.
 pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report, Error> {
+    compare_with(reference, candidate, plan, |pair, subjects, end, report| {
+        explore::run(pair, subjects, plan, end, report)
+    })
+}
+
+/// Lets `send` fill a report until its deadline, and shrinks the differences.
+fn compare_with(
+    reference: &Target,
+    candidate: &Target,
+    plan: &Plan,
+    send: impl FnOnce(&mut Pair, Vec<Subject>, Option<Deadline>, &mut Report) -> Result<(), Error>,
+) -> Result<Report, Error> {
     let mutants_end = plan.time_limit.map(|limit| Deadline::after(limit.mul_f64(MUTANTS_SHARE)));
     let end = plan.time_limit.map(Deadline::after);
-    let mut pair = pair::Pair::connect(reference, candidate)?;
+    let mut pair = Pair::connect(reference, candidate)?;
     let versions = pair.versions()?;
     let known = match versions[0] == versions[1] {
         true => known::KnownChanges::default(),
@@ -71,7 +86,7 @@ pub fn run(reference: &Target, candidate: &Target, plan: &Plan) -> Result<Report
     };
     let mut report = Report::new(versions, plan.seed, known);
     let subjects = seeds::gather(&mut pair, plan, &mut report)?;
-    explore::run(&mut pair, subjects, plan, mutants_end, &mut report)?;
+    send(&mut pair, subjects, mutants_end, &mut report)?;
     // The cheap step comes first for all groups, in case time runs out.
     let has_time = |_: &&mut report::Group| !end.is_some_and(Deadline::passed);
     for group in report.groups.values_mut().take_while(has_time) {

@@ -170,17 +170,27 @@ impl Pair {
         Ok(outcomes)
     }
 
-    fn read_stored(&mut self) -> Result<(), Error> {
-        let Some(mut stored) = self.stored.take() else { return Ok(()) };
-        let get = Call::of("GET", stored.trial.object_path());
+    /// Reads an object until the servers' own controllers are done with it.
+    pub(super) fn settled(&mut self, path: &str) -> Result<[Outcome; 2], Error> {
+        let get = Call::of("GET", path);
         let mut outcomes = self.both(&get)?;
         let deadline = Deadline::after(WAIT);
-        while stored.trial.resource.configures_server() && !deadline.passed() {
+        while !deadline.passed() {
             std::thread::sleep(SETTLE);
             if std::mem::replace(&mut outcomes, self.both(&get)?) == outcomes {
                 break;
             }
         }
+        Ok(outcomes)
+    }
+
+    fn read_stored(&mut self) -> Result<(), Error> {
+        let Some(mut stored) = self.stored.take() else { return Ok(()) };
+        let path = stored.trial.object_path();
+        let outcomes = match stored.trial.resource.configures_server() {
+            true => self.settled(&path)?,
+            false => self.both(&Call::of("GET", path))?,
+        };
         let metadata = outcomes.each_ref().map(|outcome| outcome.body["metadata"].clone());
         let [Outcome { body: object, .. }, _] = outcomes;
         stored.ready = None;

@@ -8,6 +8,7 @@ use super::compare::{Class, Difference, Signature, differences};
 use super::known::KnownChanges;
 use super::pair::Exchange;
 use super::record;
+use super::seeds::Subject;
 use super::trial::Trial;
 use crate::error::Error;
 
@@ -144,6 +145,15 @@ impl Report {
             }
             group.count += 1;
             group.kinds.insert(kind.clone());
+        }
+    }
+
+    /// Notes how many fields the mutants have reached.
+    pub(super) fn count_fields(&mut self, subjects: &[Subject]) {
+        for subject in subjects {
+            let tally = self.kinds.entry(subject.resource.title()).or_default();
+            tally.fields = subject.decks.iter().map(|deck| deck.size()).sum();
+            tally.reached = subject.decks.iter().map(|deck| deck.reached()).sum();
         }
     }
 

@@ -21,6 +21,8 @@ pub(super) enum Operation {
     Create,
     Update,
     Apply,
+    /// The patch of a client-side apply. The edits make it from an empty object.
+    Patch,
     Status,
     Approval,
     Binding,
@@ -112,6 +114,7 @@ impl Trial {
         let metadata = json!({"name": self.seed["metadata"]["name"]});
         let mut body = match self.operation {
             Operation::Store | Operation::Create | Operation::Apply => return (*self.seed).clone(),
+            Operation::Patch => return json!({}),
             Operation::Binding => {
                 json!({"apiVersion": "v1", "kind": "Binding", "target": {"name": "node"}})
             }
@@ -132,7 +135,8 @@ impl Trial {
         let mut body = self.unedited(stored);
         self.edits.iter().for_each(|edit| edit.apply(&mut body));
         // A generated name would differ between the servers.
-        if body["metadata"]["name"].as_str().is_none_or(str::is_empty)
+        if self.operation != Operation::Patch
+            && body["metadata"]["name"].as_str().is_none_or(str::is_empty)
             && let Some(Value::Object(metadata)) = body.get_mut("metadata")
         {
             metadata.shift_remove("generateName");
@@ -145,6 +149,11 @@ impl Trial {
             Operation::Update => Call::of("PUT", object + "?dryRun=All"),
             Operation::Apply => Call::of("PATCH", object + "?dryRun=All&fieldManager=m&force=true")
                 .with_header("Content-Type", "application/apply-patch+yaml"),
+            Operation::Patch => {
+                let format = if self.resource.crd.is_some() { "merge" } else { "strategic-merge" };
+                Call::of("PATCH", object + "?dryRun=All&fieldManager=m&fieldValidation=Strict")
+                    .with_header("Content-Type", &format!("application/{format}-patch+json"))
+            }
             Operation::Binding | Operation::Eviction | Operation::Token => {
                 Call::of("POST", subresource)
             }

@@ -1,12 +1,15 @@
 //! Tests the differential tester, with a second process of this server in place of kube-apiserver.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use e2e::case::{Body, Call};
 use e2e::client::Client;
+use e2e::clock::poll;
 use e2e::diff::{self, Class, Plan};
+use e2e::internal::diff_applies;
 use e2e::internal::metrics::{self, Observed};
-use e2e::replay::{self, Options};
+use e2e::replay::{self, Options, Tool};
 use e2e::server::Server;
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -74,6 +77,32 @@ fn a_difference_is_found_shrunk_and_saved_as_a_case_that_only_the_reference_pass
 }
 
 #[test]
+fn kubectls_applies_differ_only_between_servers_that_differ() {
+    let Some(kubectl) = Tool::find() else { return };
+    let (one, other) = (start(&[]), start(&[]));
+    let (reference, candidate) = (one.0.target(), other.0.target());
+    let run = |plan| diff_applies(&kubectl.path, reference, candidate, &plan).unwrap();
+    let report = run(plan(&["PodDisruptionBudget", "Gadget"], Some(12)));
+    assert!(report.is_clean() && report.notes.is_empty(), "{report}");
+    assert!(report.total().sent - report.total().rejected > 5, "{report}");
+
+    let rule = json!({"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["UPDATE"],
+        "resources": ["runtimeclasses"]});
+    let policy = json!({"matchConstraints": {"resourceRules": [rule]},
+        "validations": [{"expression": "false"}]});
+    let binding = json!({"policyName": "frozen", "validationActions": ["Deny"]});
+    for (plural, spec) in [("policies", policy), ("policybindings", binding)] {
+        let path = format!("/apis/admissionregistration.k8s.io/v1/validatingadmission{plural}");
+        let body = Body::Json(json!({"metadata": {"name": "frozen"}, "spec": spec}));
+        let created = reference.call(&Call::of("POST", path).with_body(body)).unwrap();
+        assert_eq!(created.head.status, 201);
+    }
+    let report = run(Plan { shrink_steps: 0, ..plan(&["RuntimeClass"], Some(6)) });
+    assert!(report.total().differing.contains_key(&Class::Accepts), "{report}");
+    assert!(report.to_string().contains("RuntimeClass node.k8s.io/v1, patch"), "{report}");
+}
+
+#[test]
 fn after_the_same_traffic_the_metrics_are_those_recorded_from_kube_apiserver() {
     for release in ["1.33", "1.34"] {
         let path = format!("{}/data/diff/metrics/{release}.txt", env!("CARGO_MANIFEST_DIR"));
@@ -99,18 +128,27 @@ fn recorded_mutants_get_the_responses_of_kube_apiserver() {
         let call = Call::of(case["method"].as_str().unwrap(), text(&case, "path"))
             .with_header("Content-Type", case["type"].as_str().unwrap())
             .with_body(Body::Json(case["body"].clone()));
-        let response = client.call(&call).unwrap();
+        // A new CRD is not served at once.
+        let response = poll(Duration::from_secs(20), Duration::from_millis(20), || {
+            let response = client.call(&call).unwrap();
+            (response.head.status != 404 || case["expect"]["code"] == 404).then_some(response)
+        });
+        let response = response.unwrap_or_else(|| panic!("not found: {line}"));
         let body: Value = serde_json::from_slice(&response.body).unwrap();
         let causes = |part: &str| -> BTreeSet<_> {
             let causes = body["details"]["causes"].as_array().into_iter().flatten();
             causes.map(|cause| format!("{}: {}", text(cause, "field"), text(cause, part))).collect()
         };
-        let warns =
-            response.head.headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("warning"));
-        let found = json!({"code": response.head.status, "message": body["message"], "warns": warns,
+        let headers = response.head.headers.iter();
+        let warnings = headers.filter(|(name, _)| name.eq_ignore_ascii_case("warning"));
+        let warnings: Vec<_> = warnings.map(|(_, text)| text).collect();
+        let found = json!({"code": response.head.status, "message": body["message"], 
+            "warns": !warnings.is_empty(), "warnings": warnings,
             "causes": causes("message"), "reasons": causes("reason")});
         for (part, expected) in case["expect"].as_object().unwrap() {
-            assert_eq!(found[part], *expected, "{line}");
+            // A part is one of the above, or a JSON pointer into the body.
+            let found = found.get(part).or_else(|| body.pointer(part));
+            assert_eq!(found.unwrap_or(&Value::Null), expected, "{part} of {line}");
         }
     }
 }
