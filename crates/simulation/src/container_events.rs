@@ -14,7 +14,7 @@ const PODS_MAX: usize = 100;
 /// So many containers of each list get them.
 const CONTAINERS_MAX: usize = 8;
 
-/// Notes what a new status changes. Restarts get no event, since a crash loop has no end.
+/// Notes what a new status or the deletion changes. Restarts get no event, since a crash loop has no end.
 pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
     let pod = pass.object;
     let siblings = match pod.controller() {
@@ -30,7 +30,7 @@ pub(crate) fn note(pass: &mut Pass<'_>, status: &Value) {
         for (index, new) in status.items(list).iter().enumerate().take(CONTAINERS_MAX) {
             let (old, name) = (&pod.status()[list][index], new.text("name"));
             if pod.is_deleted && old["state"].has("running") {
-                pass.note("Killing", format!("Stopping container {name}"));
+                pass.report("Killing", format!("Stopping container {name}"));
             } else if !pod.is_deleted && has_run(new) && !has_run(old) {
                 let image = new.text("image");
                 let pulled = format!("Container image \"{image:.500}\" already present on machine");

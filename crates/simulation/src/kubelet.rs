@@ -51,7 +51,7 @@ pub(crate) fn sync(pass: &mut Pass<'_>) {
         time::after(pod.status().member("startTime"), pod.spec().int("activeDeadlineSeconds"));
     let mut status = pod.status().clone();
     if pod.is_deleted {
-        let Some(code) = stop(pass) else { return };
+        let Some(code) = stop(pass) else { return container_events::note(pass, &status) };
         enter(pass, node, &mut status, Stage::Ended(code), None);
     } else if deadline.is_some_and(|deadline| pass.has_reached(deadline)) {
         enter(pass, node, &mut status, Stage::Ended(KILLED), None);

@@ -8,13 +8,11 @@ use crate::object::Object;
 pub(crate) const PROVISIONER: &str = "rancher.io/local-path";
 const HOSTNAME: &str = "kubernetes.io/hostname";
 
-/// Why a claim cannot have such a volume, if it cannot.
+/// Why a claim for a file system cannot have such a volume, if it cannot.
 pub(crate) fn refusal(claim: &Object) -> Option<&'static str> {
     let spec = claim.spec();
     let is_shared = |mode: &Value| mode != "ReadWriteOnce" && mode != "ReadWriteOncePod";
-    if spec["volumeMode"] == "Block" {
-        Some("rancher.io/local-path does not support block volume provisioning")
-    } else if spec.has("selector") {
+    if spec.has("selector") {
         Some("claim.Spec.Selector is not supported")
     } else if spec.items("accessModes").iter().any(is_shared) {
         Some("NodePath only supports ReadWriteOnce and ReadWriteOncePod (1.22+) access modes")

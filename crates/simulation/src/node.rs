@@ -66,11 +66,17 @@ fn complete(status: &mut Value, name: &str, address: &str, now: &Value) {
     }
 }
 
+const UNAVAILABLE: [&str; 2] = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
+
 /// Keeps the taints that follow from a node's conditions and from a cordon.
 /// Upstream: `doNoScheduleTaintingPass`.
 pub(crate) fn taint(pass: &mut Pass<'_>) {
     let node = pass.object;
     let mut taints = node.spec().items("taints").to_vec();
+    if node.is_ready() {
+        // Those that kube-controller-manager has left would evict. `kubectl taint` sets no time.
+        taints.retain(|it| !(UNAVAILABLE.contains(&it.text("key")) && it.has("timeAdded")));
+    }
     let has = |condition| conditions::holds(node.status(), condition);
     for (name, is_wanted) in [
         ("not-ready", !node.is_ready()),
@@ -91,7 +97,7 @@ pub(crate) fn taint(pass: &mut Pass<'_>) {
     }
     pass.ignores(
         conditions::find(node.status(), "Ready")["status"] == "False",
-        "the NoExecute taint of a node that is not ready",
+        "eviction because a node is not ready",
     );
     pass.update(node, |node| node.ensure("spec").set("taints", taints));
 }

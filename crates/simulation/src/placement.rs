@@ -58,8 +58,9 @@ impl<'a> Demands<'a> {
 
     /// A toleration of no seconds does not count, or each evicted pod's successor would come back.
     pub(crate) fn tolerate_node(&self, node: &Object, effects: &[&str]) -> bool {
-        let taints = node.spec().items("taints").iter();
-        self.stay(taints.filter(|taint| effects.contains(&taint.text("effect")))) != Some(0)
+        let mut taints = node.spec().items("taints").iter();
+        taints
+            .all(|taint| !effects.contains(&taint.text("effect")) || self.stay([taint]) != Some(0))
     }
 
     pub(crate) fn tolerate(&self, key: &str, effect: &str, value: &str) -> bool {

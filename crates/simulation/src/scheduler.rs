@@ -101,9 +101,7 @@ fn claims<'a>(pass: &Pass<'a>) -> Result<Vec<&'a Object>, String> {
             Err(format!("persistentvolumeclaim {name:?} is being deleted"))
         }
         Some(claim) if is_taken(pass, claim) => Err(CLAIM_TAKEN.to_owned()),
-        Some(claim)
-            if volume::is_bound(claim) || volume::waits_for_consumer(pass.cluster, claim) =>
-        {
+        Some(claim) if volume::is_bound(claim) || volume::binds_for_pod(pass.cluster, claim) => {
             Ok(claim)
         }
         Some(_) => Err("pod has unbound immediate PersistentVolumeClaims".to_owned()),
@@ -131,12 +129,20 @@ fn choose<'a>(pass: &Pass<'a>, claims: &[&Object]) -> Result<&'a Object, String>
         (selected != Some(node.name()), cluster.find(&Index::Running(node.name().to_owned())).len())
     });
     let mut reasons = BTreeMap::<String, usize>::new();
+    // A node that evicts becomes the emptiest, and would get each evicted pod's successor.
+    let mut evicting = None;
     for node in nodes {
         let found = objections(pass, node, &demands, claims, &repelled);
         if found.is_empty() {
-            return Ok(node);
+            if demands.stay(placement::evicting_taints(node)).is_none() {
+                return Ok(node);
+            }
+            evicting = evicting.or(Some(node));
         }
         found.into_iter().for_each(|reason| *reasons.entry(reason).or_default() += 1);
+    }
+    if let Some(node) = evicting {
+        return Ok(node);
     }
     let mut reasons: Vec<_> =
         reasons.iter().map(|(reason, nodes)| format!("{nodes} {reason}")).collect();

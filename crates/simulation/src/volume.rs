@@ -52,7 +52,13 @@ pub(crate) fn is_bound(claim: &Object) -> bool {
     claim.status().text("phase") == "Bound"
 }
 
-pub(crate) fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
+/// Whether a claim is bound once its pod has a node. One that names a missing volume is not.
+pub(crate) fn binds_for_pod(cluster: &Cluster, claim: &Object) -> bool {
+    waits_for_consumer(cluster, claim)
+        && (!claim.spec().has("volumeName") || own_volume(cluster, claim).is_some())
+}
+
+fn waits_for_consumer(cluster: &Cluster, claim: &Object) -> bool {
     class(cluster, claim)
         .is_some_and(|class| class.value["volumeBindingMode"] == "WaitForFirstConsumer")
 }
@@ -224,6 +230,11 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
     }
     // A real one appends the name of its pod.
     pass.plan.source = Some(format!("{named}_simulated"));
+    let selected = claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER);
+    if selected.is_some() && spec["volumeMode"] == "Block" {
+        let why = format!("{named} does not support block volume provisioning");
+        return pass.warn("ProvisioningFailed", why);
+    }
     pass.report(
         "Provisioning",
         format!(
@@ -248,7 +259,7 @@ pub(crate) fn provision(pass: &mut Pass<'_>) {
             "mountOptions": class.value["mountOptions"],
         },
     });
-    match claim.annotation(SELECTED_NODE).filter(|_| named == local_path::PROVISIONER) {
+    match selected {
         None => volume["spec"].set("csi", json!({ "driver": DRIVER, "volumeHandle": name })),
         Some(_) if let Some(why) = local_path::refusal(claim) => {
             return pass.warn("ProvisioningFailed", failed + why);

@@ -124,3 +124,38 @@ fn an_owner_whose_pods_name_a_tainted_node_waits_for_the_end_of_the_taint() {
         assert!(model.said("FailedCreate")[0].ends_with("evicts the pod at once"));
     }
 }
+
+#[test]
+fn a_ready_node_loses_the_taints_that_a_controller_manager_has_left() {
+    let mut model = Model::new(0);
+    let key = "node.kubernetes.io/unreachable";
+    let toleration = json!({ "key": key, "operator": "Exists", "tolerationSeconds": 300 });
+    let mut spec = spec("node-0", &[]);
+    spec["tolerations"] = json!([toleration]);
+    model.add(Resource::Pod, "a", &spec);
+    let left = ["NoSchedule", "NoExecute"]
+        .map(|effect| json!({ "key": key, "effect": effect, "timeAdded": "2026-01-01T00:00:00Z" }));
+    let node = Resource::Node.id("", "node-0");
+    model.edit(&node, |node| node.ensure("spec").set("taints", json!(left)));
+    model.wait(400_000);
+    assert_eq!(model.names(), ["a"]);
+    assert!(model.cluster.object(&node).unwrap().spec().is_blank("taints"));
+    model.taint(&[key]);
+    model.wait(400_000);
+    assert_eq!(model.pods(|_| true), 0);
+}
+
+#[test]
+fn a_node_that_evicts_later_gets_only_the_pods_that_fit_nowhere_else() {
+    let mut model = Model::new(0);
+    let mut spec = spec("", &[Some(5)]);
+    model.workload(Resource::ReplicaSet, json!({ "replicas": 8, "template": { "spec": spec } }));
+    model.settle(&|_| ());
+    model.taint(&["a"]);
+    model.wait(7000);
+    assert_eq!((model.ready(), model.pods(|pod| pod.node() == "node-0")), (8, 0));
+    spec["nodeSelector"] = json!({ "kubernetes.io/hostname": "node-0" });
+    model.add(Resource::Pod, "selective", &spec);
+    model.wait(2000);
+    assert_eq!((model.ready(), model.pods(|pod| pod.node() == "node-0")), (9, 1));
+}

@@ -219,6 +219,7 @@ fn a_slow_pod_stops_in_its_time_or_is_killed_after_its_grace_period() {
         model.restart();
         model.wait(seconds * 1000);
         assert_eq!(model.status(&id)["phase"], "Running");
+        assert_eq!(model.said("Killing"), ["kubelet: Stopping container c"]);
         model.wait(2000);
         assert_eq!(model.status(&id)["phase"], phase);
     }

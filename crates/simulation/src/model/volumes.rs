@@ -93,3 +93,36 @@ fn a_shared_claim_is_refused_and_its_pod_keeps_its_room_until_it_goes() {
     model.settle(&|_| ());
     assert_eq!(model.ready(), 1);
 }
+
+#[test]
+fn a_block_claim_is_refused_before_provisioning_begins() {
+    let mut model = with_class(0);
+    let mut spec = claim("ReadWriteOnce");
+    spec["volumeMode"] = json!("Block");
+    model.add(Resource::Claim, "data", &spec);
+    model.add_user("a", "node-0");
+    model.settle(&|_| ());
+    let why = "rancher.io/local-path does not support block volume provisioning";
+    assert_eq!(
+        model.said("ProvisioningFailed"),
+        [format!("rancher.io/local-path_simulated: {why}")]
+    );
+    assert_eq!((model.said("Provisioning"), model.cluster.ids(Resource::Volume)), (vec![], vec![]));
+}
+
+#[test]
+fn a_pod_is_unschedulable_until_the_volume_that_its_claim_names_exists() {
+    let mut model = with_class(0);
+    let mut spec = claim("ReadWriteOnce");
+    spec["volumeName"] = json!("later");
+    let data = model.add(Resource::Claim, "data", &spec);
+    let pod = model.add_user("a", "node-0");
+    model.settle(&|_| ());
+    let why = model.status(&pod)["conditions"][0]["message"].as_str().unwrap();
+    assert!(why.contains("pod has unbound immediate PersistentVolumeClaims"), "{why}");
+    assert_eq!(model.cluster.object(&data).unwrap().annotation(SELECTED_NODE), None);
+    spec["capacity"] = json!({ "storage": "1Gi" });
+    model.create(Resource::Volume, json!({ "metadata": { "name": "later" }, "spec": spec }));
+    model.settle(&|_| ());
+    assert_eq!(model.ready(), 1);
+}
