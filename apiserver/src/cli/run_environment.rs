@@ -153,10 +153,14 @@ fn names_cluster(text: &str) -> bool {
 }
 
 /// Whether a value of `ENV` needs our file. Many other programs have a variable of that name.
+/// POSIX wants an absolute path in it, so `ENV=dev.env` is theirs.
 fn is_for_shells(value: &OsStr) -> bool {
     let sets_cluster = |text: Vec<u8>| names_cluster(&String::from_utf8_lossy(&text));
-    matches!(value.as_bytes(), [b'$' | b'~', ..])
-        || (Path::new(value).is_file() && fs::read(value).is_ok_and(sets_cluster))
+    match value.as_bytes() {
+        [b'$' | b'~', ..] => true,
+        [b'/', ..] => Path::new(value).is_file() && fs::read(value).is_ok_and(sets_cluster),
+        _ => false,
+    }
 }
 
 fn identifiers(text: &str) -> impl Iterator<Item = &str> {

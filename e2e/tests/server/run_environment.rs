@@ -61,7 +61,7 @@ fn a_start_up_file_sets_all_but_the_cluster() {
         "BASH_ENV=\"it's\" ./apiserver run -- bash -c 'bash show; :'",
         "BASH_ENV=start ./apiserver run -- bash -c '. $BASH_ENV; . ./show'",
         "BASH_ENV=missing OTHER=kept ./apiserver run -- bash show",
-        "ENV=./start ./apiserver run -- sh -ic '. ./show'",
+        "ENV=~/start ./apiserver run -- sh -ic '. ./show'",
     ] {
         home.keeps(line);
     }
@@ -70,9 +70,26 @@ fn a_start_up_file_sets_all_but_the_cluster() {
         home.run(&format!("BASH_ENV=start ./apiserver run -- {chosen}")).unwrap(),
         "a b c\n"
     );
-    assert_eq!(home.run("ENV=test ./apiserver run -- printenv ENV").unwrap(), "test\n");
+    assert_eq!(home.run("ENV=start ./apiserver run -- printenv ENV").unwrap(), "start\n");
     let trace = home.run("BASH_ENV=start A=secret ./apiserver run -- bash -xc : 2>&1").unwrap();
     assert!(!trace.contains("secret"), "{trace}");
+}
+
+#[test]
+fn a_start_up_file_acts_as_it_does_without_the_server() {
+    let script = r#"bash -c 'echo "$N ${KUBE_HOST-}"'; declare -F; compgen -v _apiserver | grep -v next || :"#;
+    for (start, expected) in [
+        ("export N=a$N", "aa \n"),
+        ("unset BASH_ENV; export N=a$N", "a \n"),
+        ("BASH_ENV=second", "b \n"),
+        ("set -aeu; N=a", "a \n"),
+        ("N=a; set -T; trap '[[ $BASH_COMMAND != *KUBE* ]] || echo traced' DEBUG", "a \n"),
+    ] {
+        let second = "export N=b KUBE_HOST=own";
+        let home = Home::with(&[("start", start), ("second", second), ("script", script)]);
+        let printed = home.run("BASH_ENV=start ./apiserver run -- bash script").unwrap();
+        assert_eq!(printed.replace("traced\n", ""), expected, "{start}");
+    }
 }
 
 #[test]

@@ -111,8 +111,8 @@ class StartUp:
     @staticmethod
     def _is_read(name: str, value: str, environment: Mapping[str, str]) -> bool:
         if name == "ENV":
-            # Many programs other than shells have a variable of this name.
-            return value.startswith(("$", "~")) or _file_names_cluster(value)
+            # Many programs other than shells have a variable of this name. POSIX wants an absolute path in it.
+            return value.startswith(("$", "~")) or (os.path.isabs(value) and _file_names_cluster(value))
         return os.path.exists(_zshenv(environment)) if name == "ZDOTDIR" else bool(value)
 
     def _write(self, name: str, users: str) -> str:
