@@ -22,6 +22,8 @@ _COPY_BYTES_MAX = 1 << 20
 _SERVER = re.compile(
     r"""server(?<![\w-]server)["']?\s*:\s*(?:[&!>|]\S{0,200}\s+|#.{0,200}\n\s*){0,9}["']?([^\s"',}]+)"""
 )
+# After comments and directives: the indentation of a document, and the start of its mapping.
+_FIRST_KEY = re.compile(r"""(?:[ \t]*(?:[#%].*|\r)?\n)*( *)(\{|["']?[\w-]+["']? *:)""")
 _LOOPBACK_NAMES = ("localhost", "::1", "::", "0.0.0.0", "::ffff:127.0.0.1")
 _IN_CLUSTER_NAMES = ("kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local")
 _POD = "a pod's service account"
@@ -59,10 +61,23 @@ def servers_in(kubeconfig: str) -> frozenset[Address]:
 
 @lru_cache(maxsize=1024)
 def _read(kubeconfig: str, _version: object) -> frozenset[Address]:
-    with open(kubeconfig, "rb") as file:
+    return frozenset(filter(None, map(address_of, _SERVER.findall(_text(kubeconfig)))))
+
+
+def _text(path: str) -> str:
+    with open(path, "rb") as file:
         # Without its zeros, UTF-16 reads like ASCII.
-        text = file.read(_KUBECONFIG_BYTES_MAX).replace(b"\0", b"").decode(errors="replace").replace("\\/", "/")
-    return frozenset(filter(None, map(address_of, _SERVER.findall(text))))
+        text = file.read(_KUBECONFIG_BYTES_MAX).replace(b"\0", b"").decode(errors="replace")
+    return text.lstrip("\ufeff\ufffd").replace("\\/", "/")
+
+
+def _is_kubeconfig(text: str) -> bool:
+    """A manifest, a script or a manual may name a server too, or hold a whole kubeconfig in a string."""
+    start = _FIRST_KEY.match(re.sub(r"(?m)^---", "", text))
+    if not start:
+        return False
+    before = r"[{,\s]" if start[2] == "{" else f"^{start[1]}"
+    return bool(re.search(rf"""(?m){before}["']?clusters["']?\s*:""", text))
 
 
 def kubeconfigs_of(environment: Mapping[str, str]) -> Iterator[tuple[str, str]]:
@@ -130,8 +145,7 @@ class OwnClusters:
                         return servers_in(path)
             if 0 < status.st_size <= _COPY_BYTES_MAX:
                 found = frozenset(filter(self.has_learnt, servers_in(path)))
-                # A manifest may name a server too, as Argo CD's do.
-                if found and b"contexts" in Path(path).read_bytes().replace(b"\0", b""):
+                if found and _is_kubeconfig(_text(path)):
                     return found
         return frozenset()
 

@@ -178,8 +178,10 @@ class Isolation:
         if target is self._current:
             return
         if self._current is self._user:
-            self._guard.own.learn(os.environ)
-            self._guard.own.learn(inherited())
+            # What was set for the session's server stays set between tests, but is not the user's.
+            ours = self._session_server.state if self._session_server else {}
+            for environment in (os.environ, inherited()):
+                self._guard.own.learn({name: it for name, it in environment.items() if ours.get((None, name)) != it})
         self._start_up.undo()
         target.replace(self._current)
         if self._current is self._session_server and target is self._user:

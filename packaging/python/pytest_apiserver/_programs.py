@@ -38,7 +38,12 @@ class Programs:
         self._process = os.getpid()
 
     def install(self, patch: pytest.MonkeyPatch) -> None:
-        sys.addaudithook(self._audit)
+        # Python calls this for every `id()` too, and a bound method would cost several times as much.
+        def audit(event: str, arguments: tuple[Any, ...]) -> None:
+            if event in {"os.system", "os.posix_spawn", "os.exec"}:
+                self._audit(event, arguments)
+
+        sys.addaudithook(audit)
         fork_exec: Callable[..., int] = _posixsubprocess.fork_exec
 
         def checked_fork_exec(*arguments: Any) -> int:  # noqa: ANN401
@@ -66,7 +71,7 @@ class Programs:
     def _audit(self, event: str, arguments: tuple[Any, ...]) -> None:
         if event == "os.system":
             self._check(arguments[:1], None, None)
-        elif event in ("os.posix_spawn", "os.exec"):
+        else:
             try:
                 self._check(arguments[1], arguments[2], None)
             except RefusedError as error:

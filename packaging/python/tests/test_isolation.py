@@ -16,13 +16,13 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from textwrap import dedent
+from textwrap import dedent, indent
 from urllib.parse import urlsplit
 
 import clients
 import pytest
 from pytest_apiserver import _binary
-from pytest_apiserver._clusters import servers_in
+from pytest_apiserver._clusters import OwnClusters, servers_in
 
 pytest_plugins = ["pytester"]
 
@@ -331,7 +331,7 @@ def test_the_users_kubeconfig_is_recognised_under_any_name(project: Project) -> 
     ("variable", "value", "command"),
     [
         ("BASH_ENV", "~/start", "bash script"),
-        ("ENV", "./start", "sh -ic '. ./script'"),
+        ("ENV", "$HOME/start", "sh -ic '. ./script'"),
         ("ZDOTDIR", "", "zsh script"),
         ("MAKEFLAGS", r"s -- OTHER=kept KUBECONFIG=.kube/config KUBE_HOST:=a\ b", "make"),
         ("BASH_FUNC_kubectl%%", '() { KUBECONFIG=.kube/config command kubectl "$@"; }', "OTHER=kept bash script"),
@@ -363,6 +363,44 @@ def test_shells_and_make_do_not_set_the_users_cluster_again(
     result.assert_outcomes(passed=2, failed=1)
     result.stdout.fnmatch_lines([f"A command was refused: its {variable} could lead it to your own cluster.*"])
     assert project.requests() == []
+
+
+OWN = "clusters:\n- cluster:\n    server: https://own.test\ncontexts: []\n"
+OWN_JSON = json.dumps({"clusters": [{"cluster": {"server": "https://own.test"}}], "contexts": []}, indent=1)
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize(
+    ("text", "is_copy"),
+    [
+        (OWN, True),
+        (f"# A comment\n\n---\nkind: Config\n{OWN}".replace("\n", "\r\n"), True),
+        (indent(OWN, "  "), True),
+        (OWN_JSON, True),
+        ("--- {clusters: [{cluster: {server: 'https://own.test'}}]}", True),
+        (f"kind: Secret\nstringData:\n  value: |\n{indent(OWN, '    ')}", False),
+        (f"#!/usr/bin/env python\nEXAMPLE = '''\n{OWN}'''", False),
+        (f"# Manual\n\nSave this file:\n\n```\n{OWN}```", False),
+    ],
+    ids=["plain", "commented", "indented", "json", "flow", "secret", "script", "manual"],
+)
+def test_only_a_kubeconfig_counts_as_a_copy(tmp_path: Path, text: str, encoding: str, *, is_copy: bool) -> None:
+    (tmp_path / "own").write_text(OWN)
+    (tmp_path / "file").write_text(text, encoding=encoding)
+    own = OwnClusters()
+    own.learn({"HOME": str(tmp_path), "KUBECONFIG": str(tmp_path / "own")})
+    assert own.named_by(str(tmp_path / "file")) == ({("own.test", 443)} if is_copy else set())
+
+
+def test_variables_for_the_sessions_server_are_not_taken_for_the_users(project: Project) -> None:
+    project.run("""
+        @pytest.fixture(scope="session")
+        def helm(apiserver_session): os.environ["HELM_KUBEASUSER"] = "bob"
+        @pytest.mark.parametrize("_", range(2))
+        def test_it(helm, _):
+            command = 'test "$HELM_KUBEASUSER" = bob'
+            assert (os.system(command), subprocess.call(command, shell=True)) == (0, 0)
+    """).assert_outcomes(passed=2)
 
 
 def test_what_is_appended_to_bash_env_reaches_later_steps(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
