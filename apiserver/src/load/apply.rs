@@ -74,7 +74,7 @@ impl Loader<'_> {
         }
         let body =
             response.into_body().collect().await.map(|body| body.to_bytes()).unwrap_or_default();
-        let status: Value = serde_json::from_slice(&body).unwrap_or_default();
+        let status = api::json::parse(&body).unwrap_or_default();
         let message =
             status["message"].as_str().map_or_else(|| String::from_utf8_lossy(&body), Into::into);
         Err(ManifestFault::Rejected { code: code.as_u16(), message: message.into_owned() })

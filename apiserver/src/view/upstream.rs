@@ -96,6 +96,6 @@ impl Upstream {
 
 /// That of a Status, or else the text.
 fn message(body: &str) -> String {
-    let status: serde_json::Value = serde_json::from_str(body).unwrap_or_default();
+    let status = api::json::parse(body.as_bytes()).unwrap_or_default();
     status["message"].as_str().unwrap_or(body).trim().chars().take(MESSAGE_CHARACTERS_MAX).collect()
 }

@@ -3,7 +3,7 @@
 //! An absent field, `null` and a value of another type all read as empty, like a zero value in Go,
 //! so no object can make an accessor fail.
 
-mod parse;
+pub(crate) mod parse;
 pub(crate) mod write;
 
 use serde_json::{Map, Value};

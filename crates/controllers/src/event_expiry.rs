@@ -9,7 +9,6 @@ use std::time::Duration;
 use api::json::Fields as _;
 use api::time::Timestamp;
 use registry::objects::{ObjectEntry, ObjectStore};
-use serde_json::Value;
 use storage::{Error, EventKind, Key, Revision};
 use tokio::time::Instant;
 
@@ -137,7 +136,7 @@ impl Expiry {
 
 /// The store keeps no times, so this is the latest that the Event itself has.
 fn last_write(entry: &ObjectEntry) -> Option<i64> {
-    let event: Value = entry.object.parse().ok()?;
+    let event = registry::internal::item_value(&entry.object);
     let metadata = event.member("metadata");
     let managed = metadata.items("managedFields").iter().map(|entry| entry.text("time"));
     let times = managed.chain([metadata.text("creationTimestamp")]);
@@ -165,7 +164,7 @@ mod tests {
             Self(client, store)
         }
 
-        async fn write(&self, name: &str, metadata: Value) {
+        async fn write(&self, name: &str, metadata: serde_json::Value) {
             let (key, store) = (self.1.resource.key("a", name), &self.1);
             let mut event = json!({"kind": "Event", "apiVersion": "v1", "metadata": metadata});
             event["metadata"]["name"] = json!(name);

@@ -27,3 +27,9 @@ pub const CONFLICT_TRIES: u32 = 100;
 pub fn in_this_release(write: &WriteContext<'_>, object: &Object) -> Value {
     write.in_this_release(object)
 }
+
+/// A stored object in its storage version. A built-in one has no `kind` and `apiVersion`.
+#[must_use]
+pub fn item_value(object: &Object) -> Value {
+    object.item_value()
+}

@@ -231,7 +231,7 @@ fn check_node(call: &Call<'_>, name: &str) -> Result<(), Status> {
     let served = call.server.catalog.now();
     let stores = &served.stores;
     let node = stores.peek("", "nodes", "", name).ok_or_else(|| Status::not_found(NODES, name))?;
-    let node: Value = node.object.parse().unwrap_or_default();
+    let node = registry::internal::item_value(&node.object);
     match has_address(&node) {
         true => Ok(()),
         false => {
@@ -321,8 +321,7 @@ async fn proxy_to_service(call: &Call<'_>) -> Result<Reply, Status> {
     }
     let served = call.server.catalog.now();
     let endpoints = served.stores.peek("", "endpoints", &call.namespace, name);
-    let endpoints: Value =
-        endpoints.and_then(|found| found.object.parse().ok()).unwrap_or_default();
+    let endpoints = endpoints.map(|it| registry::internal::item_value(&it.object)).unwrap_or_default();
     let subsets = endpoints["subsets"].as_array().map(Vec::as_slice).unwrap_or_default();
     let serves = |subset: &Value| {
         let addresses = subset["addresses"].as_array().is_some_and(|list| !list.is_empty());

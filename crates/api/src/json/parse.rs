@@ -1,4 +1,4 @@
-//! Parses the server's own JSON into values.
+//! Parses JSON into values.
 //!
 //! `Value`'s own parser grows each map step by step, and takes an object for something else if its
 //! first key is one of `serde_json`'s private ones, which a custom resource may have.
@@ -11,9 +11,23 @@ use serde_json::Value;
 /// Parses JSON; `None` if it is invalid.
 #[must_use]
 pub fn parse(text: &[u8]) -> Option<Value> {
-    let mut parser = serde_json::Deserializer::from_str(std::str::from_utf8(text).ok()?);
-    let value = (&mut Stacks::default()).deserialize(&mut parser).ok()?;
-    parser.end().ok().map(|()| value)
+    try_parse(std::str::from_utf8(text).ok()?).ok()
+}
+
+/// Parses JSON.
+///
+/// # Errors
+///
+/// If it is invalid.
+pub fn try_parse(text: &str) -> serde_json::Result<Value> {
+    let mut parser = serde_json::Deserializer::from_str(text);
+    let value = deserialize(&mut parser)?;
+    parser.end().map(|()| value)
+}
+
+/// Reads a value that is a field of a typed object.
+pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    (&mut Stacks::default()).deserialize(deserializer)
 }
 
 /// The parts of the objects and lists that are open, so that each is allocated once, at its size.
@@ -91,6 +105,8 @@ mod tests {
             r#"{"$serde_json::private::RawValue":"[1]"}"#,
         ] {
             assert_eq!(parse(text.as_bytes()).unwrap().to_string(), text);
+            let field: crate::schema::Json = serde_json::from_str(text).unwrap();
+            assert_eq!(field.0.to_string(), text);
         }
         for text in [&b"{"[..], b"1 2", b"\"\xff\""] {
             assert_eq!(parse(text), None);

@@ -1,6 +1,7 @@
 //! Rebuilds an event that a log store has taken apart into columns, such as `RequestUri` and `User`
 //! in the table `AKSAudit`, or `kubernetes.audit.user.username` in Elasticsearch.
 
+use api::internal::try_parse;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
@@ -86,10 +87,10 @@ fn field(column: &str) -> Option<(&'static str, &str)> {
 }
 
 fn value(cell: &RawValue, is_object: bool) -> Result<Option<Value>, RecordError> {
-    Ok(match serde_json::from_str(cell.get())? {
+    Ok(match try_parse(cell.get())? {
         Value::Null => None,
         Value::String(text) if EMPTY.contains(&text.trim()) => None,
-        Value::String(text) if is_object => Some(serde_json::from_str(&text)?),
+        Value::String(text) if is_object => Some(try_parse(&text)?),
         Value::String(text) => Some(text.trim().into()),
         other => Some(other),
     })
@@ -107,9 +108,10 @@ fn single(value: Value) -> Value {
 fn append(object: &mut Map<String, Value>, name: &str, value: Value) {
     let elements = match value {
         Value::Array(list) => list,
-        Value::String(text) => serde_json::from_str(&text).unwrap_or_else(|_| {
-            text.lines().flat_map(|line| line.split(", ")).map(Value::from).collect()
-        }),
+        Value::String(text) => match try_parse(&text) {
+            Ok(Value::Array(list)) => list,
+            _ => text.lines().flat_map(|line| line.split(", ")).map(Value::from).collect(),
+        },
         other => vec![other],
     };
     if let Value::Array(list) = object.entry(name).or_insert(Value::Array(Vec::new())) {

@@ -66,7 +66,7 @@ pub(super) fn report_partial<'j>(
     let member = |name| {
         get(name)
             .filter(|json| json.len() <= TREE_BYTES_MAX)
-            .and_then(|json| serde_json::from_str::<serde_json::Value>(json).ok())
+            .and_then(|json| api::json::parse(json.as_bytes()))
             .unwrap_or_default()
     };
     if member("timed_out") == true

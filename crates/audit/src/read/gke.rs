@@ -1,5 +1,6 @@
 //! Cloud Logging's entries for GKE. They have no groups, no query and no duration.
 
+use api::internal::try_parse;
 use serde_json::Value;
 
 use super::envelope::Member;
@@ -27,7 +28,7 @@ impl Entry<'_> {
 
 pub(super) fn read(members: &[Member<'_>], sink: &mut dyn Sink) -> Result<(), RecordError> {
     bounds::check_trees(members.iter().map(|(_, value)| value.get()))?;
-    let fields = members.iter().map(|(name, it)| Ok((&*name.0, serde_json::from_str(it.get())?)));
+    let fields = members.iter().map(|(name, it)| Ok((&*name.0, try_parse(it.get())?)));
     let entry = Entry(fields.collect::<Result<_, RecordError>>()?);
     let (service, method) =
         (entry.text(&[PAYLOAD, "serviceName"]), entry.text(&[PAYLOAD, "methodName"]));

@@ -87,7 +87,7 @@ fn changed_besides_metadata(event: &Event<Object>, counts: fn(&str) -> bool) -> 
         return true;
     }
     let rest = |object: &Object| {
-        let mut value: serde_json::Value = object.parse().unwrap_or_default();
+        let mut value = registry::internal::item_value(object);
         if let serde_json::Value::Object(fields) = &mut value {
             fields.retain(|name, _| name != "metadata" && counts(name));
         }

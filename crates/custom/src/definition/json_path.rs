@@ -326,7 +326,7 @@ fn operand(text: &str, filters: usize) -> Option<Operand> {
     if text.starts_with(['@', '$', '.']) {
         return Some(Operand::Path(JsonPath::parse_nested(text, filters)));
     }
-    serde_json::from_str(text).ok().map(Operand::Literal)
+    api::json::parse(text.as_bytes()).map(Operand::Literal)
 }
 
 #[cfg(test)]

@@ -164,7 +164,7 @@ impl Remote {
                 response.status().as_u16()
             ));
         }
-        Ok(serde_json::from_slice(response.body()).unwrap_or_default())
+        Ok(api::json::parse(response.body()).unwrap_or_default())
     }
 }
 

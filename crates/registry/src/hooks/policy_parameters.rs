@@ -121,7 +121,7 @@ fn param_ref_rejection(
 fn bound_policy(write: &WriteContext<'_>, name: &str) -> Option<Value> {
     let plural = write.resource.described.plural.replace("policybindings", "policies");
     let found = write.registry.served().stores.peek(GROUP, &plural, "", name)?;
-    found.object.parse().ok()
+    Some(found.object.item_value())
 }
 
 fn parameters<'k>(write: &WriteContext<'_>, kind: &'k Value) -> Parameters<'k> {

@@ -142,7 +142,7 @@ impl Object {
     pub(crate) fn as_stored(&self) -> Value {
         let Some(mut stored) = self.outdated.as_ref().and_then(|text| api::json::parse(text))
         else {
-            return self.parse().unwrap_or_default();
+            return self.item_value();
         };
         metadata::set(
             &mut stored,
@@ -212,7 +212,13 @@ impl Object {
         self.json.len() + self.version_at.map_or(0, |_| version)
     }
 
-    /// Decodes [`Self::item_json`].
+    /// The value of [`Self::item_json`].
+    pub(crate) fn item_value(&self) -> Value {
+        api::json::parse(&self.with_head("{")).unwrap_or_default()
+    }
+
+    /// Decodes [`Self::item_json`] into a struct. For a [`Value`] use [`Self::value`]: `serde_json`
+    /// misreads an object whose first key is one that it reserves.
     ///
     /// # Errors
     ///

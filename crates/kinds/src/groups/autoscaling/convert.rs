@@ -128,7 +128,7 @@ fn take_annotation(hpa: &mut Value, name: &str) -> Option<Value> {
     if annotations.is_empty() {
         metadata.shift_remove("annotations");
     }
-    serde_json::from_str(text.as_str()?).ok()
+    api::json::parse(text.as_str()?.as_bytes())
 }
 
 fn take_metrics_annotation(hpa: &mut Value, name: &str, part: &str) -> Option<Vec<Value>> {
