@@ -2,7 +2,6 @@
 
 use std::future::poll_fn;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::Duration;
 
@@ -35,8 +34,7 @@ pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture
 
 impl<T> Drop for Write<T> {
     fn drop(&mut self) {
-        let is_committing = |record: &Record| record.is_committing.load(Ordering::Relaxed);
-        let Some(mut handler) = self.handler.take().filter(|_| is_committing(&self.record)) else {
+        let Some(mut handler) = self.handler.take().filter(|_| self.record.is_committing()) else {
             return;
         };
         let Ok(runtime) = Handle::try_current() else { return };
@@ -44,7 +42,7 @@ impl<T> Drop for Write<T> {
         let (record, seats) = (Arc::clone(&self.record), self.record.take_seats());
         let committed = poll_fn(move |context| {
             let is_pending = handler.as_mut().poll(context).is_pending();
-            if is_pending && is_committing(&record) { Poll::Pending } else { Poll::Ready(()) }
+            if is_pending && record.is_committing() { Poll::Pending } else { Poll::Ready(()) }
         });
         runtime.spawn(async move {
             let _in_time = tokio::time::timeout(ABANDONED_MAX, committed).await;

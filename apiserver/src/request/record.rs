@@ -1,6 +1,6 @@
 //! The request context: state collected while a request is served.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use auth::User;
@@ -51,8 +51,8 @@ pub struct Record {
     accept_encoding: String,
     pretty: bool,
     is_patch: bool,
-    /// Whether a write holds reservations.
-    pub(crate) is_committing: AtomicBool,
+    /// How many `Committing` guards its write holds.
+    commits: AtomicI32,
     /// Whether it has passed authorization.
     pub(crate) is_authorized: AtomicBool,
     /// Whether its connection or stream broke within the body.
@@ -60,6 +60,11 @@ pub struct Record {
 }
 
 impl Record {
+    /// Whether its write must go on if the request ends.
+    pub(crate) fn is_committing(&self) -> bool {
+        self.commits.load(Ordering::Relaxed) > 0
+    }
+
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
         let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
             given if (1..=AUDIT_ID_BYTES_MAX).contains(&given.len()) => given.to_owned(),
@@ -73,7 +78,7 @@ impl Record {
         Self {
             audit_id,
             turn: OnceLock::new(),
-            is_committing: AtomicBool::new(false),
+            commits: AtomicI32::new(0),
             is_authorized: AtomicBool::new(false),
             is_cut_off: AtomicBool::new(false),
             is_patch: parts.method == http::Method::PATCH,
@@ -166,7 +171,7 @@ impl registry::admission::Recorder for Record {
     }
 
     fn set_committing(&self, is_committing: bool) {
-        self.is_committing.store(is_committing, Ordering::Relaxed);
+        self.commits.fetch_add(if is_committing { 1 } else { -1 }, Ordering::Relaxed);
     }
 }
 
@@ -177,6 +182,19 @@ fn warning_header(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_write_is_committing_until_its_outermost_guard_ends() {
+        use registry::internal::Committing;
+
+        let (parts, ()) = http::Request::new(()).into_parts();
+        let record = Record::new(&parts, &Query::default(), Instant::now());
+        let eviction = Committing::begin(&record);
+        drop(Committing::begin(&record));
+        assert!(record.is_committing());
+        drop(eviction);
+        assert!(!record.is_committing());
+    }
 
     fn record(uri: &str, agent: &str) -> Record {
         let request = http::Request::get(uri).header("user-agent", agent).body(()).unwrap();

@@ -321,7 +321,8 @@ async fn proxy_to_service(call: &Call<'_>) -> Result<Reply, Status> {
     }
     let served = call.server.catalog.now();
     let endpoints = served.stores.peek("", "endpoints", &call.namespace, name);
-    let endpoints = endpoints.map(|it| registry::internal::item_value(&it.object)).unwrap_or_default();
+    let endpoints =
+        endpoints.map(|it| registry::internal::item_value(&it.object)).unwrap_or_default();
     let subsets = endpoints["subsets"].as_array().map(Vec::as_slice).unwrap_or_default();
     let serves = |subset: &Value| {
         let addresses = subset["addresses"].as_array().is_some_and(|list| !list.is_empty());

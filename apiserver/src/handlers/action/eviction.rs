@@ -15,8 +15,8 @@ use super::super::options::Write;
 use super::done;
 use crate::response::Reply;
 use registry::Subresource;
-use registry::admission::Recorder as _;
 use registry::errors;
+use registry::internal::Committing;
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
@@ -49,9 +49,8 @@ pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
         options = delete_options(&changed, dry_run)?;
     }
     // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
-    call.request.record.set_committing(!options.dry_run);
+    let _committing = (!options.dry_run).then(|| Committing::begin(&*call.request.record));
     let evicted = charge_and_delete(&call, &options).await;
-    call.request.record.set_committing(false);
     evicted.map(|version| done(&call, &version, asked.accepted))
 }
 

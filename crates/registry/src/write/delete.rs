@@ -11,6 +11,7 @@ use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::Error;
 
+use super::committing::Committing;
 use super::lossy;
 use super::preconditions::{precondition_failure, storage_conflict};
 use crate::admission::{Attributes, Operation, Recorder};
@@ -144,10 +145,8 @@ impl Deletion<'_> {
                 return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
             }
             // A client that leaves between the two writes must not strand a marked pod.
-            deleter.iter().for_each(|by| by.recorder.set_committing(true));
-            let deleted = self.try_delete(key, &entry, options, deleter).await;
-            deleter.iter().for_each(|by| by.recorder.set_committing(false));
-            match deleted {
+            let _committing = deleter.map(|by| Committing::begin(by.recorder));
+            match self.try_delete(key, &entry, options, deleter).await {
                 Ok(deleted) => return Ok(deleted),
                 Err(Error::Conflict(_) | Error::KeyNotFound) => {}
                 Err(error) => return Err(errors::storage(&error)),

@@ -5,6 +5,7 @@
 //! again in each crate that awaits it.
 
 mod apply;
+pub(crate) mod committing;
 mod conversions;
 mod create;
 mod delete;

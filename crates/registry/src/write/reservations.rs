@@ -5,6 +5,7 @@ use std::sync::Arc;
 use api::status::Status;
 use serde_json::Value;
 
+use super::committing::Committing;
 use super::{WriteContext, WriteOptions};
 use crate::Registry;
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
@@ -13,7 +14,7 @@ use crate::admission::{Attributes, Phase, Recorder, Reservation};
 pub(super) struct Reserved<'a> {
     registry: &'a Registry,
     held: Vec<Box<dyn Reservation>>,
-    recorder: Option<Arc<dyn Recorder>>,
+    _committing: Option<Committing<Arc<dyn Recorder>>>,
 }
 
 impl<'c> WriteContext<'c> {
@@ -67,14 +68,14 @@ impl<'c> WriteContext<'c> {
     ) -> Result<Reserved<'c>, Status> {
         let (registry, mut held) = (self.registry, Vec::new());
         let recorder = self.options.recorder.clone().filter(|_| !self.options.dry_run);
-        recorder.iter().for_each(|recorder| recorder.set_committing(true));
+        let committing = recorder.map(Committing::begin);
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
             Ok(())
         };
         let taken = taken.await;
-        let reserved = Reserved { registry, held, recorder };
+        let reserved = Reserved { registry, held, _committing: committing };
         match taken {
             Ok(()) => Ok(reserved),
             Err(status) => {
@@ -114,6 +115,5 @@ impl Reserved<'_> {
             if is_kept(&*held) { held.commit(self.registry) } else { held.cancel(self.registry) }
                 .await;
         }
-        self.recorder.iter().for_each(|recorder| recorder.set_committing(false));
     }
 }

@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use storage::Revision;
 use validation::field::{Error, ErrorList, Shown};
 
+use super::committing::Committing;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
 use crate::admission::{Mutated, Phase};
 use crate::errors;
@@ -295,13 +296,9 @@ impl WriteContext<'_> {
     async fn remove(&self, key: &str, expected: Revision, live: &Value) -> Result<(), StoreError> {
         if !self.options.dry_run {
             // A client that leaves must not keep a Service's addresses allocated.
-            self.options.recorder.iter().for_each(|recorder| recorder.set_committing(true));
-            let removed = self.store.delete(key, expected).await;
-            if removed.is_ok() {
-                self.registry.hooks.after_delete(self.registry, self.resource, live).await;
-            }
-            self.options.recorder.iter().for_each(|recorder| recorder.set_committing(false));
-            removed.map_err(|error| store_error(&error))?;
+            let _committing = self.options.recorder.as_deref().map(Committing::begin);
+            self.store.delete(key, expected).await.map_err(|error| store_error(&error))?;
+            self.registry.hooks.after_delete(self.registry, self.resource, live).await;
         }
         Ok(())
     }
