@@ -6,6 +6,7 @@
 mod classes;
 mod devices;
 pub(crate) mod limits;
+pub(crate) mod namespaces;
 pub mod pod_security;
 mod priority;
 pub mod quota;

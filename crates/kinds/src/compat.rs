@@ -21,6 +21,15 @@ use crate::groups;
 use crate::table::{self, Table};
 use crate::traits::Traits;
 
+/// The reason why an object must not be deleted, with the default admission plugins.
+#[must_use]
+pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
+    match (group, kind) {
+        ("", "Namespace") => crate::internal::namespace_refusal(name),
+        _ => crate::internal::deletion_refusal(group, kind, name),
+    }
+}
+
 impl BuiltInKind {
     /// A kind with the default features, in the object's version or else the preferred one.
     fn by_name(group: &str, kind: &str, object: &Value) -> &'static Self {

@@ -2,14 +2,9 @@
 
 use serde_json::Value;
 
+pub use crate::compat::refusal;
 use crate::groups;
 pub use crate::groups::apiextensions::CLEANUP;
-
-/// The reason why an object must not be deleted, if any.
-#[must_use]
-pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
-    (groups::find(group, kind)?.deletion.forbidden)(name)
-}
 
 /// The warning for a client that deletes without a propagation policy.
 #[must_use]
@@ -61,6 +56,7 @@ mod tests {
     }
 
     #[test]
+    #[expect(clippy::disallowed_methods, reason = "it is the released function")]
     fn some_namespaces_cannot_be_deleted() {
         assert!(refusal("", "Namespace", "default").is_some());
         assert_eq!(refusal("", "Namespace", "mine"), None);

@@ -37,7 +37,7 @@ impl Plugin for NamespaceLifecycle {
     }
 
     fn restrict(&self, request: &Attributes<'_>, _: &Value) -> Result<(), Status> {
-        match request.resource.strategy.deletion_refusal(request.name) {
+        match kinds::internal::namespace_refusal(request.name) {
             Some(why) => Err(request.forbidden(&Value::Null, why)),
             None => Ok(()),
         }

@@ -174,7 +174,7 @@ impl Strategy for BuiltIn {
     }
 
     fn deletion_refusal(&self, name: &str) -> Option<&'static str> {
-        deletion::refusal(&self.group, &self.kind, name)
+        kinds::internal::deletion_refusal(&self.group, &self.kind, name)
     }
 
     fn read_stored(&self, mut object: Value) -> Value {

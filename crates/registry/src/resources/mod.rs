@@ -185,13 +185,6 @@ impl Resource {
         GroupResource { group: &self.kind.group, resource: &self.described.plural }
     }
 
-    /// Why the object with this name cannot be deleted, whichever plugins run. The system
-    /// namespaces are left to NamespaceLifecycle, as in kube-apiserver.
-    pub(crate) fn own_deletion_refusal(&self, name: &str) -> Option<&'static str> {
-        let GroupResource { group, resource } = self.group_resource();
-        self.strategy.deletion_refusal(name).filter(|_| (group, resource) != ("", "namespaces"))
-    }
-
     /// The group and kind, as some errors name them.
     #[must_use]
     pub fn group_kind(&self) -> GroupResource<'_> {

@@ -213,7 +213,7 @@ pub trait Strategy: Send + Sync {
         false
     }
 
-    /// Why the object with this name cannot be deleted, if so.
+    /// Why the object with this name cannot be deleted, whichever admission plugins run.
     fn deletion_refusal(&self, _name: &str) -> Option<&'static str> {
         None
     }

@@ -102,7 +102,7 @@ impl Deletion<'_> {
             delete_options: Some(options),
             ..Attributes::new(self.registry, self.resource, Operation::Delete, namespace, name)
         };
-        if let Some(why) = self.resource.own_deletion_refusal(name) {
+        if let Some(why) = self.resource.strategy.deletion_refusal(name) {
             return Err(request.forbidden(&Value::Null, why));
         }
         self.registry.admission.restrict_async(&request, &Value::Null).await?;

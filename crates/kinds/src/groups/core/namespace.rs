@@ -30,13 +30,7 @@ pub(crate) const KINDS: &[Kind] = &[Kind::new("", "Namespace", "namespaces")
     )])
     .status_rules(phase)];
 
-/// Namespaces that cannot be deleted.
-const PROTECTED_NAMESPACES: [&str; 3] = ["default", "kube-public", "kube-system"];
-
 const NAMESPACE_DELETION: Deletion = Deletion {
-    forbidden: |name| {
-        PROTECTED_NAMESPACES.contains(&name).then_some("this namespace may not be deleted")
-    },
     begin: |namespace| namespace["status"]["phase"] = json!("Terminating"),
     is_blocked: |namespace| !namespace.member("spec").items("finalizers").is_empty(),
     ..Deletion::PLAIN
