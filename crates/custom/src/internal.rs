@@ -2,4 +2,5 @@
 
 pub use crate::definition::set_items::composite_set_items;
 pub use crate::rules::timing::{RuleWork, time_rules_with};
+pub use crate::schema::embedded::EMBEDDED_METADATA;
 pub use crate::schema::findings::{Findings, check_object, check_status};

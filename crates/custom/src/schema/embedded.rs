@@ -14,6 +14,9 @@ use super::node::Node;
 
 const METADATA: &str = "metadata";
 
+/// The origin of errors in the metadata of an embedded resource.
+pub const EMBEDDED_METADATA: &str = "embedded metadata";
+
 /// Decodes and normalizes the metadata of the embedded resources in a value, like Kubernetes'
 /// `objectmeta.Coerce`. Stops at the first error.
 pub(crate) fn read(
@@ -178,7 +181,9 @@ fn check(errors: &mut ErrorList, object: &Value, path: &Path) {
         }
     }
     if let Some(metadata) = object.get(METADATA).filter(|metadata| !metadata.is_null()) {
-        check_metadata(errors, metadata, path);
+        let mut found = ErrorList::default();
+        check_metadata(&mut found, metadata, path);
+        errors.extend(found.into_iter().map(|error| error.with_origin(EMBEDDED_METADATA)));
     }
 }
 

@@ -5,6 +5,7 @@
 
 use api::json::Fields as _;
 use custom::Schema;
+use custom::internal::EMBEDDED_METADATA;
 use serde_json::Value;
 use validation::field::ErrorList;
 
@@ -48,8 +49,9 @@ impl WriteContext<'_> {
 /// Whether all errors are in the metadata of the object or of an embedded resource. One more may say
 /// that the CEL rules were skipped because of them.
 fn are_about_metadata(errors: &ErrorList) -> bool {
-    let others =
-        errors.iter().filter(|error| !error.field.split('.').any(|name| name == "metadata"));
+    let others = errors.iter().filter(|error| {
+        error.field.split('.').next() != Some("metadata") && error.origin != EMBEDDED_METADATA
+    });
     others.count() <= usize::from(Schema::skipped_rules(errors))
 }
 

@@ -132,3 +132,28 @@ fn an_object_with_invalid_metadata_can_lose_its_finalizer() {
     assert_eq!(running.merge(ONE, json!({ "metadata": { "finalizers": null } })).0, 200);
     assert_eq!(running.get(ONE).0, 404);
 }
+
+#[test]
+fn only_the_metadata_of_a_resource_is_excused_when_a_finalizer_goes() {
+    let open = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
+    let mut embedded = open.clone();
+    embedded["x-kubernetes-embedded-resource"] = json!(true);
+    let mut ruled = open;
+    ruled["x-kubernetes-validations"] = json!([{ "rule": "self != oldSelf" }]);
+    let plain = json!({ "type": "object", "properties": { "metadata": ruled } });
+    for (part, code) in [(embedded, 200), (plain, 422)] {
+        let folder = imported(|object| {
+            if object["kind"] == "Widget" {
+                object["metadata"]["finalizers"] = json!(["example.com/mine"]);
+                let metadata = json!({ "labels": { "a": "x y" } });
+                object["spec"]["part"] =
+                    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata });
+            } else if object["kind"] == "CustomResourceDefinition" {
+                object["spec"]["versions"] = json!([version("v1", &json!({ "part": part }))]);
+            }
+        });
+        let running = Running::in_folder(folder, Backend::Sled);
+        let (status, body) = running.merge(ONE, json!({ "metadata": { "finalizers": null } }));
+        assert_eq!(status, code, "{body}");
+    }
+}
