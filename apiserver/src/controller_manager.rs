@@ -10,7 +10,8 @@ use auth::internal::issue_secret_token;
 use auth::user::ServiceAccountName;
 use controllers::flow_control::{EventCounter, consumer, producer};
 use controllers::internal::{
-    OptionalObjects, identity_name, start_identity, start_simulation, start_system_objects,
+    OptionalObjects, bootstrap_policy, identity_name, start_identity, start_simulation,
+    start_system_objects,
 };
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{
@@ -95,7 +96,8 @@ impl<'a> ControllerManager<'a> {
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
         start_system_objects(&self.client, &self.cluster, optional, cas).await?;
         if self.server.access.rbac.is_some() {
-            rbac::create_defaults(&self.client, access::default_policy_for(self.config.features()))
+            bootstrap_policy(&self.client, self.config.features()).await?;
+            rbac::create_defaults(&self.client, access::kubeconfig_policy().into_iter().map(Ok))
                 .await?;
         }
         flow_control.await.map_err(|error| error.to_string())??;

@@ -365,18 +365,12 @@ pub struct Issued {
 ///
 /// If the default ones cannot be read.
 pub fn default_policy() -> impl Iterator<Item = Result<Value, BootstrapError>> {
-    default_policy_for(Features::default())
-}
-
-pub(crate) fn default_policy_for(
-    features: Features,
-) -> impl Iterator<Item = Result<Value, BootstrapError>> {
-    bootstrap::objects_for(features).chain(made_objects().map(Ok))
+    bootstrap::objects_for(Features::default()).chain(kubeconfig_policy().map(Ok))
 }
 
 /// The RBAC objects for the kubeconfig's users. Readers get their own role, because only highly
 /// privileged default roles can read flow control objects.
-fn made_objects() -> [Value; 4] {
+pub(crate) fn kubeconfig_policy() -> [Value; 4] {
     let binding = |name: &str, role: &str, group: &str| {
         json!({
             "kind": "ClusterRoleBinding",
@@ -402,6 +396,7 @@ fn made_objects() -> [Value; 4] {
 }
 
 #[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
     use auth::User;
     use auth::authorize::rbac::{PolicyObjects, RbacIndex};
@@ -414,8 +409,7 @@ mod tests {
         let target = ResourceTarget { group: api_group, resource, namespace, ..Default::default() };
         let attributes = Attributes { user: &user, verb, target: Target::Resource(target) };
         let mut policy = PolicyObjects::default();
-        default_policy_for(Features::default())
-            .for_each(|object| policy.add(&object.unwrap()).unwrap());
+        default_policy().for_each(|object| policy.add(&object.unwrap()).unwrap());
         RbacIndex::build(&policy).authorize(&attributes).is_allowed()
     }
 

@@ -2,3 +2,4 @@
 
 pub use crate::authenticate::service_account::legacy::issue_secret_token;
 pub use crate::authenticate::service_account::remarks::TokenRemarks;
+pub use crate::authorize::rbac::bootstrap::lines::{PolicyLine, policy_lines};

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::objects::Object;
+use crate::objects::{Object, ObjectStore};
 use crate::write::WriteContext;
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
@@ -33,4 +33,20 @@ pub fn in_this_release(write: &WriteContext<'_>, object: &Object) -> Value {
 #[must_use]
 pub fn item_value(object: &Object) -> Value {
     object.item_value()
+}
+
+/// Stores a built-in object that has the metadata of `model`, but for its name and uid. Nothing
+/// admits or validates it: `content` must be the JSON that the write path would store after the
+/// metadata, and must have the same managedFields.
+///
+/// # Errors
+///
+/// The store's.
+pub async fn create_copy(
+    store: &ObjectStore,
+    model: &Object,
+    name: &str,
+    content: &str,
+) -> Result<(), storage::Error> {
+    store.create_copy(model, name, content).await
 }

@@ -99,6 +99,23 @@ impl ObjectStore {
         Ok(committed.revision)
     }
 
+    /// See [`crate::internal::create_copy`].
+    pub(crate) async fn create_copy(
+        &self,
+        model: &Object,
+        name: &str,
+        content: &str,
+    ) -> Result<(), Error> {
+        let (model, head) = (&model.metadata, self.resource.type_meta_json());
+        let uid = uuid::Uuid::new_v4().to_string();
+        let metadata = String::from_utf8_lossy(&model.json)
+            .replacen(&format!(r#""name":"{}""#, model.name), &format!(r#""name":"{name}""#), 1)
+            .replacen(&model.uid, &uid, 1);
+        let value = format!(r#"{head}"metadata":{metadata},{content}}}"#);
+        let (key, value) = (self.resource.key(&model.namespace, name), value.as_bytes());
+        self.put(&key, Bytes::copy_from_slice(value), None, (None, None)).await.map(drop)
+    }
+
     /// Commits, and waits until the cache has the change.
     async fn put(
         &self,

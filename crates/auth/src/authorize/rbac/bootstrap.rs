@@ -2,7 +2,9 @@
 //!
 //! They are kept as data, one object a line, without the label and the annotation that all of them
 //! carry. An object or rule with `when` exists only with that gate or change, or with `!` only
-//! without it.
+//! without it. Fields stand in the order in which they are stored.
+
+pub(crate) mod lines;
 
 use features::Features;
 use serde_json::{Map, Value, json};
@@ -59,8 +61,12 @@ fn take_condition(fields: &mut Map<String, Value>, features: &Features) -> bool 
     features.by_name(when.trim_start_matches('!')) == Some(!when.starts_with('!'))
 }
 
-fn object(line: &str, features: &Features) -> Result<Option<Value>, serde_json::Error> {
-    let mut fields: Map<String, Value> = serde_json::from_str(line)?;
+/// The fields of a line that hold with these features; `None` if the object does not exist.
+fn fields(
+    line: &str,
+    features: &Features,
+) -> Result<Option<Map<String, Value>>, serde_json::Error> {
+    let mut fields = parse(line)?;
     if !take_condition(&mut fields, features) {
         return Ok(None);
     }
@@ -69,6 +75,21 @@ fn object(line: &str, features: &Features) -> Result<Option<Value>, serde_json::
             rule.as_object_mut().is_some_and(|rule| take_condition(rule, features))
         });
     }
+    Ok(Some(fields))
+}
+
+fn parse(line: &str) -> Result<Map<String, Value>, serde_json::Error> {
+    match api::internal::try_parse(line)? {
+        Value::Object(fields) => Ok(fields),
+        other => serde_json::from_value(other),
+    }
+}
+
+fn object(line: &str, features: &Features) -> Result<Option<Value>, serde_json::Error> {
+    Ok(fields(line, features)?.map(complete))
+}
+
+fn complete(mut fields: Map<String, Value>) -> Value {
     let mut object = Map::new();
     object.insert("kind".to_owned(), fields.remove("kind").unwrap_or_default());
     object.insert("apiVersion".to_owned(), json!(API_VERSION));
@@ -76,7 +97,7 @@ fn object(line: &str, features: &Features) -> Result<Option<Value>, serde_json::
         mark(metadata);
     }
     object.extend(fields);
-    Ok(Some(Value::Object(object)))
+    Value::Object(object)
 }
 
 fn mark(metadata: &mut Map<String, Value>) {

@@ -1,5 +1,7 @@
 //! Reconciles the default roles and bindings, and loads the stored ones into the RBAC authorizer.
 
+pub(crate) mod first_start;
+
 use std::sync::Arc;
 
 use api::status::Status;
@@ -101,14 +103,18 @@ fn read(policy: &mut PolicyObjects, store: &ObjectStore, entry: &ObjectEntry) ->
         .is_ok()
 }
 
+fn client_of<'a>(
+    clients: &'a [ResourceClient],
+    object: &Value,
+) -> Result<&'a ResourceClient, String> {
+    let kind = object["kind"].as_str().unwrap_or_default();
+    let found = clients.iter().find(|client| client.store.resource.kind.kind == kind);
+    found.ok_or_else(|| format!("{kind} is no kind of policy"))
+}
+
 /// Creates a default role or binding, or reconciles the stored one if it allows that.
 async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), String> {
-    let wanted = object["kind"].as_str().unwrap_or_default();
-    let Some(resource_client) =
-        clients.iter().find(|resource_client| resource_client.store.resource.kind.kind == wanted)
-    else {
-        return Err(format!("{wanted} is no kind of policy"));
-    };
+    let resource_client = client_of(clients, object)?;
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
     let write = async {
@@ -129,7 +135,9 @@ async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), String
         Ok(()) => Ok(()),
         // Another writer changed or deleted it first.
         Err(Status { code: 404 | 409, .. }) => Ok(()),
-        Err(status) => unless_rejected(wanted, name, Err(status)),
+        Err(status) => {
+            unless_rejected(&resource_client.store.resource.kind.kind, name, Err(status))
+        }
     }
 }
 

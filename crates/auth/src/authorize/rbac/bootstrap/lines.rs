@@ -1,0 +1,75 @@
+//! The default roles and bindings as text, for a reader that parses only some of them.
+
+use std::borrow::Cow;
+
+use api::internal::{Order, push_value};
+use features::Features;
+use serde_json::Value;
+
+use super::{BootstrapError, POLICY, at, complete, fields, parse};
+
+/// One default role or binding.
+#[derive(Debug)]
+pub struct PolicyLine {
+    index: usize,
+    text: Cow<'static, str>,
+}
+
+/// The default roles and bindings that exist with these features.
+pub fn policy_lines(
+    features: Features,
+) -> impl Iterator<Item = Result<PolicyLine, BootstrapError>> {
+    POLICY.lines().enumerate().filter_map(move |(index, line)| {
+        if !line.contains(r#""when":"#) {
+            return Some(Ok(PolicyLine { index, text: line.into() }));
+        }
+        let fields =
+            fields(line, &features).map_err(|error| at(index, error.into())).transpose()?;
+        Some(fields.map(|fields| {
+            let mut text = String::new();
+            push_value(&mut text, &Value::Object(fields), Order::Kept);
+            PolicyLine { index, text: text.into() }
+        }))
+    })
+}
+
+impl PolicyLine {
+    /// The object, as [`super::objects_for`] has it.
+    ///
+    /// # Errors
+    ///
+    /// [`BootstrapError`] if the data is broken.
+    pub fn object(&self) -> Result<Value, BootstrapError> {
+        parse(&self.text).map(complete).map_err(|error| at(self.index, error.into()))
+    }
+
+    /// Equal for objects that differ only in their names and in the values of their content.
+    #[must_use]
+    pub fn form(&self) -> [&str; 2] {
+        let [before, _, after, content] = self.parts();
+        let is_plain =
+            content.starts_with(r#""rules":[{"#) || content.starts_with(r#""subjects":[{"#);
+        if is_plain { [before, after] } else { [&self.text, ""] }
+    }
+
+    /// The object's name.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        self.parts()[1]
+    }
+
+    /// The JSON of the fields that follow the metadata, without braces.
+    #[must_use]
+    pub fn content(&self) -> &str {
+        self.parts()[3]
+    }
+
+    /// What precedes the name, the name, the rest of the metadata, and the content.
+    fn parts(&self) -> [&str; 4] {
+        let text = self.text.strip_suffix('}').unwrap_or_default();
+        let (before, rest) = text.split_once(r#""name":""#).unwrap_or_default();
+        let (name, rest) = rest.split_once('"').unwrap_or_default();
+        let (after, content) = rest.split_once("},").unwrap_or_default();
+        [before, name, after, content]
+    }
+}

@@ -1,0 +1,123 @@
+//! Creates the default roles and bindings in a new store.
+//!
+//! There are about 140, and the write path for each would be much of a start. Most differ only in
+//! their name and in atomic lists, which managedFields do not look into. So one of each form is
+//! written as usual, and the others are copies of its stored text.
+
+use std::collections::BTreeMap;
+
+use auth::authorize::rbac::bootstrap::objects_for;
+use auth::internal::{PolicyLine, policy_lines};
+use features::Features;
+use futures_util::future::try_join_all;
+use registry::Subresource;
+use registry::internal::create_copy;
+use registry::objects::metadata;
+
+use super::{FIELD_MANAGER, GROUP, PLURALS, client_of, create_defaults, ensure};
+use crate::Client;
+use crate::client::ResourceClient;
+use crate::watched::find_all;
+
+/// Creates or reconciles the default roles and bindings of a release.
+pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), String> {
+    let clients = find_all(client, GROUP, &PLURALS)?;
+    if clients.iter().any(|each| !each.store.cache.peek_list().entries.is_empty()) {
+        return create_defaults(client, objects_for(features)).await;
+    }
+    let lines: Vec<_> =
+        policy_lines(features).collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+    let mut forms = BTreeMap::<_, Vec<_>>::new();
+    for line in &lines {
+        forms.entry(line.form()).or_default().push(line);
+    }
+    try_join_all(forms.values().map(|alike| create_alike(&clients, alike))).await.map(drop)
+}
+
+async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Result<(), String> {
+    let object = |line: &PolicyLine| line.object().map_err(|error| error.to_string());
+    let Some((first, others)) = lines.split_first() else { return Ok(()) };
+    let first = object(first)?;
+    let client = client_of(clients, &first)?;
+    let (namespace, name) = (metadata::text(&first, "namespace"), metadata::text(&first, "name"));
+    let context = client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
+    let created = async { context.create(client.canonical(&first)?).await };
+    let Ok(model) = created.await else {
+        // Another replica was first, or the store fails.
+        for line in lines {
+            ensure(clients, &object(line)?).await?;
+        }
+        return Ok(());
+    };
+    let copy = async |line: &PolicyLine| match create_copy(
+        &client.store,
+        &model,
+        line.name(),
+        line.content(),
+    )
+    .await
+    {
+        Ok(()) | Err(storage::Error::KeyExists(_)) => Ok(()),
+        Err(error) => Err(format!("{} {}: {error}", client.store.resource.kind.kind, line.name())),
+    };
+    try_join_all(others.iter().map(|line| copy(line))).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+    use std::sync::Arc;
+
+    use features::Release;
+    use registry::testing::TestCluster;
+    use serde_json::json;
+
+    use super::*;
+
+    async fn new_store() -> Client {
+        let cluster = TestCluster::start().await;
+        for name in ["kube-system", "kube-public"] {
+            let namespace =
+                json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
+            cluster.create(&namespace).await.unwrap();
+        }
+        Client::new(Arc::new(cluster.registry), Default::default())
+    }
+
+    /// The stored texts, without the uids, which must all differ, and the resourceVersions.
+    fn stored(client: &Client) -> Vec<String> {
+        let (mut texts, mut uids) = (Vec::new(), BTreeSet::new());
+        for ResourceClient { store, .. } in find_all(client, GROUP, &PLURALS).unwrap() {
+            for entry in store.cache.peek_list().entries.iter() {
+                let metadata = &entry.object.metadata;
+                assert!(uids.insert(metadata.uid.clone()));
+                let text = String::from_utf8(entry.object.full_json(&store.resource)).unwrap();
+                let version = format!(r#""resourceVersion":"{}""#, metadata.resource_version);
+                let text = text.replace(&metadata.uid, "").replace(&version, "");
+                texts.push(format!("{} {text}", entry.key.as_str()));
+            }
+        }
+        texts
+    }
+
+    #[tokio::test]
+    async fn copies_are_what_the_write_path_stores() {
+        let all_gates = Features::from_flag(Release::LATEST, ["AllAlpha=true,AllBeta=true"]);
+        for features in Release::all().map(Features::of).chain([all_gates.unwrap()]) {
+            let (copied, written) = (new_store().await, new_store().await);
+            bootstrap_policy(&copied, features).await.unwrap();
+            create_defaults(&written, objects_for(features)).await.unwrap();
+            let (copied, written) = (stored(&copied), stored(&written));
+            assert!(written.len() > 100 && copied.len() == written.len());
+            copied.iter().zip(&written).for_each(|(copied, written)| assert_eq!(copied, written));
+        }
+    }
+
+    #[tokio::test]
+    async fn two_replicas_that_start_at_once_store_each_object_once() {
+        let (shared, alone, features) = (new_store().await, new_store().await, Features::default());
+        let start = |client| bootstrap_policy(client, features);
+        tokio::try_join!(start(&shared), start(&shared), start(&alone)).unwrap();
+        assert_eq!(stored(&shared), stored(&alone));
+    }
+}
