@@ -140,16 +140,16 @@ impl Rule {
                 outcome = outcome.replacen('#', number, 1);
             }
         }
-        outcome.replace(DEFAULT, if runs_on(pod) { "ready" } else { "exit 0" }).parse().ok()
+        outcome.replace(DEFAULT, default_state(pod)).parse().ok()
     }
 }
 
 pub(crate) fn default_outcome(pod: &Value) -> Outcome {
-    if runs_on(pod) { State::Ready } else { State::Exit(0) }.into()
+    default_state(pod).parse().unwrap_or(State::Ready.into())
 }
 
-fn runs_on(pod: &Value) -> bool {
-    pod["spec"]["restartPolicy"] == "Always"
+fn default_state(pod: &Value) -> &'static str {
+    if pod["spec"]["restartPolicy"] == "Always" { "ready" } else { "exit 0" }
 }
 
 fn at_most(count: usize, most: usize, what: &'static str) -> Result<(), StateError> {
