@@ -5,7 +5,7 @@ use features::Gate;
 use http::{HeaderValue, Uri};
 
 use crate::config::{Config, IssuerFlags, Settings};
-use crate::options::unsupported;
+use crate::flags::unsupported;
 
 /// Rejects unsupported flags that must not be ignored, and warns about the others.
 pub(crate) fn check_without_effect(settings: &Settings) -> Result<(), String> {

@@ -17,6 +17,21 @@ pub mod connection {
     pub use crate::transport::*;
 }
 
+/// Now `flags` and `command_line`.
+pub mod options {
+    pub use admission::AdmissionPlugins;
+    pub use controllers::{Controller, Controllers};
+    pub use registry::RuntimeConfig;
+
+    pub use crate::command_line::{Command, parse};
+    pub use crate::config::{
+        AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
+        FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
+    };
+    pub use crate::exit::Exit;
+    pub use crate::flags::duration;
+}
+
 /// Now [`crate::response`].
 pub mod reply {
     pub use crate::flow_state::ClassifiedHeaders;

@@ -13,13 +13,14 @@ use tokio::runtime::Builder;
 
 use crate::clusters::background::Background;
 use crate::clusters::{self, kind};
+use crate::command_line::{self, Command, Invocation};
 use crate::commands::apf::{self, Apf};
 use crate::commands::{Findings, kind_assets, setup_envtest};
 use crate::config::{Settings, VERSION};
 use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
 use crate::exit::Exit;
-use crate::options::{self, Command, Invocation, variable};
+use crate::flags::variable;
 use crate::server::{self, Ready};
 use crate::transport::Shutdown;
 use crate::transport::signals::shutdown_on_signal;
@@ -64,7 +65,7 @@ pub fn main() -> ExitCode {
         });
         ended(served.inspect_err(|error| report(&format!("Error: {error}"))))
     };
-    let invocation = options::invocation(arguments, added.as_deref());
+    let invocation = command_line::invocation(arguments, added.as_deref());
     if let Err(Exit::Failure(text)) = &invocation {
         report(text);
     }

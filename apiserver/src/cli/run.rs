@@ -10,7 +10,7 @@ use signal_hook::iterator::SignalsInfo;
 use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use super::run_environment::Environment;
-use crate::options::Run;
+use crate::command_line::Run;
 use crate::test_server::{self, TestServer};
 use crate::{os, pki};
 

@@ -15,7 +15,7 @@ use super::kubeconfig::{Entries, Files, Unique};
 use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
 use crate::config::Settings;
-use crate::options::{self, variable};
+use crate::flags::{self, variable};
 use crate::os;
 use crate::pki::PendingRsaKey;
 use crate::server::Ready;
@@ -56,11 +56,11 @@ impl Background {
     pub(crate) fn settings(&self) -> Result<Settings, Vec<String>> {
         let mut added = std::env::var_os(variable::NAME).unwrap_or_default();
         let Some(topology) = &self.record.topology else {
-            return options::cluster::settings(&self.flags, &added);
+            return flags::parse_cluster(&self.flags, &added);
         };
         // Last, because the first rule that matches wins.
         added.push("\n--simulate-state=shell-commands");
-        let mut settings = options::cluster::settings(&self.flags, &added)?;
+        let mut settings = flags::parse_cluster(&self.flags, &added)?;
         controllers::internal::use_local_paths(&mut settings.config.controllers);
         settings.server_names.clone_from(&topology.server_names);
         let release = settings.config.features().release();

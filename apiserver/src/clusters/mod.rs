@@ -18,7 +18,7 @@ pub(crate) use self::error::Error;
 use self::kubeconfig::Files;
 pub(crate) use self::lifecycle::SERVER_NAME;
 use self::state::{Cluster, Status};
-use crate::options::ClusterCommand;
+use crate::command_line::cluster::ClusterCommand;
 
 /// Runs a command of `apiserver cluster`, and returns its standard output.
 pub(crate) fn run(command: &ClusterCommand) -> Result<String, Error> {

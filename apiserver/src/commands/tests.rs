@@ -6,11 +6,13 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::options;
+use crate::command_line;
 
 fn run(arguments: &[&str], stdin: &str) -> Result<Findings, Exit> {
     let arguments = ["apiserver"].into_iter().chain(arguments.iter().copied());
-    let options::Command::Run(subcommand) = options::parse(arguments.map(OsString::from))? else {
+    let command_line::Command::Run(subcommand) =
+        command_line::parse(arguments.map(OsString::from))?
+    else {
         panic!("no subcommand")
     };
     subcommand.run(&mut stdin.as_bytes())

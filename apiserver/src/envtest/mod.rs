@@ -6,9 +6,8 @@
 pub(crate) mod console;
 mod etcd;
 mod parent;
-mod persona;
 pub(crate) mod release;
 
+pub use crate::flags::persona::Persona;
 pub use etcd::{Bound, Etcd};
 pub use parent::Parent;
-pub use persona::Persona;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use super::{Error, TestServer};
 use crate::config::{ManifestSource, Settings};
-use crate::options;
+use crate::flags;
 
 /// Configures a [`TestServer`].
 ///
@@ -107,7 +107,7 @@ impl TestServerBuilder {
     }
 
     fn settings(self) -> Result<Settings, Error> {
-        let mut settings = options::parse_temporary(self.flags).map_err(Error::Flags)?;
+        let mut settings = flags::parse_temporary(self.flags).map_err(Error::Flags)?;
         settings.config.load.extend(self.manifests);
         Ok(settings)
     }

@@ -4,11 +4,12 @@ use std::fs;
 use serde_json::Value;
 
 use super::Findings;
-use crate::options;
+use crate::command_line;
 
 fn validate(arguments: &[&str], stdin: &str) -> Findings {
     let arguments = ["apiserver", "validate"].into_iter().chain(arguments.iter().copied());
-    let options::Command::Run(command) = options::parse(arguments.map(OsString::from)).unwrap()
+    let command_line::Command::Run(command) =
+        command_line::parse(arguments.map(OsString::from)).unwrap()
     else {
         panic!("no command")
     };

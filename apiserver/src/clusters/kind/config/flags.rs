@@ -6,7 +6,7 @@ use super::error::FileError;
 use super::kubeadm::{self, Flags};
 use super::mounts::{self, Format, Mounts};
 use super::{ConfigError, Warnings};
-use crate::options;
+use crate::flags;
 
 /// These say where kube-apiserver listens and stores inside its node. Here they would open a port
 /// of this machine, or reach its etcd and its files.
@@ -58,7 +58,7 @@ pub(super) fn of_server(
     }
     for (name, value) in extra {
         // Flags of our own, such as `--data-dir`, would let a project's file write anywhere.
-        let known = options::upstream::name(name);
+        let known = flags::upstream::name(name);
         given.push((known.ok_or_else(|| ConfigError::UnknownFlag(name.clone()))?, value.clone()));
     }
 
@@ -89,7 +89,7 @@ pub(super) fn of_server(
     let has = |name| flags.iter().any(|flag| flag.0 == name);
     let of_proxy = FRONT_PROXY.iter().filter(|_| has(FRONT_PROXY_CA));
     let has_authorizers =
-        has("authorization-config") || options::variable::sets("authorization-config");
+        has("authorization-config") || flags::variable::sets("authorization-config");
     let usual =
         usual.iter().chain(of_proxy).copied().filter(|(name, _)| {
             is_usual(name) && !(has_authorizers && *name == "authorization-mode")

@@ -1,10 +1,14 @@
 use auth::authorize::AuthorizationMode;
+use controllers::Controller;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 use storage::BackendKind;
 
 use super::*;
+use crate::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
+use crate::config::*;
+use crate::exit::Exit;
 
 fn read(arguments: &[&str]) -> Result<Config, Exit> {
     let arguments = std::iter::once("apiserver").chain(arguments.iter().copied());
@@ -511,7 +515,7 @@ fn connections_are_bounded_and_encrypted_as_flags_say() {
     assert_eq!(config.connections.streams_max, 100);
     assert_eq!(config.connections.connections_max, 20);
     assert_eq!(config.connections.connections_per_address_max, 10);
-    assert_eq!(config.tls_protocol.min_version, crate::config::MinVersion::Tls13);
+    assert_eq!(config.tls_protocol.min_version, MinVersion::Tls13);
     let text = failure(&["--tls-min-version=X", "--tls-cipher-suites=Y"]);
     assert!(text.contains("unknown tls version \"X\""), "{text}");
     assert!(text.contains("Cipher suite Y not supported or doesn't exist"), "{text}");

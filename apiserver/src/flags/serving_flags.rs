@@ -2,8 +2,8 @@
 
 use super::flag::{Flag, Kind, SERVING, flag};
 use super::reader::Reader;
+use crate::config::connections::STREAMS_MAX;
 use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};
-use crate::transport::limits;
 
 pub(super) static SERVING_FLAGS: &[Flag] = &[
     flag(
@@ -53,7 +53,7 @@ pub(super) static SERVING_FLAGS: &[Flag] = &[
 
 pub(super) fn bounds(reader: &mut Reader<'_>) -> Bounds {
     let streams_max = match reader.count("http2-max-streams-per-connection") {
-        0 => limits::STREAMS_MAX,
+        0 => STREAMS_MAX,
         streams_max => streams_max,
     };
     Bounds {

@@ -5,20 +5,17 @@ use std::ffi::OsString;
 use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
 use clap_complete::Shell;
 
-use super::flag::{self, OUTPUT};
-use super::flags;
 use crate::commands::{self, with_help};
+use crate::flags::{self, OUTPUT, temporary_default};
 
 pub(super) const RUN: &str = "run";
 pub(super) const COMPLETIONS: &str = "completions";
 pub(super) const VERSION: &str = "version";
 
-const PROGRAM: &str = "apiserver";
-
 /// The parser of the program.
-pub(super) fn program() -> Command {
+pub(crate) fn program() -> Command {
     let version = Arg::new(VERSION).long(VERSION).action(ArgAction::SetTrue).help_heading(OUTPUT);
-    server_flags()
+    flags::parser()
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
         .override_usage("apiserver [flags] | apiserver <command>")
         .subcommand(run())
@@ -32,14 +29,6 @@ pub(super) fn program() -> Command {
         .arg(version.help("Print the version and exit").hide_short_help(true))
         .after_help(flags::summary(|_| None))
         .after_long_help("")
-}
-
-/// The parser of the server's flags alone.
-pub(super) fn server_flags() -> Command {
-    Command::new(PROGRAM)
-        .disable_help_flag(true)
-        .disable_version_flag(true)
-        .args(flags::arguments(|_| None))
 }
 
 pub(super) fn help() -> Arg {
@@ -67,10 +56,10 @@ fn run() -> Command {
                 "The current context of the kubeconfig, and so the user that COMMAND is [admin]",
             );
             run.arg(context)
-                .args(flags::arguments(flag::temporary_default))
+                .args(flags::arguments(temporary_default))
                 .arg(help())
                 .arg(command)
-                .after_help(flags::summary(flag::temporary_default))
+                .after_help(flags::summary(temporary_default))
                 .after_long_help("")
         })
 }
@@ -84,6 +73,6 @@ fn completions() -> Command {
 /// The completion script for a shell.
 pub(super) fn completion_script(shell: Shell) -> String {
     let mut script = Vec::new();
-    clap_complete::generate(shell, &mut program(), PROGRAM, &mut script);
+    clap_complete::generate(shell, &mut program(), "apiserver", &mut script);
     String::from_utf8_lossy(&script).into_owned()
 }

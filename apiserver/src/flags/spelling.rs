@@ -5,14 +5,14 @@ use std::ffi::OsString;
 use api::strconv::parse_bool;
 
 use super::flag::Kind;
-use super::flags;
+use super::table;
 
 /// Deprecated names, and the flags that they set.
 pub(super) const FORMER_NAMES: [(&str, &str); 1] =
     [("audit-webhook-batch-initial-backoff", "audit-webhook-initial-backoff")];
 
 /// Rewrites the flags before `--`, but no argument that is a flag's value.
-pub(super) fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
+pub(crate) fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
     let (mut rest, mut canonical) = (arguments.into_iter(), Vec::new());
     while let Some(argument) = rest.next() {
         match argument.to_str().and_then(|text| text.strip_prefix("--")) {
@@ -21,7 +21,7 @@ pub(super) fn canonical(arguments: Vec<OsString>) -> Vec<OsString> {
             Some(flag) => {
                 let Some(flag) = rewritten(flag) else { continue };
                 canonical.push(format!("--{flag}").into());
-                if flags::kind(&flag).is_some_and(|kind| kind != Kind::Bool) {
+                if table::kind(&flag).is_some_and(|kind| kind != Kind::Bool) {
                     canonical.extend(rest.next());
                 }
             }
@@ -40,5 +40,5 @@ fn rewritten(flag: &str) -> Option<String> {
     }
     let name = written.replace('_', "-");
     let name = FORMER_NAMES.iter().find(|(former, _)| *former == name).map_or(&*name, |it| it.1);
-    Some(if flags::kind(name).is_some() { format!("{name}{value}") } else { flag.to_owned() })
+    Some(if table::kind(name).is_some() { format!("{name}{value}") } else { flag.to_owned() })
 }

@@ -1,6 +1,6 @@
 //! A row of the flag tables, the sections of `--help`, and the flags without effect.
 
-use crate::envtest::Persona;
+use super::persona::Persona;
 
 /// How a flag's value is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -99,7 +99,7 @@ pub(super) const AUDIT: &str = "Audit";
 pub(super) const ADMISSION: &str = "Admission";
 pub(super) const CONTROLLERS: &str = "Controllers";
 pub(super) const STORAGE: &str = "Storage";
-pub(super) const OUTPUT: &str = "Logs and output";
+pub(crate) const OUTPUT: &str = "Logs and output";
 pub(super) const ACCEPTED: &str = "Accepted for compatibility, without effect";
 
 /// kube-apiserver's flags that have no effect here: a name and a kind on each line.
@@ -112,7 +112,7 @@ pub(super) fn accepted() -> impl Iterator<Item = (&'static str, Kind)> {
 }
 
 /// The defaults that differ for a temporary server: that of `apiserver run` or a `TestServer`.
-pub(super) fn temporary_default(name: &str) -> Option<&'static str> {
+pub(crate) fn temporary_default(name: &str) -> Option<&'static str> {
     match name {
         "data-dir" => Some(""),
         "storage-backend" => Some("memory"),

@@ -5,14 +5,14 @@ use std::path::Path;
 
 use api::json::Fields as _;
 
-use super::flags;
+use super::table;
 use crate::config::Settings;
 use crate::config_file;
 
 /// Why the server does not start with a flag of `without_effect`; `None` if it does.
 pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
     Some(match flag {
-        _ if flags::ours().any(|row| row.name == flag && row.restricts) => {
+        _ if table::ours().any(|row| row.name == flag && row.restricts) => {
             "a Config cannot hold it; start the server with apiserver::cli::main or TestServer"
         }
         "authorization-policy-file" => "the authorization mode ABAC is not supported",

@@ -1,7 +1,7 @@
 //! Reads the flags whose meaning a [`Config`] cannot hold.
 
 use super::reader::Reader;
-use super::{audit_flags, flags};
+use super::{audit_flags, table};
 use crate::config::{Config, EncryptionFlags, Lag, Lags, Settings};
 
 const ENCRYPTION: &str = "encryption-provider-config";
@@ -57,7 +57,7 @@ fn watch_lag(reader: &mut Reader<'_>) -> Lags {
 /// that a new one needs no list, and `--event-ttl=60m` counts as the default.
 fn beyond_config(reader: &Reader<'_>, config: &Config) -> Vec<&'static str> {
     let defaults = Settings::from(config.clone());
-    let set = flags::ours().map(|flag| flag.name).filter(|name| reader.is_set(name));
+    let set = table::ours().map(|flag| flag.name).filter(|name| reader.is_set(name));
     set.filter(|name| read(&mut reader.only(name), config.clone()) != defaults).collect()
 }
 
@@ -70,7 +70,7 @@ impl From<Config> for Settings {
 
 /// The `Config` alone. The other settings that were given become flags without effect, and those
 /// that restrict or record then end the start.
-pub(super) fn into_config(settings: Settings) -> Config {
+pub(crate) fn into_config(settings: Settings) -> Config {
     let Settings { mut config, beyond_config, .. } = settings;
     config.without_effect.extend(beyond_config);
     config

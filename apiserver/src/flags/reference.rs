@@ -7,10 +7,11 @@ use clap::{Arg, Command};
 
 use super::flag::{self, Flag};
 use super::spelling::FORMER_NAMES;
-use super::{flags, parse_temporary, parser, unsupported, upstream};
+use super::{parse_temporary, table, unsupported, upstream};
+use crate::command_line::parser;
 use crate::commands::setup_envtest;
 
-const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib options::reference";
+const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib flags::reference";
 
 const ABOUT_FLAGS: &str = "\
 The flags of `apiserver`, `apiserver run` and `TestServer`. [flags.md](flags.md) explains how they are read.
@@ -59,10 +60,10 @@ fn check(file: &str, blocks: &[String]) {
 
 fn topics() -> Vec<String> {
     let mut blocks = Vec::new();
-    for topic in flags::ours().map(|flag| flag.section) {
+    for topic in table::ours().map(|flag| flag.section) {
         let heading = format!("## {topic}");
         if !blocks.contains(&heading) {
-            let rows = flags::ours().filter(|flag| flag.section == topic).map(flag_row);
+            let rows = table::ours().filter(|flag| flag.section == topic).map(flag_row);
             blocks.extend([heading, table(["flag", "value", "default", "meaning"], rows)]);
         }
     }

@@ -5,9 +5,9 @@ use std::ffi::OsStr;
 use clap::ArgMatches;
 
 use super::interpret;
+use super::persona::Persona;
 use super::reader::Mode;
 use crate::config::Settings;
-use crate::envtest::Persona;
 
 pub(crate) const NAME: &str = "APISERVER_FLAGS";
 
@@ -15,7 +15,7 @@ pub(crate) const NAME: &str = "APISERVER_FLAGS";
 const OF_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
 
 /// Reads the flags of the command line and then, for a test's server, those of the variable.
-pub(super) fn interpret(
+pub(crate) fn interpret(
     command_line: &ArgMatches,
     variable: Option<&OsStr>,
     mode: Mode,
@@ -51,15 +51,15 @@ pub(crate) fn values(flag: &str) -> Option<Vec<String>> {
 fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let text = value.to_str().ok_or("it is not UTF-8")?;
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;
-    let parser = super::parser::server_flags().no_binary_name(true);
+    let parser = super::parser().no_binary_name(true);
     let words = super::spelling::canonical(words.into_iter().map(Into::into).collect());
     parser.try_get_matches_from(words).map_err(|error| crate::exit::describe(&error))
 }
 
 #[cfg(test)]
 mod tests {
+    use crate::command_line::{Invocation, invocation};
     use crate::exit::Exit;
-    use crate::options::{Invocation, invocation};
 
     fn read(command_line: &str, variable: &str) -> Result<Invocation, Exit> {
         invocation(command_line.split(' ').map(Into::into).collect(), Some(variable.as_ref()))

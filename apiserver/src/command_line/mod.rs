@@ -1,27 +1,7 @@
-//! The command line, with kube-apiserver's flag names.
-//!
-//! `flags` joins the flag tables into the parser and `--help`. `interpret` turns the given flags into
-//! a [`Config`], and reports all errors at once.
+//! Reads the whole command line: a command, or the flags of a server.
 
-mod audit_flags;
 pub(crate) mod cluster;
-mod delegation_flags;
-pub mod duration;
-mod etcd_flags;
-mod flag;
-mod flags;
-mod identity_flags;
-mod interpret;
-mod parser;
-mod reader;
-mod serving_flags;
-mod settings;
-mod shutdown_flags;
-mod spelling;
-pub(crate) mod unsupported;
-pub(crate) mod upstream;
-mod values;
-pub(crate) mod variable;
+pub(crate) mod parser;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -31,23 +11,13 @@ use clap::error::ErrorKind;
 use clap::parser::ValueSource;
 use features::Release;
 
-pub(crate) use self::cluster::ClusterCommand;
-use self::reader::Mode;
+use self::cluster::ClusterCommand;
 use crate::commands::apf::{self, Apf};
 use crate::commands::{Subcommand, kind_assets};
-use crate::config::Settings;
+use crate::config::{Config, Settings, VERSION};
 use crate::envtest::{Etcd, Persona};
-
-pub use admission::AdmissionPlugins;
-pub use controllers::{Controller, Controllers};
-pub use registry::RuntimeConfig;
-
-#[doc(hidden)]
-pub use crate::config::{
-    AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
-    FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
-};
-pub use crate::exit::Exit;
+use crate::exit::Exit;
+use crate::flags::{self, Mode, variable};
 
 /// What the program was asked to do.
 #[derive(Debug, Clone, PartialEq)]
@@ -91,7 +61,7 @@ pub(crate) enum Invocation {
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     let name = match invocation(arguments.into_iter().collect(), None)? {
         Invocation::Serve(settings) => {
-            let config = settings::into_config(*settings);
+            let config = flags::into_config(*settings);
             return Ok(Command::Serve(Box::new(config)));
         }
         Invocation::Command(command) => return Ok(command),
@@ -114,7 +84,7 @@ pub(crate) fn invocation(
             .map(Command::StandIn)
             .map(Invocation::Command);
     }
-    let mut arguments = spelling::canonical(arguments);
+    let mut arguments = flags::canonical(arguments);
     if persona == Persona::KubeApiserver {
         crate::envtest::release::add_flag(&mut arguments)?;
     }
@@ -157,7 +127,8 @@ pub(crate) fn invocation(
     }
 }
 
-const RUN_USAGE: &str = "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
+pub(crate) const RUN_USAGE: &str =
+    "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
 
 fn version() -> Exit {
     Exit::Success(format!(
@@ -190,18 +161,3 @@ fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Resu
         context: matches.get_one("context").cloned(),
     })
 }
-
-/// Reads the flags of a temporary server; the error has a message for each that is wrong.
-pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
-    let flags = spelling::canonical(flags);
-    let matches = parser::server_flags().no_binary_name(true).try_get_matches_from(flags);
-    interpret::interpret(
-        &[&matches.map_err(|error| vec![crate::exit::describe(&error)])?],
-        Mode::Temporary,
-    )
-}
-
-#[cfg(test)]
-mod reference;
-#[cfg(test)]
-mod tests;

@@ -396,7 +396,7 @@ pub(super) fn ours() -> impl Iterator<Item = &'static Flag> {
 }
 
 /// All flags for the parser. `other_default` overrides the defaults that `--help` shows.
-pub(super) fn arguments(
+pub(crate) fn arguments(
     other_default: fn(&str) -> Option<&'static str>,
 ) -> impl Iterator<Item = Arg> {
     let ours = ours().map(move |flag| {
@@ -412,7 +412,7 @@ pub(super) fn arguments(
 }
 
 /// The common flags for `-h`. clap would give each of them the heading of its topic.
-pub(super) fn summary(other_default: fn(&str) -> Option<&'static str>) -> String {
+pub(crate) fn summary(other_default: fn(&str) -> Option<&'static str>) -> String {
     let lines = ours().filter_map(|flag| {
         let text = with_default(flag.summary?, other_default(flag.name).unwrap_or(flag.default));
         let usage = format!("--{} <{}>", flag.name, flag.kind.value_name());
@@ -444,4 +444,8 @@ pub(super) fn kind(name: &str) -> Option<Kind> {
 /// The default of a flag.
 pub(super) fn default(name: &str) -> &'static str {
     ours().find(|flag| flag.name == name).map_or("", |flag| flag.default)
+}
+
+pub(crate) fn is_flag(name: &str) -> bool {
+    kind(name).is_some()
 }

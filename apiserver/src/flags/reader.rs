@@ -8,12 +8,12 @@ use clap::ArgMatches;
 use validation::text::go_quote;
 
 use super::flag::{self, Kind};
-use super::{duration, flags, values};
-use crate::envtest::Persona;
+use super::persona::Persona;
+use super::{duration, table, values};
 
 /// How a server was started, which decides the defaults of some flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Mode {
+pub(crate) enum Mode {
     /// As a program, under one of its names.
     Program(Persona),
     /// By `apiserver run` or as a `TestServer`: it writes only the files that flags name.
@@ -71,7 +71,7 @@ impl<'a> Reader<'a> {
     }
 
     fn default(&self, name: &str) -> &'static str {
-        self.default_of_mode(name).unwrap_or_else(|| flags::default(name))
+        self.default_of_mode(name).unwrap_or_else(|| table::default(name))
     }
 
     fn default_of_mode(&self, name: &str) -> Option<&'static str> {

@@ -4,22 +4,25 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use admission::AdmissionPlugins;
 use auth::authorize::AuthorizationMode;
 use clap::ArgMatches;
+use controllers::Controllers;
 use controllers::internal::SimulationOptions;
 use features::{Features, Release};
 use kinds::admission::TolerationSeconds;
 use kinds::services::{Network, NodePorts, RangeError};
+use registry::RuntimeConfig;
 use storage::BackendKind;
 use validation::text::go_quote;
 
+use super::persona::Persona;
 use super::reader::{Mode, Reader};
 use super::{
-    AdmissionPlugins, Config, Controllers, FeatureGates, RuntimeConfig, audit_flags,
-    delegation_flags, etcd_flags, identity_flags, serving_flags, settings, shutdown_flags,
+    audit_flags, beyond_config, delegation_flags, etcd_flags, identity_flags, serving_flags,
+    shutdown_flags,
 };
-use crate::config::{ManifestSource, Settings};
-use crate::envtest::Persona;
+use crate::config::{Config, FeatureGates, ManifestSource, Settings};
 
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";
@@ -45,7 +48,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
              they must add up to something positive",
         );
     }
-    let settings = settings::settings(&mut reader, config);
+    let settings = beyond_config::settings(&mut reader, config);
     if reader.errors.is_empty() { Ok(settings) } else { Err(reader.errors) }
 }
 

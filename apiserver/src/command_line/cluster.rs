@@ -1,14 +1,11 @@
 //! The command line of `apiserver cluster`.
 
-use std::ffi::{OsStr, OsString};
-
 use clap::{Arg, ArgMatches, Command};
 
-use super::reader::Mode;
-use super::{flag, flags, parser, variable};
+use super::parser;
 use crate::commands::with_help;
-use crate::config::Settings;
-use crate::exit::{self, Exit};
+use crate::exit::Exit;
+use crate::flags;
 
 pub(super) const NAME: &str = "cluster";
 
@@ -56,7 +53,7 @@ pub(super) fn parser() -> Command {
 }
 
 fn default(flag: &str) -> Option<&'static str> {
-    if flag == "simulate-nodes" { Some("1") } else { flag::temporary_default(flag) }
+    if flag == "simulate-nodes" { Some("1") } else { flags::temporary_default(flag) }
 }
 
 pub(super) fn read(matches: &ArgMatches) -> Result<ClusterCommand, Exit> {
@@ -68,7 +65,7 @@ pub(super) fn read(matches: &ArgMatches) -> Result<ClusterCommand, Exit> {
     let name = || text("name").ok_or_else(|| missing("the cluster"));
     Ok(match command {
         "create" => {
-            let given = matches.ids().filter(|id| flags::kind(id.as_str()).is_some());
+            let given = matches.ids().filter(|id| flags::is_flag(id.as_str()));
             let flags = given.flat_map(|id| {
                 let values = matches.get_many::<String>(id.as_str()).into_iter().flatten();
                 values.map(move |value| format!("--{id}={value}"))
@@ -80,18 +77,4 @@ pub(super) fn read(matches: &ArgMatches) -> Result<ClusterCommand, Exit> {
         "delete" => ClusterCommand::Delete { name: name()?, kubeconfig: text("kubeconfig") },
         _ => ClusterCommand::List,
     })
-}
-
-/// Reads the flags of a cluster's server, and `added`, the value of `APISERVER_FLAGS`.
-pub(crate) fn settings(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<String>> {
-    let names_nodes = variable::sets("simulate-node-names")
-        || flags.iter().any(|it| it.as_encoded_bytes().starts_with(b"--simulate-node-names="));
-    let one_node = (!names_nodes).then(|| OsString::from("--simulate-nodes=1"));
-    let parser = parser::server_flags().no_binary_name(true);
-    let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
-    let matches = matches.map_err(|error| vec![exit::describe(&error)])?;
-    let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
-    // A cluster may be forgotten for days, and should write nothing meanwhile.
-    let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
-    Ok(Settings { renews_identity, ..settings })
 }

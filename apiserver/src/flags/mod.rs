@@ -1,0 +1,69 @@
+//! The server's flags, with kube-apiserver's names.
+//!
+//! `table` joins the tables of flags into the parser and `--help`. `interpret` turns the given flags
+//! into settings, and reports all errors at once.
+
+mod audit_flags;
+mod beyond_config;
+mod delegation_flags;
+pub mod duration;
+mod etcd_flags;
+mod flag;
+mod identity_flags;
+mod interpret;
+pub(crate) mod persona;
+mod reader;
+mod serving_flags;
+mod shutdown_flags;
+mod spelling;
+mod table;
+pub(crate) mod unsupported;
+pub(crate) mod upstream;
+mod values;
+pub(crate) mod variable;
+
+use std::ffi::{OsStr, OsString};
+
+use clap::Command;
+
+pub(crate) use self::beyond_config::into_config;
+pub(crate) use self::flag::{OUTPUT, temporary_default};
+pub(crate) use self::reader::Mode;
+pub(crate) use self::spelling::canonical;
+pub(crate) use self::table::{arguments, is_flag, summary};
+use crate::config::Settings;
+
+/// The parser of the server's flags alone.
+pub(crate) fn parser() -> Command {
+    let parser = Command::new("apiserver").disable_help_flag(true).disable_version_flag(true);
+    parser.args(arguments(|_| None))
+}
+
+/// Reads the flags of a temporary server; the error has a message for each that is wrong.
+pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
+    let flags = canonical(flags);
+    let matches = parser().no_binary_name(true).try_get_matches_from(flags);
+    interpret::interpret(
+        &[&matches.map_err(|error| vec![crate::exit::describe(&error)])?],
+        Mode::Temporary,
+    )
+}
+
+/// Reads the flags of a cluster's server, and `added`, the value of `APISERVER_FLAGS`.
+pub(crate) fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<String>> {
+    let names_nodes = variable::sets("simulate-node-names")
+        || flags.iter().any(|it| it.as_encoded_bytes().starts_with(b"--simulate-node-names="));
+    let one_node = (!names_nodes).then(|| OsString::from("--simulate-nodes=1"));
+    let parser = parser().no_binary_name(true);
+    let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
+    let matches = matches.map_err(|error| vec![crate::exit::describe(&error)])?;
+    let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
+    // A cluster may be forgotten for days, and should write nothing meanwhile.
+    let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);
+    Ok(Settings { renews_identity, ..settings })
+}
+
+#[cfg(test)]
+mod reference;
+#[cfg(test)]
+mod tests;
