@@ -34,8 +34,8 @@ pub mod options {
 
 /// Now [`crate::response`].
 pub mod reply {
-    pub use crate::flow_state::ClassifiedHeaders;
     pub use crate::response::*;
+    pub use crate::transport::classified_headers::ClassifiedHeaders;
 }
 
 /// Now [`crate::filters`].

@@ -21,12 +21,14 @@ use auth::request_info::RequestInfo;
 use insight::target;
 
 use crate::config::Config;
-use crate::flow_state::{ClassifiedHeaders, Turn};
-pub use crate::flow_state::{LastRequest, Seats};
 use crate::metrics::{Counting, Metrics};
 use crate::request::Record;
+use crate::request::Turn;
+pub use crate::request::seats::Seats;
 use crate::response::Failure;
 use crate::selector::FieldSelector;
+use crate::transport::classified_headers::ClassifiedHeaders;
+pub use crate::transport::last_request::LastRequest;
 
 /// A request without a deadline waits at most `--request-timeout` divided by this.
 const DEFAULT_WAIT_PARTS: u32 = 4;

@@ -44,7 +44,6 @@ mod exit;
 pub mod filters;
 mod flags;
 pub mod flow_control;
-mod flow_state;
 mod handlers;
 mod health;
 mod load;

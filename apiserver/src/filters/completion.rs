@@ -10,9 +10,9 @@ use hyper::body::Body as _;
 use tokio::time::Instant;
 
 use crate::audit::{Ending, Next, Trail};
-use crate::flow_state::Seats;
 use crate::metrics::Answer;
 use crate::request::Record;
+use crate::request::seats::Seats;
 use crate::response::{self, Failure};
 use crate::state::Server;
 use crate::transport::in_chunks;

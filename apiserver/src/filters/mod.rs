@@ -33,11 +33,11 @@ use crate::access_log::{self, AccessLog};
 use crate::audit::{Ending, Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
 use crate::draining::Running;
 use crate::flow_control::Applicant;
-use crate::flow_state::Seats;
 use crate::handlers::{self, Place, Route, route};
 use crate::metrics::{Endpoint, Filter, Sent};
 use crate::nonresource;
 use crate::request::query::{PARAMETERS_MAX, Query};
+use crate::request::seats::Seats;
 use crate::request::{
     Admitted, Authenticated, Authorized, NotAuthorized, Received, Record, WithDeadline,
 };

@@ -5,6 +5,7 @@ mod authorization;
 mod body;
 pub mod query;
 mod record;
+pub(crate) mod seats;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +17,8 @@ use http::{HeaderMap, Request, header};
 use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
+use self::seats::Seats;
 use crate::audit::Audited;
-use crate::flow_state::Seats;
 use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};
@@ -31,8 +32,8 @@ pub use record::Record;
 #[doc(hidden)]
 pub use self::{Authenticated as Acting, WithDeadline as Bounded};
 
-pub use crate::flow_state::Turn;
 pub use https::header_text;
+pub use seats::Turn;
 
 /// A request as it came in.
 pub struct Received {

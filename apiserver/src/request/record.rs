@@ -9,11 +9,12 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use super::seats::{Seats, Turn};
 use super::{accept_header, header_text};
 use crate::audit::{Notes, Trail};
-use crate::flow_state::{AUDIT_ID, Seats, Turn};
 use crate::metrics::{Endpoint, Watching};
 use crate::request::query::Query;
+use crate::transport::classified_headers::AUDIT_ID;
 use codec::accept::{self, Accepted};
 
 /// A longer `Audit-ID` is replaced, because every response repeats it.

@@ -5,9 +5,11 @@
 //! with its [`ConnectionInfo`].
 
 mod chunks;
+pub(crate) mod classified_headers;
 mod client_chain;
 mod corked;
 mod head_timer;
+pub(crate) mod last_request;
 mod limiter;
 mod listener;
 mod plain_http;
@@ -30,7 +32,7 @@ use auth::authenticate::Holder;
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::flow_state::LastRequest;
+use last_request::LastRequest;
 use stall_timeout::StallTimeout;
 
 pub(crate) use chunks::in_chunks;

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
 use super::{Framing, Pending, Watcher, refusal};
-use crate::flow_state::{Seats, Sending};
+use crate::request::seats::{Seats, Sending};
 use crate::transport::{Abort, when_woken};
 use registry::objects::Object;
 

@@ -6,7 +6,7 @@ use apf::controller::{Classification, Precedent};
 use auth::User;
 use parking_lot::Mutex;
 
-use super::ClassifiedHeaders;
+use super::classified_headers::ClassifiedHeaders;
 
 /// How the last request of a connection was classified, if there was one.
 #[derive(Debug, Default)]

@@ -1,8 +1,4 @@
-//! The state that API Priority and Fairness keeps on a request and on its connection.
-//! [`crate::flow_control`] fills it in.
-
-mod headers;
-mod last_request;
+//! What API Priority and Fairness keeps on a request.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,9 +9,7 @@ use apf::max_in_flight::Permit;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
-pub use self::headers::ClassifiedHeaders;
-pub(crate) use self::headers::{AUDIT_ID, NOT_CACHED};
-pub use self::last_request::LastRequest;
+use crate::transport::classified_headers::ClassifiedHeaders;
 
 /// The result of flow control for a request, whether admitted or rejected.
 #[derive(Debug)]
