@@ -1,16 +1,20 @@
 //! Checks of settings that fail startup. They are not parse errors, because released command lines
 //! must keep parsing.
 
+use std::path::Path;
+
+use api::json::Fields as _;
 use features::Gate;
 use http::{HeaderValue, Uri};
 
 use crate::config::{Config, IssuerFlags, Settings};
-use crate::flags::unsupported;
+use crate::config_file;
+use crate::flags;
 
 /// Rejects unsupported flags that must not be ignored, and warns about the others.
 pub(crate) fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
-        match unsupported::cause(flag, settings) {
+        match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
             None => tracing::warn!("--{flag} is accepted for compatibility and does nothing"),
         }
@@ -18,7 +22,44 @@ pub(crate) fn check_without_effect(settings: &Settings) -> Result<(), String> {
     Ok(())
 }
 
-/// Does the same for feature gates and API versions, and rejects the flags whose gate is off.
+/// Why a flag of `without_effect` ends the start: ignoring it would change who gets in, what is
+/// recorded or where traffic goes.
+pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
+    Some(match flag {
+        _ if flags::restricts(flag) => {
+            "a Config cannot hold it; start the server with apiserver::cli::main or TestServer"
+        }
+        "authorization-policy-file" => "the authorization mode ABAC is not supported",
+        "authorization-webhook-config-file" => "it needs the mode Webhook in --authorization-mode",
+        "egress-selector-config-file"
+            if !settings.egress_selectors.as_deref().is_some_and(is_direct) =>
+        {
+            "egress selectors are not supported; the file must be readable, and every \
+             proxyProtocol in it Direct"
+        }
+        "encryption-provider-config-automatic-reload" => "it needs --encryption-provider-config",
+        "etcd-servers-overrides" if settings.config.etcd.is_some() => {
+            "storing resources in another etcd is not supported"
+        }
+        "kubernetes-service-node-port" => "a node port for the Service kubernetes is not supported",
+        "service-account-signing-endpoint" => "an external signer of tokens is not supported",
+        "tls-curve-preferences" => "choosing the key exchanges is not supported",
+        "tls-sni-cert-key" => "choosing a certificate by the server's name is not supported",
+        "tracing-config-file" => "exporting traces is not supported",
+        _ => return None,
+    })
+}
+
+/// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.
+fn is_direct(path: &Path) -> bool {
+    let tree = config_file::read(path).ok().and_then(|text| codec::yaml::parse(&text).ok());
+    let Some(file) = tree.map(|tree| tree.into_value()) else { return false };
+    let mut selections = file.items("egressSelections").iter();
+    file.text("kind") == "EgressSelectorConfiguration"
+        && selections.all(|each| each.member("connection").text("proxyProtocol") == "Direct")
+}
+
+/// Checks feature gates and API versions in the same way, and rejects the flags whose gate is off.
 pub(crate) fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {

@@ -17,6 +17,11 @@ pub mod connection {
     pub use crate::transport::*;
 }
 
+/// Now in `os`.
+pub mod descriptors {
+    pub use crate::os::raise_limit;
+}
+
 /// Now `flags` and `command_line`.
 pub mod options {
     pub use admission::AdmissionPlugins;

@@ -36,7 +36,6 @@ pub mod config;
 mod config_file;
 mod controller_manager;
 mod create_log;
-pub mod descriptors;
 pub mod draining;
 mod encryption;
 pub mod envtest;

@@ -254,6 +254,15 @@ fn cpu_seconds(stat: &str) -> Option<f64> {
     Some((times.next()? + times.next()?) / TICKS_PER_SECOND)
 }
 
+/// Raises the limit as far as allowed, as Go programs do: shells often start with 1,024, and each
+/// connection uses a descriptor. Returns the resulting limit, or `None` if unlimited.
+pub fn raise_limit() -> Option<u64> {
+    if let Err(error) = raise_open_files_limit() {
+        tracing::warn!(%error, "the limit of open files stays as it is");
+    }
+    open_files_limit()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -269,9 +278,9 @@ mod tests {
     #[test]
     #[cfg(target_os = "linux")]
     fn the_limit_on_open_files_is_raised_to_the_hard_limit() {
-        let raised = crate::descriptors::raise_limit();
+        let raised = raise_limit();
         let limit = getrlimit(Resource::Nofile);
         assert_eq!((limit.current, raised), (limit.maximum, limit.maximum));
-        assert_eq!(crate::descriptors::raise_limit(), raised);
+        assert_eq!(raise_limit(), raised);
     }
 }

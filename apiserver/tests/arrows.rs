@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 const MODULES: &[&str] = &[
     "os output_file shell exit selector",
     "lossy",
-    "config config_file create_log descriptors manifests remote",
+    "config config_file create_log manifests remote",
     "admission_config authorization_config logging metrics flags outgoing pki",
     "object_counts store transport watch_lag",
     "audit authentication encryption envtest secure_serving",

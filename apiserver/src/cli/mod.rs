@@ -173,7 +173,7 @@ fn serve(
 ) -> Result<(), String> {
     let config = &settings.config;
     crate::logging::start(config.verbosity, config.logging_format);
-    if let Some(limit) = crate::descriptors::raise_limit() {
+    if let Some(limit) = crate::os::raise_limit() {
         tracing::debug!("up to {limit} files and sockets may be open");
     }
     let parent = config.ends_with_parent.then_some(parent);

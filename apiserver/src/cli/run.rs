@@ -73,7 +73,7 @@ pub(super) fn run(
         Command::new(&program).args(arguments).env_clear().envs(&environment.variables).spawn();
     let child = child.map_err(|source| RunError::Spawn { program, source })?;
     // Raised after the spawn, so that the command inherits the original limit.
-    crate::descriptors::raise_limit();
+    os::raise_limit();
     let status = wait(child, &mut signals).map_err(RunError::Wait)?;
     if let Err(error) = environment.hand_back() {
         tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");

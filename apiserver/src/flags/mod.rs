@@ -17,7 +17,6 @@ mod serving_flags;
 mod shutdown_flags;
 mod spelling;
 mod table;
-pub(crate) mod unsupported;
 pub(crate) mod upstream;
 mod values;
 pub(crate) mod variable;
@@ -30,7 +29,7 @@ pub(crate) use self::beyond_config::into_config;
 pub(crate) use self::flag::{OUTPUT, temporary_default};
 pub(crate) use self::reader::Mode;
 pub(crate) use self::spelling::canonical;
-pub(crate) use self::table::{arguments, is_flag, summary};
+pub(crate) use self::table::{arguments, is_flag, restricts, summary};
 use crate::config::Settings;
 
 /// The parser of the server's flags alone.

@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 
 use super::flag::{self, Flag};
 use super::spelling::FORMER_NAMES;
-use super::{parse_temporary, table, unsupported, upstream};
+use super::{parse_temporary, table, upstream};
 use crate::command_line::parser;
 use crate::commands::setup_envtest;
 
@@ -96,7 +96,10 @@ fn other_flags() -> [String; 8] {
     let (mut refused, mut ignored) = (Vec::new(), Vec::new());
     for (name, kind) in flag::accepted() {
         let flag = format!("`--{name}`");
-        match (unsupported::cause(name, &usual), unsupported::cause(name, &on_etcd)) {
+        match (
+            crate::checked_settings::cause(name, &usual),
+            crate::checked_settings::cause(name, &on_etcd),
+        ) {
             (Some(cause), _) => refused.push([flag, prose(&cause)]),
             (None, Some(cause)) => refused.push([format!("{flag} with `{etcd}`"), prose(&cause)]),
             (None, None) => ignored.push([flag, kind.value_name().to_owned()]),

@@ -449,3 +449,7 @@ pub(super) fn default(name: &str) -> &'static str {
 pub(crate) fn is_flag(name: &str) -> bool {
     kind(name).is_some()
 }
+
+pub(crate) fn restricts(name: &str) -> bool {
+    ours().any(|row| row.name == name && row.restricts)
+}

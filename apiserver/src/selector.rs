@@ -1,8 +1,9 @@
-//! Field selectors: the grammar and its errors, and matching.
+//! Field selectors, beside the label selectors of the crate `validation`.
 
 use std::borrow::Cow;
 
 use api::field_selector::{self, Term};
+pub use validation::label_selector::LabelSelector;
 
 /// A parsed `fieldSelector` parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -1,6 +1,0 @@
-//! Label and field selectors.
-
-mod field;
-
-pub use field::FieldSelector;
-pub use validation::label_selector::LabelSelector;
