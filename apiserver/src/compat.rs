@@ -19,7 +19,7 @@ pub mod connection {
 
 /// Now in `os`.
 pub mod descriptors {
-    pub use crate::os::raise_limit;
+    pub use crate::system::os::raise_limit;
 }
 
 /// Now `flags` and `command_line`.
@@ -33,8 +33,8 @@ pub mod options {
         AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
         FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
     };
-    pub use crate::exit::Exit;
     pub use crate::flags::duration;
+    pub use crate::system::exit::Exit;
 }
 
 /// Now [`crate::response`].

@@ -25,12 +25,14 @@ use storage::BackendKind;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use crate::access;
 use crate::config::{Config, OBJECTS};
 use crate::handlers::rescale;
 use crate::metrics::{Endpoint, Files, Metrics};
+use crate::outgoing;
 use crate::pki::{self, Authority, Pki};
 use crate::state::Server;
-use crate::{access, outgoing, store};
+use crate::store;
 
 /// What the three steps share.
 pub(crate) struct ControllerManager<'a> {

@@ -6,7 +6,7 @@ use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 
 use crate::config::LoggingFormat;
-use crate::lossy::Lossy;
+use crate::system::lossy::Lossy;
 
 static STANDARD_ERROR: Lossy = Lossy::new();
 

@@ -18,6 +18,7 @@ use validation::flowcontrol::Gates;
 use crate::access::{Access, AccessFiles, TokenKeys};
 use crate::admission_config;
 use crate::audit::Audit;
+use crate::checked_settings;
 use crate::config::{Config, ManifestSource, Settings};
 use crate::controller_manager::ControllerManager;
 use crate::create_log::CreateLog;
@@ -28,13 +29,16 @@ use crate::flow_control::FlowControl;
 use crate::health::Health;
 use crate::load::{Loader, ManifestError, Plan};
 use crate::metrics::{About, Counting};
+use crate::migration;
 use crate::nonresource::{AboutServer, build_info};
 use crate::object_counts::ObjectCounts;
+use crate::outgoing;
 use crate::pki::{self, ClusterKeys, Kubeconfig, Pki};
+use crate::secure_serving;
+use crate::store;
 use crate::store::Store;
 use crate::transport::{ConnectionInfo, Listener, Shutdown, Workers};
 use crate::watch_lag::WatchLag;
-use crate::{checked_settings, migration, outgoing, secure_serving, store};
 use admission::QuotaLocks;
 use admission::dynamic::WebhookCredentials;
 use controllers::system_objects::TrustedCas;
@@ -510,7 +514,7 @@ async fn write_kubeconfig(
     path: &std::path::Path,
     shutdown: &Shutdown,
 ) -> Result<(), StartError> {
-    if !crate::os::is_pipe(path) {
+    if !crate::system::os::is_pipe(path) {
         return Ok(kubeconfig.write(path)?);
     }
     let (kubeconfig, pipe) = (kubeconfig.clone(), path.to_owned());

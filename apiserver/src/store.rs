@@ -13,8 +13,9 @@ use storage::internal::is_empty_prefix;
 use storage::{At, Backend, BackendKind, Change, Key};
 
 use crate::config::{Config, OBJECTS};
+use crate::outgoing;
 use crate::pki::ClusterKeys;
-use crate::{outgoing, output_file};
+use crate::system::output_file;
 
 pub(crate) const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
 pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 /// The modules of `apiserver`, lowest layer first.
 const MODULES: &[&str] = &[
-    "os output_file shell exit selector",
-    "lossy",
-    "config config_file create_log manifests remote",
+    "system",
+    "selector",
+    "config config_file create_log remote",
     "admission_config authorization_config logging metrics flags outgoing pki",
     "object_counts store transport watch_lag",
     "audit authentication encryption envtest secure_serving",

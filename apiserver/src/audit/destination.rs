@@ -10,7 +10,7 @@ use api::time::Clock;
 
 use super::rotation::Rotating;
 use crate::config::{AuditLogFlags, LogPath};
-use crate::os;
+use crate::system::os;
 
 /// A destination for log lines.
 pub(super) trait Output: Send {

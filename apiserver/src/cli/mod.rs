@@ -19,9 +19,9 @@ use crate::commands::{Findings, kind_assets, setup_envtest};
 use crate::config::{Settings, VERSION};
 use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
-use crate::exit::Exit;
 use crate::flags::variable;
 use crate::server::{self, Ready};
+use crate::system::exit::Exit;
 use crate::transport::Shutdown;
 use crate::transport::signals::shutdown_on_signal;
 
@@ -146,7 +146,7 @@ fn ended(result: Result<(), String>) -> ExitCode {
 }
 
 fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
-    let kubeconfig = crate::shell::quoted(&config.kubeconfig_out);
+    let kubeconfig = crate::system::shell::quoted(&config.kubeconfig_out);
     let next = match config.writes_kubeconfig {
         true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),
         false => String::new(),
@@ -173,7 +173,7 @@ fn serve(
 ) -> Result<(), String> {
     let config = &settings.config;
     crate::logging::start(config.verbosity, config.logging_format);
-    if let Some(limit) = crate::os::raise_limit() {
+    if let Some(limit) = crate::system::os::raise_limit() {
         tracing::debug!("up to {limit} files and sockets may be open");
     }
     let parent = config.ends_with_parent.then_some(parent);

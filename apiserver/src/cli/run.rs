@@ -11,8 +11,9 @@ use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use super::run_environment::Environment;
 use crate::command_line::Run;
+use crate::pki;
+use crate::system::os;
 use crate::test_server::{self, TestServer};
-use crate::{os, pki};
 
 const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 

@@ -10,7 +10,7 @@ use std::io::{self, Write as _};
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::shell;
+use crate::system::shell;
 
 const CLUSTER_VARIABLES: &str =
     include_str!("../../../packaging/python/pytest_apiserver/cluster_variables.txt");

@@ -16,9 +16,9 @@ use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
 use crate::config::Settings;
 use crate::flags::{self, variable};
-use crate::os;
 use crate::pki::PendingRsaKey;
 use crate::server::Ready;
+use crate::system::os;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const SHUTDOWN_WAIT: Duration = Duration::from_secs(3);

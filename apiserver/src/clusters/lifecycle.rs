@@ -19,7 +19,7 @@ use super::state::{Cluster, Record, Status};
 use super::topology::Topology;
 use super::wait::holds_within;
 use crate::flags::variable;
-use crate::os;
+use crate::system::os;
 
 /// The program name by which the server is started, with the cluster's name, its ID and the flags.
 pub(crate) const SERVER_NAME: &str = "apiserver-cluster";

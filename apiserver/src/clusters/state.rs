@@ -13,7 +13,8 @@ use super::disk::{create_private, if_found};
 use super::error::Error;
 use super::kubeconfig::Entries;
 use super::topology::Topology;
-use crate::{os, output_file};
+use crate::system::os;
+use crate::system::output_file;
 
 const NAME_BYTES_MAX: usize = 63;
 /// The server's output, and the part before the last rotation.

@@ -4,8 +4,8 @@ use clap::{Arg, ArgMatches, Command};
 
 use super::parser;
 use crate::commands::with_help;
-use crate::exit::Exit;
 use crate::flags;
+use crate::system::exit::Exit;
 
 pub(super) const NAME: &str = "cluster";
 

@@ -16,8 +16,8 @@ use crate::commands::apf::{self, Apf};
 use crate::commands::{Subcommand, kind_assets};
 use crate::config::{Config, Settings, VERSION};
 use crate::envtest::{Etcd, Persona};
-use crate::exit::Exit;
 use crate::flags::{self, Mode, variable};
+use crate::system::exit::Exit;
 
 /// What the program was asked to do.
 #[derive(Debug, Clone, PartialEq)]

@@ -11,9 +11,9 @@ use validation::text::go_quote;
 
 use super::inputs::{self, Inputs};
 use super::{Findings, output};
-use crate::exit::Exit;
-use crate::manifests::documents::{Document, Text};
-use crate::manifests::objects::{self, Object};
+use crate::system::exit::Exit;
+use crate::system::manifests::documents::{Document, Text};
+use crate::system::manifests::objects::{self, Object};
 use codec::body::set_type_meta;
 use codec::{json, yaml};
 use registry::RuntimeConfig;

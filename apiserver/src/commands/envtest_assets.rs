@@ -10,8 +10,8 @@ use features::Release;
 
 use super::Findings;
 use crate::envtest::{Persona, release};
-use crate::exit::Exit;
-use crate::shell;
+use crate::system::exit::Exit;
+use crate::system::shell;
 
 pub(super) const NAME: &str = "envtest-assets";
 const KUBECTL: &str = "kubectl";

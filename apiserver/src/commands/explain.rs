@@ -6,7 +6,7 @@ use clap::{Arg, ArgMatches, Command};
 use validation::rules::{DescribedRule, describe};
 
 use super::Findings;
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 use registry::resources::Resource;
 
 pub(super) const NAME: &str = "explain-validation";

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, ValueHint, value_parser};
 
-use crate::exit::Exit;
-use crate::manifests::files;
+use crate::system::exit::Exit;
+use crate::system::manifests::files;
 
 /// Files and directories.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, ArgMatches, Command};
 
 use super::{Findings, envtest_assets, with_help};
-use crate::exit::Exit;
-use crate::shell;
+use crate::system::exit::Exit;
+use crate::system::shell;
 
 pub(crate) const NAME: &str = "kind-assets";
 

@@ -23,7 +23,7 @@ use registry::RuntimeConfig;
 use registry::resources::Resources;
 use validation::text::go_quote;
 
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 
 const ABOUT_HELP: &str = "Print this and exit";
 

@@ -9,8 +9,8 @@ use features::Release;
 
 use super::{Findings, envtest_assets};
 use crate::envtest::release;
-use crate::exit::Exit;
-use crate::shell;
+use crate::system::exit::Exit;
+use crate::system::shell;
 
 pub(super) const NAME: &str = "setup-envtest";
 const ASSETS: &str = "KUBEBUILDER_ASSETS";

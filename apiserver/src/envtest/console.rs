@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::{self, Write as _};
 
 use super::Parent;
-use crate::os;
+use crate::system::os;
 
 /// Where the test's own errors appear, or else the terminal.
 pub(crate) struct Console {

@@ -8,7 +8,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use tokio::net::TcpListener;
 
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 use crate::transport::Shutdown;
 
 /// etcd's default for `--listen-client-urls`.

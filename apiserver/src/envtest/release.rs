@@ -6,7 +6,7 @@ use std::{fs, io};
 
 use features::Release;
 
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 
 pub(crate) const FILE: &str = "emulated-version";
 const FLAG: &str = "--emulated-version";
@@ -25,7 +25,7 @@ pub(crate) fn write(file: &Path, release: Option<Release>) -> io::Result<()> {
 /// The release that the file beside the program names, if there is one.
 pub(crate) fn beside(program: Option<&OsString>) -> Result<Option<Release>, Exit> {
     let program = program.map(Path::new).and_then(|program| match program.components().count() {
-        0 | 1 => crate::shell::on_path(program),
+        0 | 1 => crate::system::shell::on_path(program),
         _ => Some(program.to_owned()),
     });
     let file = program.map(|program| program.with_file_name(FILE));

@@ -163,7 +163,8 @@ fn cert_dir_as_data_dir(reader: &Reader<'_>) -> Option<PathBuf> {
 
 /// kube-apiserver starts with a read-only `--cert-dir`, and writes no kubeconfig at all.
 fn writes_kubeconfig(reader: &Reader<'_>) -> bool {
-    let is_read_only = cert_dir_as_data_dir(reader).is_some_and(|it| crate::os::is_read_only(&it));
+    let is_read_only =
+        cert_dir_as_data_dir(reader).is_some_and(|it| crate::system::os::is_read_only(&it));
     reader.path("kubeconfig-out").is_some() || reader.writes_to("kubeconfig-out") && !is_read_only
 }
 

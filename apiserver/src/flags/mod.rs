@@ -43,7 +43,7 @@ pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<Stri
     let flags = canonical(flags);
     let matches = parser().no_binary_name(true).try_get_matches_from(flags);
     interpret::interpret(
-        &[&matches.map_err(|error| vec![crate::exit::describe(&error)])?],
+        &[&matches.map_err(|error| vec![crate::system::exit::describe(&error)])?],
         Mode::Temporary,
     )
 }
@@ -55,7 +55,7 @@ pub(crate) fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Setting
     let one_node = (!names_nodes).then(|| OsString::from("--simulate-nodes=1"));
     let parser = parser().no_binary_name(true);
     let matches = parser.try_get_matches_from(one_node.iter().chain(flags));
-    let matches = matches.map_err(|error| vec![crate::exit::describe(&error)])?;
+    let matches = matches.map_err(|error| vec![crate::system::exit::describe(&error)])?;
     let settings = variable::interpret(&matches, Some(added), Mode::Temporary)?;
     // A cluster may be forgotten for days, and should write nothing meanwhile.
     let renews_identity = controllers::internal::has_heartbeats(&settings.config.controllers);

@@ -8,7 +8,7 @@ use storage::BackendKind;
 use super::*;
 use crate::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
 use crate::config::*;
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 
 fn read(arguments: &[&str]) -> Result<Config, Exit> {
     let arguments = std::iter::once("apiserver").chain(arguments.iter().copied());

@@ -53,13 +53,13 @@ fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;
     let parser = super::parser().no_binary_name(true);
     let words = super::spelling::canonical(words.into_iter().map(Into::into).collect());
-    parser.try_get_matches_from(words).map_err(|error| crate::exit::describe(&error))
+    parser.try_get_matches_from(words).map_err(|error| crate::system::exit::describe(&error))
 }
 
 #[cfg(test)]
 mod tests {
     use crate::command_line::{Invocation, invocation};
-    use crate::exit::Exit;
+    use crate::system::exit::Exit;
 
     fn read(command_line: &str, variable: &str) -> Result<Invocation, Exit> {
         invocation(command_line.split(' ').map(Into::into).collect(), Some(variable.as_ref()))

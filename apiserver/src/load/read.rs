@@ -7,8 +7,8 @@ use api::decode::kind_of;
 use serde_json::Value;
 
 use super::{Location, Manifest, ManifestError, ManifestFault, ManifestSource};
-use crate::manifests::documents::{Remark, Text};
-use crate::manifests::{files, objects};
+use crate::system::manifests::documents::{Remark, Text};
+use crate::system::manifests::{files, objects};
 use registry::objects::metadata;
 
 /// The objects of all sources, in the order in which they stand.

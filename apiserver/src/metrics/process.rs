@@ -12,7 +12,7 @@ use super::float;
 use super::instruments::Histogram;
 use super::reading::{Reading, Value};
 use super::table::DEFAULT_BOUNDS;
-use crate::os;
+use crate::system::os;
 
 static COMPILATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));
 static EVALUATION: LazyLock<Histogram> = LazyLock::new(|| Histogram::new(DEFAULT_BOUNDS));

@@ -11,7 +11,7 @@ use super::authority::{AUTHORITY, make_authority};
 use super::store::{self, PairFiles, Unsaved};
 use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
 use crate::config::Config;
-use crate::os;
+use crate::system::os;
 
 /// The file of the key that signs service account tokens.
 const SIGNING_KEY: &str = "sa.key";

@@ -16,7 +16,7 @@ const SERVICE_NAMES: [&str; 4] = [
 /// This machine's host name, if available.
 #[must_use]
 pub fn hostname() -> Option<String> {
-    crate::os::hostname()
+    crate::system::os::hostname()
 }
 
 /// The address for local clients: replaces a wildcard IP with loopback.

@@ -15,7 +15,7 @@ pub fn shutdown_on_signal() -> io::Result<Shutdown> {
     let mut terminate = signal(SignalKind::terminate())?;
     let mut interrupt = signal(SignalKind::interrupt())?;
     // Catch SIGXFSZ, so that a file size limit fails the write instead of killing the process.
-    drop(signal(SignalKind::from_raw(crate::os::SIGXFSZ))?);
+    drop(signal(SignalKind::from_raw(crate::system::os::SIGXFSZ))?);
     let shutdown = Shutdown::default();
     let stages = shutdown.clone();
     tokio::spawn(async move {

@@ -21,7 +21,7 @@ use super::kubeconfig::{self, Entries, Files};
 use super::lifecycle;
 use super::notes::{self, Note};
 use super::state::{Cluster, LOGS, Record};
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 
 #[derive(Debug, thiserror::Error)]
 enum Error {
@@ -127,7 +127,7 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
     let config = match config.filter(|path| !path.is_empty()).map(PathBuf::from) {
         None => config::Config::default(),
         Some(path) => {
-            let bytes = crate::manifests::files::read(&path, &mut std::io::stdin());
+            let bytes = crate::system::manifests::files::read(&path, &mut std::io::stdin());
             config::Config::parse(&bytes.map_err(FileError::at(&path))?)?
         }
     };

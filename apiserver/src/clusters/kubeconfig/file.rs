@@ -14,7 +14,7 @@ use super::error::Error;
 use super::signals::DeferredSignals;
 use crate::clusters::disk::{FileError, create_private, if_found};
 use crate::clusters::wait::holds_within;
-use crate::os;
+use crate::system::os;
 
 /// For a queue of our own commands.
 const DIRECTORY_WAIT: Duration = Duration::from_secs(60);

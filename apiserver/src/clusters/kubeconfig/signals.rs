@@ -7,7 +7,7 @@ use std::sync::{Arc, LazyLock};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGQUIT, SIGTERM};
 use signal_hook::{flag, low_level};
 
-use crate::os;
+use crate::system::os;
 
 struct Handlers {
     end_at_once: Arc<AtomicBool>,

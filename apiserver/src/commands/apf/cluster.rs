@@ -10,8 +10,8 @@ use insight::{Configuration, Metrics, Objects, Server};
 use super::error::Error;
 use super::objects;
 use crate::commands::inputs::Inputs;
-use crate::manifests::files::{self, STDIN};
 use crate::remote::{self, Context, Kubectl};
+use crate::system::manifests::files::{self, STDIN};
 
 /// Far more than any server has; sums of seats stay exact below it.
 const SEATS_MAX: u64 = 1_000_000;

@@ -10,7 +10,7 @@ use insight::trace::{Builder, Trace, TraceError};
 use super::cluster::Cluster;
 use super::error::Error;
 use super::progress::Progress;
-use crate::manifests::files::STDIN;
+use crate::system::manifests::files::STDIN;
 
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]

@@ -21,7 +21,7 @@ use serde::Serialize;
 
 use self::error::Error;
 use super::{Findings, with_common_flags, with_help};
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 
 pub(crate) const NAME: &str = "apf";
 

@@ -16,8 +16,8 @@ use super::error::{Error, Fault};
 use crate::commands::inputs::Inputs;
 use crate::commands::validate::report::Problem;
 use crate::commands::validate::{lines, object};
-use crate::manifests::documents::{Document, Remark, Text};
-use crate::manifests::objects::{self, Object};
+use crate::system::manifests::documents::{Document, Remark, Text};
+use crate::system::manifests::objects::{self, Object};
 
 const SCHEMA: &str = "FlowSchema";
 const LEVEL: &str = "PriorityLevelConfiguration";

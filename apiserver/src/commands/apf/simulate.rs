@@ -9,8 +9,8 @@ use insight::simulate::{Expectation, Forecast, Scale, Simulation, Workload};
 use super::cluster::{self, Cluster};
 use super::{Error, Output, logs};
 use crate::commands::Findings;
-use crate::manifests::documents::{Remark, Text};
-use crate::manifests::files;
+use crate::system::manifests::documents::{Remark, Text};
+use crate::system::manifests::files;
 
 /// As for `--seats`.
 const SEATS_MAX: u64 = 1_000_000;

@@ -12,9 +12,9 @@ use storage::sled::tools::{self, Checked, Contents};
 
 use super::{Findings, with_help};
 use crate::config::{EtcdFlags, OBJECTS};
-use crate::exit::Exit;
-use crate::manifests::files::STDIN;
 use crate::migration;
+use crate::system::exit::Exit;
+use crate::system::manifests::files::STDIN;
 
 pub(super) const NAME: &str = "storage";
 
@@ -184,7 +184,7 @@ fn export(contents: &Contents, file: &str, store: &Path) -> io::Result<()> {
     // Written atomically, so a full disk leaves the last export intact. It may contain Secrets.
     let mut text = Vec::new();
     lines::write(contents, &mut text)?;
-    crate::output_file::write(path, &text, 0o600)?;
+    crate::system::output_file::write(path, &text, 0o600)?;
     // Pipes and devices cannot be synced.
     if path.is_file() { File::open(path)?.sync_all() } else { Ok(()) }
 }

@@ -3,7 +3,7 @@
 use api::decode::Tree;
 
 use super::unrendered;
-use crate::manifests::objects::Object;
+use crate::system::manifests::objects::Object;
 
 /// The groups of files that kustomize, kind, kubeadm and the like read, beside `*.config.k8s.io`.
 const TOOL_GROUPS: [&str; 6] =

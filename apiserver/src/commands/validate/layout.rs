@@ -8,8 +8,8 @@ use api::json::Fields as _;
 use serde_json::Value;
 
 use crate::commands::inputs::Input;
-use crate::manifests::documents::Text;
-use crate::manifests::files::{self, STDIN};
+use crate::system::manifests::documents::Text;
+use crate::system::manifests::files::{self, STDIN};
 
 const KUSTOMIZATIONS: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
 

@@ -23,7 +23,7 @@ use registry::RuntimeConfig;
 use super::inputs::{self, Inputs};
 use super::{Findings, output};
 
-use crate::exit::Exit;
+use crate::system::exit::Exit;
 use schemas::Schemas;
 use selection::Selection;
 use validator::Validator;

@@ -8,7 +8,7 @@ use features::{Availability, Features, Gate, Release};
 use registry::resources::Resources;
 
 use super::report::{Entry, Problem};
-use crate::manifests::objects::Object;
+use crate::system::manifests::objects::Object;
 
 /// Reasons that a Status does not have, because a server does not report these as causes.
 pub(super) const DROPPED: &str = "FieldDropped";

@@ -10,7 +10,7 @@ use validation::text::go_quote;
 
 use super::releases::DROPPED;
 use super::unrendered::Unrendered;
-use crate::manifests::files::STDIN;
+use crate::system::manifests::files::STDIN;
 
 /// An object, or a file or document that could not be read.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]

@@ -7,7 +7,7 @@ use kinds::definition::{self, TakenNames};
 use serde_json::Value;
 use validation::text::go_quote;
 
-use crate::manifests::objects::Object;
+use crate::system::manifests::objects::Object;
 use registry::resources::custom::Compiled;
 use registry::resources::{Resource, Resources};
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use globset::{Glob, GlobBuilder};
 
-use crate::manifests::objects::Object;
+use crate::system::manifests::objects::Object;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Selection {

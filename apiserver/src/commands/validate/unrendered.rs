@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::report::Problem;
 use super::values;
-use crate::manifests::objects::Object;
+use crate::system::manifests::objects::Object;
 
 const ENCRYPTED: &str = "ENC[";
 

@@ -8,9 +8,9 @@ use super::schemas::{self, NoSchema, Schemas};
 use super::selection::Selection;
 use super::{foreign, lines, object, releases, unrendered};
 use crate::commands::inputs::Input;
-use crate::manifests::documents::{Document, Remark, Text};
-use crate::manifests::files::STDIN;
-use crate::manifests::objects::{self, Object};
+use crate::system::manifests::documents::{Document, Remark, Text};
+use crate::system::manifests::files::STDIN;
+use crate::system::manifests::objects::{self, Object};
 use registry::objects::metadata;
 
 const NO_OBJECTS: &str = "no objects to validate";

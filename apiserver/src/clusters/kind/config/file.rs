@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::network::Networking;
 use super::{ConfigError, Warnings};
 use crate::clusters::topology::Role;
-use crate::manifests::documents::{Remark, Text};
+use crate::system::manifests::documents::{Remark, Text};
 
 pub(super) const API_VERSION: &str = "kind.x-k8s.io/v1alpha4";
 

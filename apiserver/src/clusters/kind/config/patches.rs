@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::file::JsonPatch;
 use super::kubeadm::V1BETA4;
 use super::{ConfigError, Warnings};
-use crate::manifests::documents::Text;
+use crate::system::manifests::documents::Text;
 
 /// The merge patches, and then the JSON patches.
 pub(super) struct Patches(Vec<Patch>);

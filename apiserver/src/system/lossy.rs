@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use crate::os;
+use crate::system::os;
 
 /// How long a line waits for a reader that is behind.
 const PATIENCE: Duration = Duration::from_millis(100);
