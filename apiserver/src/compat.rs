@@ -3,9 +3,10 @@
 
 use features::{Features, Release};
 
-use crate::config::FeatureGates;
 use crate::metrics::Counting;
+use crate::settings::config::FeatureGates;
 
+pub use crate::settings::config;
 pub use admission::dynamic;
 pub use codec;
 pub use https::webhook;
@@ -13,7 +14,7 @@ pub use registry::{catalog, objects, resources};
 
 /// Now [`crate::transport`].
 pub mod connection {
-    pub use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};
+    pub use crate::settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
     pub use crate::transport::*;
 }
 
@@ -29,11 +30,11 @@ pub mod options {
     pub use registry::RuntimeConfig;
 
     pub use crate::command_line::{Command, parse};
-    pub use crate::config::{
+    pub use crate::settings::config::{
         AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
         FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
     };
-    pub use crate::flags::duration;
+    pub use crate::settings::flags::duration;
     pub use crate::system::exit::Exit;
 }
 

@@ -26,11 +26,11 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::access;
-use crate::config::{Config, OBJECTS};
 use crate::handlers::rescale;
 use crate::metrics::{Endpoint, Files, Metrics};
-use crate::outgoing;
 use crate::pki::{self, Authority, Pki};
+use crate::settings::config::{Config, OBJECTS};
+use crate::settings::files::outgoing;
 use crate::state::Server;
 use crate::store;
 

@@ -9,8 +9,8 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::config::ShutdownFlags;
 use crate::response::Failure;
+use crate::settings::config::ShutdownFlags;
 use crate::transport::Shutdown;
 
 /// The `Retry-After` values during shutdown: for the 429 and for the 503.

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
 
-use crate::config::LoggingFormat;
+use crate::settings::config::LoggingFormat;
 use crate::system::lossy::Lossy;
 
 static STANDARD_ERROR: Lossy = Lossy::new();

@@ -11,13 +11,13 @@ use validation::flowcontrol::{Context, Gates};
 
 use crate::access::{Access, TokenKeys};
 use crate::audit::Audit;
-use crate::config::Settings;
 use crate::create_log::CreateLog;
 use crate::draining::Draining;
 use crate::flow_control::FlowControl;
 use crate::health::Health;
 use crate::metrics::{Metrics, ValidationObserver};
 use crate::object_counts::ObjectCounts;
+use crate::settings::config::Settings;
 use crate::watch_lag::WatchLag;
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;

@@ -12,9 +12,9 @@ use storage::fault::Faults;
 use storage::internal::is_empty_prefix;
 use storage::{At, Backend, BackendKind, Change, Key};
 
-use crate::config::{Config, OBJECTS};
-use crate::outgoing;
 use crate::pki::ClusterKeys;
+use crate::settings::config::{Config, OBJECTS};
+use crate::settings::files::outgoing;
 use crate::system::output_file;
 
 pub(crate) const INSTALLATION_KEY: &str = "/registry/apiserver/installation";

@@ -10,9 +10,10 @@ use std::path::{Path, PathBuf};
 /// The modules of `apiserver`, lowest layer first.
 const MODULES: &[&str] = &[
     "system",
+    "settings",
     "selector",
-    "config config_file create_log remote",
-    "admission_config authorization_config logging metrics flags outgoing pki",
+    "create_log remote",
+    "logging metrics pki",
     "object_counts store transport watch_lag",
     "audit authentication encryption envtest secure_serving",
     "access migration request",
@@ -23,7 +24,7 @@ const MODULES: &[&str] = &[
     "handlers",
     "commands controller_manager nonresource",
     "command_line filters",
-    "checked_settings load",
+    "load",
     "server",
     "clusters test_server",
     "view",

@@ -8,8 +8,8 @@ use auth::authorize::rbac::RbacAuthorizer;
 use auth::authorize::{AuthorizationMode, Decision, Union};
 use delegation::{AccessWebhook, Chain, Endpoint, Link, Policy};
 
-use crate::authorization_config::{self, Configured};
-use crate::config::{AccessWebhookFlags, Config};
+use crate::settings::config::{AccessWebhookFlags, Config};
+use crate::settings::files::authorization::{self, Configured};
 
 /// The timeout of a webhook that is configured by flags, including retries.
 pub(super) const WEBHOOK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -24,7 +24,7 @@ pub(super) struct Authorizers {
 impl Authorizers {
     pub(super) fn new(config: &Config) -> Result<Self, String> {
         let configured = match &config.authorization_config {
-            Some(path) => authorization_config::read(path)?,
+            Some(path) => authorization::read(path)?,
             None => of_flags(config)?,
         };
         let rbac = Arc::new(RbacAuthorizer::default());

@@ -8,7 +8,7 @@ use delegation::{Chain, Link, TokenWebhook};
 
 use super::authorizers::Authorizers;
 use crate::authentication::{AuthenticationConfig, Reload};
-use crate::config::Config;
+use crate::settings::config::Config;
 
 /// All of [`super::Access`] that can be invalid.
 pub(crate) struct AccessFiles {

@@ -12,7 +12,7 @@ use registry::catalog::Catalog;
 use registry::objects::Stores;
 
 use super::stored_objects::live_object;
-use crate::config::Config;
+use crate::settings::config::Config;
 
 pub(super) const ACCOUNT: ServiceAccountName<'_> =
     ServiceAccountName { namespace: "default", name: "default" };

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use api::time::Clock;
 
 use super::rotation::Rotating;
-use crate::config::{AuditLogFlags, LogPath};
+use crate::settings::config::{AuditLogFlags, LogPath};
 use crate::system::os;
 
 /// A destination for log lines.

@@ -29,11 +29,11 @@ use http::{HeaderMap, HeaderName, header};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
 use crate::metrics::AuditMetrics;
+use crate::settings::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
 use https::header_text;
 
-pub use crate::config::Rotation;
+pub use crate::settings::config::Rotation;
 pub use audit::Level;
 pub use ending::Ending;
 pub(crate) use interruption::Waiting;

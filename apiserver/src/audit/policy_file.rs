@@ -5,7 +5,7 @@ use std::path::Path;
 use audit::Policy;
 use audit::policy::PolicyDocument;
 
-use crate::config_file::{self, Expected};
+use crate::settings::files::{self, Expected};
 
 const POLICY: Expected = Expected { group: "audit.k8s.io", versions: &["v1"], kind: KIND };
 const KIND: &str = "Policy";
@@ -16,7 +16,7 @@ const KIND: &str = "Policy";
 ///
 /// All errors in one line, with kube-apiserver's messages.
 pub(super) fn read(path: &Path) -> Result<Policy, String> {
-    let text = config_file::read(path)
+    let text = files::read(path)
         .map_err(|error| format!("loading audit policy file: failed to read file path: {error}"))?;
     from_text(&text)
         .map_err(|why| format!("loading audit policy file: {why}: from file {}", path.display()))
@@ -28,7 +28,7 @@ pub(super) fn read(path: &Path) -> Result<Policy, String> {
 ///
 /// All errors, with kube-apiserver's messages.
 pub fn from_text(text: &[u8]) -> Result<Policy, String> {
-    let (document, problems) = config_file::object_and_problems::<PolicyDocument>(text, POLICY)
+    let (document, problems) = files::object_and_problems::<PolicyDocument>(text, POLICY)
         .map_err(|why| format!("failed decoding: {why}"))?;
     if !problems.is_empty() {
         // As in kube-apiserver, unknown fields are only a warning.

@@ -1,6 +1,6 @@
 //! Rotates the audit log by size, and deletes or compresses old backups.
 
-use crate::config::Rotation;
+use crate::settings::config::Rotation;
 use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io::{self, Write as _};

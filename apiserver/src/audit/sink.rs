@@ -9,8 +9,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::writer::{self, Backend};
-use crate::config::AuditMode;
 use crate::metrics::AuditMetrics;
+use crate::settings::config::AuditMode;
 
 /// The queue length in the blocking modes.
 const WAITING_MAX: usize = 1024;
@@ -191,7 +191,7 @@ mod tests {
     use super::super::notes::Course;
     use super::super::notes::tests::begun;
     use super::*;
-    use crate::config::{AuditLogFlags, BatchFlags};
+    use crate::settings::config::{AuditLogFlags, BatchFlags};
 
     /// An output whose writes block until the test lets them succeed or fail.
     struct Gate(blocking::Receiver<bool>, mpsc::Sender<String>);

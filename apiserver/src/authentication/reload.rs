@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use auth::authenticate::Anonymous;
 
 use super::{AuthenticationConfig, Issuers, limits};
-use crate::config_file;
 use crate::metrics::ReloadMetrics;
+use crate::settings::files;
 
 /// The file to reload, and the settings that a reload must not change.
 #[derive(Debug, Clone)]
@@ -67,5 +67,5 @@ impl Reload {
 /// Returns `None` if the file cannot be read, for example while it is being replaced.
 async fn read(path: &Path) -> Option<Vec<u8>> {
     let path = path.to_owned();
-    tokio::task::spawn_blocking(move || config_file::read(&path)).await.ok()?.ok()
+    tokio::task::spawn_blocking(move || files::read(&path)).await.ok()?.ok()
 }

@@ -14,10 +14,10 @@ use super::error::Error;
 use super::kubeconfig::{Entries, Files, Unique};
 use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
-use crate::config::Settings;
-use crate::flags::{self, variable};
 use crate::pki::PendingRsaKey;
 use crate::server::Ready;
+use crate::settings::config::Settings;
+use crate::settings::flags::{self, variable};
 use crate::system::os;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -18,7 +18,7 @@ use super::notes::{self, Note};
 use super::state::{Cluster, Record, Status};
 use super::topology::Topology;
 use super::wait::holds_within;
-use crate::flags::variable;
+use crate::settings::flags::variable;
 use crate::system::os;
 
 /// The program name by which the server is started, with the cluster's name, its ID and the flags.

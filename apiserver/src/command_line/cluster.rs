@@ -4,7 +4,7 @@ use clap::{Arg, ArgMatches, Command};
 
 use super::parser;
 use crate::commands::with_help;
-use crate::flags;
+use crate::settings::flags;
 use crate::system::exit::Exit;
 
 pub(super) const NAME: &str = "cluster";

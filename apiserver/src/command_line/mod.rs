@@ -14,9 +14,9 @@ use features::Release;
 use self::cluster::ClusterCommand;
 use crate::commands::apf::{self, Apf};
 use crate::commands::{Subcommand, kind_assets};
-use crate::config::{Config, Settings, VERSION};
 use crate::envtest::{Etcd, Persona};
-use crate::flags::{self, Mode, variable};
+use crate::settings::config::{Config, Settings, VERSION};
+use crate::settings::flags::{self, Mode, variable};
 use crate::system::exit::Exit;
 
 /// What the program was asked to do.

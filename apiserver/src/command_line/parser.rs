@@ -6,7 +6,7 @@ use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
 use clap_complete::Shell;
 
 use crate::commands::{self, with_help};
-use crate::flags::{self, OUTPUT, temporary_default};
+use crate::settings::flags::{self, OUTPUT, temporary_default};
 
 pub(super) const RUN: &str = "run";
 pub(super) const COMPLETIONS: &str = "completions";

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cipher::Cipher;
 use super::keys::{ENCRYPTED, Keys, Provider, Rule};
-use crate::config_file::{self, Expected};
+use crate::settings::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1"], ..Expected::of_server("EncryptionConfiguration") };
@@ -89,7 +89,7 @@ struct Key {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<Keys, String> {
-    let EncryptionConfiguration { resources: entries, .. } = config_file::object(text, FILE)?;
+    let EncryptionConfiguration { resources: entries, .. } = files::object(text, FILE)?;
     require("resources", &entries)?;
     let mut rules: Vec<Rule> = Vec::new();
     for (index, entry) in entries.iter().enumerate() {

@@ -23,8 +23,8 @@ use storage::{At, Backend, Change, Key, KeyValue, Page};
 pub(crate) use self::keys::ENCRYPTED;
 use self::keys::Keys;
 pub(crate) use self::leftovers::Unreadable;
-use crate::config::EncryptionFlags;
-use crate::config_file;
+use crate::settings::config::EncryptionFlags;
+use crate::settings::files;
 use crate::store::CLUSTER_KEYS_KEY;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
@@ -163,7 +163,7 @@ async fn rewrite(raw: &dyn Backend, keys: &Keys, stored: &KeyValue) -> Result<()
 }
 
 fn read(path: &Path) -> Result<Vec<u8>, String> {
-    config_file::read(path).map_err(|error| format!("--encryption-provider-config {error}"))
+    files::read(path).map_err(|error| format!("--encryption-provider-config {error}"))
 }
 
 fn parse(path: &Path, text: &[u8]) -> Result<Keys, String> {

@@ -47,7 +47,7 @@ impl Etcd {
             match flag.split_once('=').unwrap_or((flag, "")) {
                 ("help" | "h", _) => return Err(Exit::Success(HELP.to_owned())),
                 ("version", _) => {
-                    let version = crate::config::VERSION;
+                    let version = crate::settings::config::VERSION;
                     return Err(Exit::Success(format!("etcd stand-in of apiserver {version}\n")));
                 }
                 ("listen-client-urls", "") => urls = arguments.next().unwrap_or_default(),

@@ -8,6 +8,6 @@ mod etcd;
 mod parent;
 pub(crate) mod release;
 
-pub use crate::flags::persona::Persona;
+pub use crate::settings::flags::persona::Persona;
 pub use etcd::{Bound, Etcd};
 pub use parent::Parent;

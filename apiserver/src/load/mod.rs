@@ -16,7 +16,7 @@ use validation::text::go_quote;
 pub(crate) use apply::Loader;
 pub(crate) use order::Plan;
 
-use crate::config::ManifestSource;
+use crate::settings::config::ManifestSource;
 use registry::objects::metadata;
 
 /// A manifest that cannot be read or that the server rejects.

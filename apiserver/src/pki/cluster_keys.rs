@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::home::Home;
 use super::{Error, Pair};
-use crate::config::Config;
+use crate::settings::config::Config;
 
 /// All fields are PEM.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]

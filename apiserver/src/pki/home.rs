@@ -10,7 +10,7 @@ use auth::authenticate::service_account::SigningKey;
 use super::authority::{AUTHORITY, make_authority};
 use super::store::{self, PairFiles, Unsaved};
 use super::{Authority, CERTIFICATE_IDENTITIES, Error, Pair, PemFile, Subject, inspect};
-use crate::config::Config;
+use crate::settings::config::Config;
 use crate::system::os;
 
 /// The file of the key that signs service account tokens.

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use super::Subject;
-use crate::config::Config;
+use crate::settings::config::Config;
 
 /// The server's in-cluster DNS names.
 const SERVICE_NAMES: [&str; 4] = [

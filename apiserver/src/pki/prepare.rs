@@ -10,7 +10,7 @@ use super::{
     Authority, CERTIFICATE_IDENTITIES, CertificateIdentity, ClusterKeys, Error, Identity,
     Kubeconfig, Pair, PemFile, Subject, certificates, inspect, names,
 };
-use crate::config::Config;
+use crate::settings::config::Config;
 
 /// The file stem of the serving certificate and its key.
 const SERVING: &str = "apiserver";

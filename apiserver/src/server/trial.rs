@@ -16,12 +16,12 @@ use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::{Logs, Parts, StartError, build, populate};
 use crate::access::TokenKeys;
-use crate::config::{Config, Settings};
 use crate::controller_manager::ControllerManager;
 use crate::load::Plan;
 use crate::metrics::Counting;
 use crate::pki::Pki;
 use crate::secure_serving;
+use crate::settings::config::{Config, Settings};
 use crate::transport::Shutdown;
 
 /// As much as a main thread has: the start needs it in a debug build.

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use super::{Error, TestServer};
-use crate::config::{ManifestSource, Settings};
-use crate::flags;
+use crate::settings::config::{ManifestSource, Settings};
+use crate::settings::flags;
 
 /// Configures a [`TestServer`].
 ///

@@ -14,10 +14,10 @@ pub use builder::TestServerBuilder;
 use thread::ServerThread;
 use users::Users;
 
-use crate::config::Settings;
 use crate::load::ManifestError;
 use crate::pki::{Identity, Kubeconfig};
 use crate::server::StartError;
+use crate::settings::config::Settings;
 
 /// Why a [`TestServer`] did not start, or gave no client.
 #[derive(Debug, thiserror::Error)]

@@ -9,9 +9,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::Error;
 use super::users::Users;
-use crate::config::Settings;
 use crate::pki::Kubeconfig;
 use crate::server::{self, Setup};
+use crate::settings::config::Settings;
 use crate::transport::{Shutdown, Workers};
 
 /// Few, because a test process runs a server for each of its tests.

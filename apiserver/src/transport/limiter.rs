@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use crate::config::Bounds;
+use crate::settings::config::Bounds;
 
 /// Hands out a permit for each connection.
 #[derive(Clone)]

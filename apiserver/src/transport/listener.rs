@@ -10,7 +10,7 @@ use tokio_util::task::TaskTracker;
 use super::limiter::ConnectionLimiter;
 use super::serve::{Connection, serve};
 use super::{Shutdown, Tls, Workers, limits, plain_http};
-use crate::config::Bounds;
+use crate::settings::config::Bounds;
 
 /// A bound socket with its TLS configuration and limits.
 pub struct Listener {

@@ -48,7 +48,7 @@ pub use workers::Workers;
 pub mod limits {
     use std::time::Duration;
 
-    pub use crate::config::connections::{
+    pub use crate::settings::config::connections::{
         CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX, STREAMS_MAX,
     };
 

@@ -27,8 +27,8 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{Arriving, Authorities, Connection, ConnectionInfo, Listener, Shutdown, Tls};
-use crate::config::Bounds;
 use crate::pki::{Authority, Pair, PemFile, Subject};
+use crate::settings::config::Bounds;
 
 const NOW: i64 = 1_780_000_000;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use storage::Revision;
 use tokio::time::Instant;
 
-use crate::config::Lag;
+use crate::settings::config::Lag;
 
 /// Times are rounded up by at most this, which bounds the number of entries.
 const RESOLUTION: Duration = Duration::from_millis(1);

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::commits::Commits;
-use crate::config::{Lagging, Lags};
+use crate::settings::config::{Lagging, Lags};
 
 /// The lags of one server.
 pub(crate) struct WatchLag {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use registry::resources::{Resource, Resources};
 
-use crate::config::{Lagging, Lags};
+use crate::settings::config::{Lagging, Lags};
 
 /// The delay of the most specific item that is about the resource, and of several the last.
 pub(super) fn delay(lags: &Lags, resource: &Resource, served: &Resources) -> Duration {
@@ -38,7 +38,7 @@ mod tests {
     use registry::RuntimeConfig;
 
     use super::*;
-    use crate::config::Lag;
+    use crate::settings::config::Lag;
 
     #[test]
     fn the_most_specific_item_wins_under_any_name() {

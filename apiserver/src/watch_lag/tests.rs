@@ -45,7 +45,7 @@ impl Stage {
         let mut flags: Vec<_> = flags.split(' ').map(Into::into).collect();
         flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
         flags.push(tokens.path().into());
-        let settings = crate::flags::parse_temporary(flags).unwrap();
+        let settings = crate::settings::flags::parse_temporary(flags).unwrap();
         let setup =
             Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
         let shutdown = Shutdown::default();

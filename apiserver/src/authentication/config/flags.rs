@@ -4,7 +4,7 @@ use super::types::{
     AuthenticationConfiguration, ClaimMappings, ClaimValidationRule, Issuer, JwtAuthenticator,
     PrefixedClaimOrExpression,
 };
-use crate::config::OidcFlags;
+use crate::settings::config::OidcFlags;
 
 impl OidcFlags {
     /// The username prefix. `-` disables it. The default is the issuer URL, unless the username

@@ -14,9 +14,9 @@ use auth::authenticate::Anonymous;
 use auth::authenticate::jwt::{JwtIssuer, Rule, SigningAlgorithm, Source};
 use expressions::authentication::Subject;
 
-use crate::config_file::{self, ConfigFileError};
+use crate::settings::files::{self, ConfigFileError};
 
-pub use crate::config::OidcFlags;
+pub use crate::settings::config::OidcFlags;
 use compile::Expressions;
 use types::{
     AnonymousAuth, AuthenticationConfiguration, JwtAuthenticator, PrefixedClaimOrExpression,
@@ -68,7 +68,7 @@ impl AuthenticationConfig {
     ///
     /// [`ConfigError`]: one line with all errors.
     pub fn from_file(path: &Path, disallowed: &[String]) -> Result<(Self, Vec<u8>), ConfigError> {
-        let text = config_file::read(path)?;
+        let text = files::read(path)?;
         Ok((Self::from_text(&text, path, disallowed)?, text))
     }
 
@@ -79,7 +79,7 @@ impl AuthenticationConfig {
     /// [`ConfigError`]
     pub fn from_text(text: &[u8], path: &Path, disallowed: &[String]) -> Result<Self, ConfigError> {
         let kind = "AuthenticationConfiguration";
-        let configuration: AuthenticationConfiguration = config_file::parse(text, path, kind)?;
+        let configuration: AuthenticationConfiguration = files::parse(text, path, kind)?;
         Self::checked(&configuration, &SigningAlgorithm::ALL, disallowed)
     }
 

@@ -76,7 +76,7 @@ pub(crate) fn run(arguments: &[OsString]) -> Exit {
 fn long_version() -> String {
     let system = std::env::consts::OS.replace("macos", "darwin");
     let machine = std::env::consts::ARCH.replace("x86_64", "amd64").replace("aarch64", "arm64");
-    format!("kind v{VERSION} apiserver{} {system}/{machine}\n", crate::config::VERSION)
+    format!("kind v{VERSION} apiserver{} {system}/{machine}\n", crate::settings::config::VERSION)
 }
 
 impl Name {

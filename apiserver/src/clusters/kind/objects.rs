@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use super::config::CONTROL_PLANE;
 use crate::clusters::error::Error;
 use crate::clusters::topology::{Node, Role, Taint, Topology};
-use crate::config::ManifestSource;
 use crate::pki::{Identity, PendingRsaKey, Subject};
 use crate::server::Ready;
+use crate::settings::config::ManifestSource;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";

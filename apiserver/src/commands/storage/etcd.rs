@@ -7,7 +7,7 @@ use storage::Revision;
 use storage::etcd::Settings;
 use storage::sled::tools::Contents;
 
-use crate::config::EtcdFlags;
+use crate::settings::config::EtcdFlags;
 
 const SERVERS: &str = "etcd-servers";
 
@@ -55,7 +55,7 @@ fn with_etcd<T>(
     flags: &EtcdFlags,
     task: impl AsyncFnOnce(&Settings) -> Result<T, storage::Error>,
 ) -> Result<T, Failure> {
-    let settings = crate::outgoing::etcd(flags)?;
+    let settings = crate::settings::files::outgoing::etcd(flags)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(task(&settings)).map_err(|error| match error {
         storage::Error::ReadOnly(why) => why.into(),

@@ -1,5 +1,5 @@
 use super::*;
-use crate::config::{MinVersion, Protocol};
+use crate::settings::config::{MinVersion, Protocol};
 
 #[tokio::test]
 async fn http_1_requests_are_served_in_sequence() {

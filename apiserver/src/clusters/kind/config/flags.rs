@@ -6,7 +6,7 @@ use super::error::FileError;
 use super::kubeadm::{self, Flags};
 use super::mounts::{self, Format, Mounts};
 use super::{ConfigError, Warnings};
-use crate::flags;
+use crate::settings::flags;
 
 /// These say where kube-apiserver listens and stores inside its node. Here they would open a port
 /// of this machine, or reach its etcd and its files.

@@ -30,7 +30,7 @@ use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
 use self::patches::Patches;
 use crate::clusters::topology::{Node, Role, Taint, Topology};
-use crate::flags::variable;
+use crate::settings::flags::variable;
 
 pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 

@@ -4,7 +4,7 @@ use delegation::Version;
 
 use super::flag::{AUTHENTICATION, AUTHORIZATION, Flag, Kind, flag};
 use super::reader::Reader;
-use crate::config::{AccessWebhookFlags, AggregationFlags, TokenWebhookFlags};
+use crate::settings::config::{AccessWebhookFlags, AggregationFlags, TokenWebhookFlags};
 
 const AGGREGATION: &str = "Aggregated API servers";
 

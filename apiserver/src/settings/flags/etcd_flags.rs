@@ -2,7 +2,7 @@
 
 use super::flag::{Flag, Kind, STORAGE, flag};
 use super::reader::Reader;
-use crate::config::EtcdFlags;
+use crate::settings::config::EtcdFlags;
 
 pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(

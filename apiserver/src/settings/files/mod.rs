@@ -1,6 +1,10 @@
 //! Strict decoding of YAML or JSON configuration files, such as those of the group
 //! `apiserver.config.k8s.io`.
 
+pub(crate) mod admission;
+pub(crate) mod authorization;
+pub(crate) mod outgoing;
+
 use std::io;
 use std::path::{Path, PathBuf};
 

@@ -15,7 +15,7 @@ use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_subdomain};
 
 use self::webhook::WebhookConfiguration;
-use crate::config_file;
+use crate::settings::files;
 
 const KIND: &str = "AuthorizationConfiguration";
 /// kube-apiserver's authorizer types, in the order in which its errors list them.
@@ -65,13 +65,13 @@ pub(crate) enum Configured {
 /// One line with all errors.
 pub(crate) fn read(path: &Path) -> Result<Vec<Configured>, String> {
     let at = |error: &dyn std::fmt::Display| format!("--authorization-config {error}");
-    let text = config_file::read(path).map_err(|error| at(&error))?;
+    let text = files::read(path).map_err(|error| at(&error))?;
     parse(&text, path).map_err(|error| at(&error))
 }
 
 fn parse(text: &[u8], path: &Path) -> Result<Vec<Configured>, String> {
     let configuration: AuthorizationConfiguration =
-        config_file::parse(text, path, KIND).map_err(|error| error.to_string())?;
+        files::parse(text, path, KIND).map_err(|error| error.to_string())?;
     let (modes, errors) = check(&configuration.authorizers);
     match errors.aggregate() {
         None => Ok(modes),

@@ -7,9 +7,9 @@ use api::json::Fields as _;
 use features::Gate;
 use http::{HeaderValue, Uri};
 
-use crate::config::{Config, IssuerFlags, Settings};
-use crate::config_file;
-use crate::flags;
+use crate::settings::config::{Config, IssuerFlags, Settings};
+use crate::settings::files;
+use crate::settings::flags;
 
 /// Rejects unsupported flags that must not be ignored, and warns about the others.
 pub(crate) fn check_without_effect(settings: &Settings) -> Result<(), String> {
@@ -52,7 +52,7 @@ pub(crate) fn cause(flag: &str, settings: &Settings) -> Option<&'static str> {
 
 /// Whether an `EgressSelectorConfiguration` sends nothing through a proxy.
 fn is_direct(path: &Path) -> bool {
-    let tree = config_file::read(path).ok().and_then(|text| codec::yaml::parse(&text).ok());
+    let tree = files::read(path).ok().and_then(|text| codec::yaml::parse(&text).ok());
     let Some(file) = tree.map(|tree| tree.into_value()) else { return false };
     let mut selections = file.items("egressSelections").iter();
     file.text("kind") == "EgressSelectorConfiguration"

@@ -9,7 +9,7 @@ use https::client::{Identity, Roots, client_config};
 use registry::internal::serving::{Discovery, Mapping};
 use storage::etcd::{Settings, socket_member};
 
-use crate::config::{AggregationFlags, EtcdFlags};
+use crate::settings::config::{AggregationFlags, EtcdFlags};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {

@@ -30,7 +30,7 @@ pub(crate) use self::flag::{OUTPUT, temporary_default};
 pub(crate) use self::reader::Mode;
 pub(crate) use self::spelling::canonical;
 pub(crate) use self::table::{arguments, is_flag, restricts, summary};
-use crate::config::Settings;
+use crate::settings::config::Settings;
 
 /// The parser of the server's flags alone.
 pub(crate) fn parser() -> Command {

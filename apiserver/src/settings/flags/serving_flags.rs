@@ -2,8 +2,8 @@
 
 use super::flag::{Flag, Kind, SERVING, flag};
 use super::reader::Reader;
-use crate::config::connections::STREAMS_MAX;
-use crate::config::{Bounds, CipherSuites, MinVersion, Protocol};
+use crate::settings::config::connections::STREAMS_MAX;
+use crate::settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
 
 pub(super) static SERVING_FLAGS: &[Flag] = &[
     flag(

@@ -2,7 +2,7 @@
 
 use super::reader::Reader;
 use super::{audit_flags, table};
-use crate::config::{Config, EncryptionFlags, Lag, Lags, Settings};
+use crate::settings::config::{Config, EncryptionFlags, Lag, Lags, Settings};
 
 const ENCRYPTION: &str = "encryption-provider-config";
 const RELOAD: &str = "encryption-provider-config-automatic-reload";

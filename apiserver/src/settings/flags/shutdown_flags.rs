@@ -2,7 +2,7 @@
 
 use super::flag::{Flag, GENERIC, Kind, OUTPUT, flag};
 use super::reader::Reader;
-use crate::config::{LoggingFormat, ShutdownFlags};
+use crate::settings::config::{LoggingFormat, ShutdownFlags};
 
 pub(super) static SHUTDOWN_FLAGS: &[Flag] = &[
     flag(

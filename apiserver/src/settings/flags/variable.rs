@@ -7,7 +7,7 @@ use clap::ArgMatches;
 use super::interpret;
 use super::persona::Persona;
 use super::reader::Mode;
-use crate::config::Settings;
+use crate::settings::config::Settings;
 
 pub(crate) const NAME: &str = "APISERVER_FLAGS";
 

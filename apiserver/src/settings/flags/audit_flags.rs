@@ -2,7 +2,7 @@
 
 use super::flag::{AUDIT, Flag, Kind, flag};
 use super::reader::Reader;
-use crate::config::{
+use crate::settings::config::{
     AuditFlags, AuditFormat, AuditLogFlags, AuditMode, AuditWebhookFlags, BatchFlags, LogPath,
     Rotation, Truncation,
 };

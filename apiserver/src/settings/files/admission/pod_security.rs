@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use validation::field::{Error, ErrorList, Path as FieldPath};
 use validation::format::{Unit, dns_label, dns_subdomain};
 
-use crate::config_file::{self, Expected};
+use crate::settings::files::{self, Expected};
 
 const POD_SECURITY: &str = "PodSecurity";
 const POD_SECURITY_FILE: Expected = Expected {
@@ -75,7 +75,7 @@ struct PodSecurityExemptions {
 }
 
 pub(super) fn parse(text: &[u8]) -> Result<PodSecurity, String> {
-    let configuration: PodSecurityConfiguration = config_file::object(text, POD_SECURITY_FILE)
+    let configuration: PodSecurityConfiguration = files::object(text, POD_SECURITY_FILE)
         .map_err(|why| super::unusable(POD_SECURITY, &why))?;
     checked(configuration).map_err(|why| {
         format!("failed to initialize admission plugin \"{POD_SECURITY}\": {POD_SECURITY} {why}")

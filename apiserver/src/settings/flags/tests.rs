@@ -7,7 +7,7 @@ use storage::BackendKind;
 
 use super::*;
 use crate::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
-use crate::config::*;
+use crate::settings::config::*;
 use crate::system::exit::Exit;
 
 fn read(arguments: &[&str]) -> Result<Config, Exit> {
@@ -226,7 +226,7 @@ fn a_config_loses_no_setting_in_silence() {
         let settings = Settings::from(read(&[flag]).unwrap());
         let name = flag[2..].split_once('=').unwrap().0;
         assert_eq!(settings.config.without_effect, [name]);
-        assert!(crate::checked_settings::cause(name, &settings).unwrap().contains("cli::main"));
+        assert!(crate::settings::checks::cause(name, &settings).unwrap().contains("cli::main"));
     }
     let config = read(&["--disable-http2-serving", "--tls-sni-cert-key=a,b"]).unwrap();
     assert_eq!(config.without_effect, ["tls-sni-cert-key", "disable-http2-serving"]);
@@ -247,7 +247,7 @@ fn a_config_warns_of_the_lost_settings_that_restrict_nothing() {
         let settings = Settings::from(read(&[flag]).unwrap());
         let name = flag[2..].split_once('=').unwrap().0;
         assert_eq!(settings.config.without_effect, [name]);
-        assert_eq!(crate::checked_settings::cause(name, &settings), None);
+        assert_eq!(crate::settings::checks::cause(name, &settings), None);
     }
     let Ok(Command::Serve(config)) = parse(["kube-apiserver".into()]) else { panic!() };
     assert_eq!(config.without_effect, ["pod-deletion-pause", "write-response-pause"]);

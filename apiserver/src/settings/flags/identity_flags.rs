@@ -7,7 +7,7 @@ use auth::authenticate::jwt::SigningAlgorithm;
 
 use super::flag::{AUTHENTICATION, AUTHORIZATION, Flag, Kind, flag};
 use super::reader::Reader;
-use crate::config::{FrontProxyFlags, IssuerFlags, OidcFlags};
+use crate::settings::config::{FrontProxyFlags, IssuerFlags, OidcFlags};
 
 pub(super) static IDENTITY_FLAGS: &[Flag] = &[
     flag(

@@ -97,8 +97,8 @@ fn other_flags() -> [String; 8] {
     for (name, kind) in flag::accepted() {
         let flag = format!("`--{name}`");
         match (
-            crate::checked_settings::cause(name, &usual),
-            crate::checked_settings::cause(name, &on_etcd),
+            crate::settings::checks::cause(name, &usual),
+            crate::settings::checks::cause(name, &on_etcd),
         ) {
             (Some(cause), _) => refused.push([flag, prose(&cause)]),
             (None, Some(cause)) => refused.push([format!("{flag} with `{etcd}`"), prose(&cause)]),

@@ -22,7 +22,7 @@ use super::{
     audit_flags, beyond_config, delegation_flags, etcd_flags, identity_flags, serving_flags,
     shutdown_flags,
 };
-use crate::config::{Config, FeatureGates, ManifestSource, Settings};
+use crate::settings::config::{Config, FeatureGates, ManifestSource, Settings};
 
 /// The issuer of service account tokens if no flag names one.
 const ISSUER: &str = "https://kubernetes.default.svc";

@@ -15,8 +15,8 @@ use codec::json;
 use https::webhook::CredentialsByHost;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Settings;
-use crate::config_file::{self, Expected};
+use crate::settings::config::Settings;
+use crate::settings::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1", "v1alpha1"], ..Expected::of_server("AdmissionConfiguration") };
@@ -95,8 +95,8 @@ fn apply_file(
     restrictions: &mut Restrictions,
     credentials: &mut WebhookCredentials,
 ) -> Result<(), String> {
-    let text = config_file::read(path).map_err(|error| error.to_string())?;
-    let AdmissionConfiguration { plugins, .. } = config_file::object(&text, FILE)
+    let text = files::read(path).map_err(|error| error.to_string())?;
+    let AdmissionConfiguration { plugins, .. } = files::object(&text, FILE)
         .map_err(|why| format!("{}: failed to read plugin config: {why}", path.display()))?;
     let mut seen = std::collections::BTreeSet::new();
     for plugin in &plugins {
@@ -130,9 +130,9 @@ fn text_of(plugin: &PluginConfiguration, path: &Path) -> Result<Option<Vec<u8>>,
     match (&plugin.configuration, plugin.path.as_str()) {
         (Some(configuration), _) => Ok(Some(json::to_vec(&configuration.0))),
         (None, "") => Ok(None),
-        (None, other) => config_file::read(&path.with_file_name(other))
-            .map(Some)
-            .map_err(|error| error.to_string()),
+        (None, other) => {
+            files::read(&path.with_file_name(other)).map(Some).map_err(|error| error.to_string())
+        }
     }
 }
 
@@ -142,7 +142,7 @@ fn unusable(plugin: &str, why: &str) -> String {
 
 /// Checks the configuration of a webhook or policy plugin, and reads the credentials that it names.
 fn read_dynamic(plugin: &str, text: &[u8]) -> Result<CredentialsByHost, String> {
-    let read = |kind, versions| config_file::object(text, Expected { kind, versions, ..FILE });
+    let read = |kind, versions| files::object(text, Expected { kind, versions, ..FILE });
     let configuration: DynamicConfiguration = match plugin {
         "MutatingAdmissionPolicy" => read("MutatingAdmissionPolicyConfiguration", &["v1"]),
         "ValidatingAdmissionPolicy" => read("ValidatingAdmissionPolicyConfiguration", &["v1"]),

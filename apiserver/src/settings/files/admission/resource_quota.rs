@@ -6,7 +6,7 @@ use api::decode::null_as_empty;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::config_file::{self, Expected};
+use crate::settings::files::{self, Expected};
 
 const FILE: Expected =
     Expected { versions: &["v1"], ..Expected::of_server("ResourceQuotaConfiguration") };
@@ -76,7 +76,7 @@ struct Scope {
 
 pub(super) fn parse(text: &[u8]) -> Result<Vec<LimitedResource>, String> {
     let ResourceQuotaConfiguration { limited_resources, .. } =
-        config_file::object(text, OLDER_FILE).or_else(|_| config_file::object(text, FILE))?;
+        files::object(text, OLDER_FILE).or_else(|_| files::object(text, FILE))?;
     let checked = |(index, given): (usize, Limited)| {
         if given.resource.is_empty() {
             return Err(format!("limitedResources[{index}].resource: Required value"));
