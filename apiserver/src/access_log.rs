@@ -6,8 +6,8 @@ use tokio::time::Instant;
 use tracing::Span;
 use tracing::field::Empty;
 
-use crate::audit::Part;
 use crate::request::{Received, Record};
+use crate::telemetry::audit::Part;
 
 /// The maximum logged length of a client-supplied string.
 const LOGGED_BYTES_MAX: usize = 64;

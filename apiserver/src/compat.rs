@@ -3,10 +3,14 @@
 
 use features::{Features, Release};
 
-use crate::metrics::Counting;
 use crate::settings::config::FeatureGates;
+use crate::telemetry::metrics::Counting;
 
 pub use crate::settings::config;
+pub use crate::telemetry::audit;
+pub use crate::telemetry::logging;
+pub use crate::telemetry::metrics;
+pub use crate::telemetry::object_counts;
 pub use admission::dynamic;
 pub use codec;
 pub use https::webhook;

@@ -27,12 +27,12 @@ use tokio::time::Instant;
 
 use crate::access;
 use crate::handlers::rescale;
-use crate::metrics::{Endpoint, Files, Metrics};
 use crate::pki::{self, Authority, Pki};
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
 use crate::state::Server;
 use crate::store;
+use crate::telemetry::metrics::{Endpoint, Files, Metrics};
 
 /// What the three steps share.
 pub(crate) struct ControllerManager<'a> {

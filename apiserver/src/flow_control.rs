@@ -20,13 +20,13 @@ use auth::User;
 use auth::request_info::RequestInfo;
 use insight::target;
 
-use crate::metrics::{Counting, Metrics};
 use crate::request::Record;
 use crate::request::Turn;
 pub use crate::request::seats::Seats;
 use crate::response::Failure;
 use crate::selector::FieldSelector;
 use crate::settings::config::Config;
+use crate::telemetry::metrics::{Counting, Metrics};
 use crate::transport::classified_headers::ClassifiedHeaders;
 pub use crate::transport::last_request::LastRequest;
 

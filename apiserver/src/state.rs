@@ -10,14 +10,14 @@ use tokio_util::sync::CancellationToken;
 use validation::flowcontrol::{Context, Gates};
 
 use crate::access::{Access, TokenKeys};
-use crate::audit::Audit;
-use crate::create_log::CreateLog;
 use crate::draining::Draining;
 use crate::flow_control::FlowControl;
 use crate::health::Health;
-use crate::metrics::{Metrics, ValidationObserver};
-use crate::object_counts::ObjectCounts;
 use crate::settings::config::Settings;
+use crate::telemetry::audit::Audit;
+use crate::telemetry::create_log::CreateLog;
+use crate::telemetry::metrics::{Metrics, ValidationObserver};
+use crate::telemetry::object_counts::ObjectCounts;
 use crate::watch_lag::WatchLag;
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;

@@ -15,7 +15,7 @@ use http::HeaderMap;
 use registry::catalog::Catalog;
 
 use super::stored_objects::StoredObjects;
-use crate::metrics::{TokenKind, TokenMetrics};
+use crate::telemetry::metrics::{TokenKind, TokenMetrics};
 
 const GENERATED_WARNING: &str = "Use tokens from the TokenRequest API or manually created \
                                  secret-based tokens instead of auto-generated secret-based tokens.";

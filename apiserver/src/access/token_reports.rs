@@ -9,7 +9,7 @@ use auth::user::ServiceAccountName;
 use http::HeaderMap;
 
 use super::secret_tokens::SecretTokens;
-use crate::metrics::{TokenKind, TokenMetrics};
+use crate::telemetry::metrics::{TokenKind, TokenMetrics};
 
 const LEGACY: &str = "authentication.k8s.io/legacy-token";
 const STALE: &str = "authentication.k8s.io/stale-token";

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use auth::authenticate::Anonymous;
 
 use super::{AuthenticationConfig, Issuers, limits};
-use crate::metrics::ReloadMetrics;
 use crate::settings::files;
+use crate::telemetry::metrics::ReloadMetrics;
 
 /// The file to reload, and the settings that a reload must not change.
 #[derive(Debug, Clone)]

@@ -82,7 +82,7 @@ pub fn main() -> ExitCode {
         Ok(Invocation::Command(Command::StandIn(etcd))) => ended(stand_in(&etcd, parent)),
         Ok(Invocation::Run(run)) => {
             let config = &run.settings.config;
-            crate::logging::start(config.verbosity, config.logging_format);
+            crate::telemetry::logging::start(config.verbosity, config.logging_format);
             run::run(run).unwrap_or_else(|error| {
                 fail(&format!("Error: {error}\n"));
                 error.exit_code()
@@ -172,7 +172,7 @@ fn serve(
     on_ready: impl AsyncFnOnce(&Ready) -> Result<(), String>,
 ) -> Result<(), String> {
     let config = &settings.config;
-    crate::logging::start(config.verbosity, config.logging_format);
+    crate::telemetry::logging::start(config.verbosity, config.logging_format);
     if let Some(limit) = crate::system::os::raise_limit() {
         tracing::debug!("up to {limit} files and sockets may be open");
     }

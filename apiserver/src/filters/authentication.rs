@@ -9,11 +9,11 @@ use validation::text::go_quote;
 
 use super::Stopwatch;
 use crate::access::token_annotations;
-use crate::audit::{Audited, NotStored, Part, Unidentified, Waiting};
-use crate::metrics::Filter;
 use crate::request::{Authenticated, Received, WithDeadline};
 use crate::response::Failure;
 use crate::state::Server;
+use crate::telemetry::audit::{Audited, NotStored, Part, Unidentified, Waiting};
+use crate::telemetry::metrics::Filter;
 
 /// Authenticates the request and strips its credentials.
 pub(super) async fn authenticate(

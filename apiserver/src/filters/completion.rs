@@ -9,12 +9,12 @@ use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use tokio::time::Instant;
 
-use crate::audit::{Ending, Next, Trail};
-use crate::metrics::Answer;
 use crate::request::Record;
 use crate::request::seats::Seats;
 use crate::response::{self, Failure};
 use crate::state::Server;
+use crate::telemetry::audit::{Ending, Next, Trail};
+use crate::telemetry::metrics::Answer;
 use crate::transport::in_chunks;
 
 /// Responses up to this size fit in the connection's buffer, so their seats are released at once.

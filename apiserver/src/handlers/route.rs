@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::action::Action;
 use super::components;
 use super::review::Review;
-use crate::metrics::Target;
+use crate::telemetry::metrics::Target;
 use registry::Subresource;
 use registry::resources::{Resource, Resources};
 

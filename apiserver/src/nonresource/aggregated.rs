@@ -21,11 +21,11 @@ use registry::resources::custom::version_order;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use crate::audit::Waiting;
 use crate::handlers::{Place, Route};
 use crate::request::{Authorized, read_body};
 use crate::response::{Failure, Reply};
 use crate::state::Server;
+use crate::telemetry::audit::Waiting;
 
 /// Clients read every discovery document before their first request, so one must not keep them long.
 const DISCOVERY_MAX: Duration = Duration::from_secs(5);

@@ -18,7 +18,7 @@ use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
 use self::seats::Seats;
-use crate::audit::Audited;
+use crate::telemetry::audit::Audited;
 use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};

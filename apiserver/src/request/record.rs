@@ -11,9 +11,9 @@ use uuid::Uuid;
 
 use super::seats::{Seats, Turn};
 use super::{accept_header, header_text};
-use crate::audit::{Notes, Trail};
-use crate::metrics::{Endpoint, Watching};
 use crate::request::query::Query;
+use crate::telemetry::audit::{Notes, Trail};
+use crate::telemetry::metrics::{Endpoint, Watching};
 use crate::transport::classified_headers::AUDIT_ID;
 use codec::accept::{self, Accepted};
 

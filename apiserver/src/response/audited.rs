@@ -1,7 +1,7 @@
 //! Extracts from a handler's result what the audit log records of the response.
 
 use super::{Failure, Reply};
-use crate::audit::{Ending, Level, Notes};
+use crate::telemetry::audit::{Ending, Level, Notes};
 use codec::json;
 
 /// The prefix of a Status in JSON.
@@ -47,7 +47,7 @@ impl Ending {
 
 #[cfg(test)]
 mod tests {
-    use crate::audit::begun_at;
+    use crate::telemetry::audit::begun_at;
     use bytes::Bytes;
 
     use super::*;

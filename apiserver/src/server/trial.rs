@@ -18,10 +18,10 @@ use super::{Logs, Parts, StartError, build, populate};
 use crate::access::TokenKeys;
 use crate::controller_manager::ControllerManager;
 use crate::load::Plan;
-use crate::metrics::Counting;
 use crate::pki::Pki;
 use crate::secure_serving;
 use crate::settings::config::{Config, Settings};
+use crate::telemetry::metrics::Counting;
 use crate::transport::Shutdown;
 
 /// As much as a main thread has: the start needs it in a debug build.

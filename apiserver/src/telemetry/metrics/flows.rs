@@ -235,7 +235,7 @@ mod tests {
     use apf::metrics::{Kind, METRICS};
 
     use super::*;
-    use crate::metrics::reading::PREFIX;
+    use crate::telemetry::metrics::reading::PREFIX;
 
     fn value_of(flows: &Flows, name: &str) -> Option<Value> {
         flows.read().into_iter().find(|reading| reading.metric == name).map(|found| found.value)

@@ -9,8 +9,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::writer::{self, Backend};
-use crate::metrics::AuditMetrics;
 use crate::settings::config::AuditMode;
+use crate::telemetry::metrics::AuditMetrics;
 
 /// The queue length in the blocking modes.
 const WAITING_MAX: usize = 1024;

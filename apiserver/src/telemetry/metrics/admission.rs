@@ -299,7 +299,7 @@ impl Timer for PluginTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::metrics::tests::metrics;
+    use crate::telemetry::metrics::tests::metrics;
 
     #[test]
     fn series_of_deleted_webhooks_stay_only_while_they_are_few() {

@@ -123,8 +123,8 @@ mod tests {
     use super::super::notes::tests::begun;
     use super::super::sink::Sinks;
     use super::*;
-    use crate::metrics::AuditMetrics;
     use crate::settings::config::AuditLogFlags;
+    use crate::telemetry::metrics::AuditMetrics;
 
     struct Lines(Arc<Mutex<Vec<Value>>>);
 

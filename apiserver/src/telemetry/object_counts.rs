@@ -12,7 +12,7 @@ use apf::estimate::{ObjectStatistics, ObjectStatisticsSource};
 use arc_swap::ArcSwap;
 use tokio::time::Instant;
 
-use crate::metrics::Metrics;
+use crate::telemetry::metrics::Metrics;
 use registry::catalog::Catalog;
 
 /// Counts that are older than this are not believed.
@@ -108,7 +108,7 @@ mod tests {
     use storage::memory::Memory;
 
     use super::*;
-    use crate::metrics::tests::metrics;
+    use crate::telemetry::metrics::tests::metrics;
     use registry::documents::AboutServer;
     use registry::resources::Resources;
     use registry::resources::custom::Compiled;

@@ -441,7 +441,7 @@ mod tests {
     #[test]
     fn metrics_have_the_recorded_kinds_labels_and_bounds() {
         let recorded: Value =
-            serde_json::from_str(include_str!("../../tests/data/metrics.json")).unwrap();
+            serde_json::from_str(include_str!("../../../tests/data/metrics.json")).unwrap();
         // Missing from the recording, because they are hidden or nothing had triggered them yet.
         let later = [
             LEGACY_OBJECTS,

@@ -5,8 +5,8 @@ use audit::{Event, line};
 use super::destination::Output;
 use super::sink::Waiting;
 use super::writer::{AT_ONCE_MAX, Backend, failed, truncated};
-use crate::metrics::AuditMetrics;
 use crate::settings::config::{AuditFormat, AuditLogFlags, AuditMode};
+use crate::telemetry::metrics::AuditMetrics;
 
 /// `None` while a blocking thread has the file, and after a panic there.
 pub(super) struct Log(Option<Lines>);

@@ -29,8 +29,8 @@ use http::{HeaderMap, HeaderName, header};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::metrics::AuditMetrics;
 use crate::settings::config::{AuditFlags, AuditLogFlags, AuditWebhookFlags};
+use crate::telemetry::metrics::AuditMetrics;
 use https::header_text;
 
 pub use crate::settings::config::Rotation;

@@ -9,8 +9,8 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::sink::Waiting;
-use crate::metrics::AuditMetrics;
 use crate::settings::config::AuditMode;
+use crate::telemetry::metrics::AuditMetrics;
 
 /// The batch size if no flag sets one.
 pub(super) const AT_ONCE_MAX: usize = 256;

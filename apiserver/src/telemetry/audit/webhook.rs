@@ -11,8 +11,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::sink::Waiting;
 use super::writer::{AT_ONCE_MAX, Backend, truncated};
-use crate::metrics::AuditMetrics;
 use crate::settings::config::{AuditMode, AuditWebhookFlags};
+use crate::telemetry::metrics::AuditMetrics;
 
 /// The number of concurrent calls, so that a batch in backoff does not block the others.
 const CALLS_MAX: usize = 8;

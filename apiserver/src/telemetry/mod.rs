@@ -1,0 +1,7 @@
+//! What the server records: metrics, audit events and logs.
+
+pub mod audit;
+pub(crate) mod create_log;
+pub mod logging;
+pub mod metrics;
+pub mod object_counts;
