@@ -6,6 +6,9 @@ use features::{Features, Release};
 use crate::settings::config::FeatureGates;
 use crate::telemetry::metrics::Counting;
 
+pub use crate::identity::access;
+pub use crate::identity::jwt as authentication;
+pub use crate::identity::pki;
 pub use crate::settings::config;
 pub use crate::telemetry::audit;
 pub use crate::telemetry::logging;

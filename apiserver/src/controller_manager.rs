@@ -25,9 +25,9 @@ use storage::BackendKind;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::access;
 use crate::handlers::rescale;
-use crate::pki::{self, Authority, Pki};
+use crate::identity::access;
+use crate::identity::pki::{self, Authority, Pki};
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
 use crate::state::Server;

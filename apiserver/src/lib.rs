@@ -20,9 +20,7 @@
 //!
 //! The public modules are the parts of the server. To follow a request, start at [`filters`].
 
-pub mod access;
 mod access_log;
-pub mod authentication;
 pub mod cli;
 mod clusters;
 mod command_line;
@@ -36,10 +34,10 @@ pub mod filters;
 pub mod flow_control;
 mod handlers;
 mod health;
+mod identity;
 mod load;
 mod migration;
 pub mod nonresource;
-pub mod pki;
 mod remote;
 pub mod request;
 pub mod response;

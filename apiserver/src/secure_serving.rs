@@ -7,7 +7,7 @@ use std::time::Duration;
 use controllers::system_objects::TrustedCas;
 use tokio::sync::watch;
 
-use crate::pki::{self, Pki, Reloadable};
+use crate::identity::pki::{self, Pki, Reloadable};
 use crate::settings::config::Settings;
 use crate::transport::{Authorities, Listener, Reloader, Tls, TlsError};
 use https::crypto;

@@ -9,10 +9,10 @@ use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 use validation::flowcontrol::{Context, Gates};
 
-use crate::access::{Access, TokenKeys};
 use crate::draining::Draining;
 use crate::flow_control::FlowControl;
 use crate::health::Health;
+use crate::identity::access::{Access, TokenKeys};
 use crate::settings::config::Settings;
 use crate::telemetry::audit::Audit;
 use crate::telemetry::create_log::CreateLog;

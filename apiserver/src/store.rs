@@ -12,7 +12,7 @@ use storage::fault::Faults;
 use storage::internal::is_empty_prefix;
 use storage::{At, Backend, BackendKind, Change, Key};
 
-use crate::pki::ClusterKeys;
+use crate::identity::pki::ClusterKeys;
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
 use crate::system::output_file;

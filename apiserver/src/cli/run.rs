@@ -11,7 +11,7 @@ use signal_hook::iterator::exfiltrator::WithOrigin;
 
 use super::run_environment::Environment;
 use crate::command_line::Run;
-use crate::pki;
+use crate::identity::pki;
 use crate::system::os;
 use crate::test_server::{self, TestServer};
 

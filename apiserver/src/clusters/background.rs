@@ -14,7 +14,7 @@ use super::error::Error;
 use super::kubeconfig::{Entries, Files, Unique};
 use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
-use crate::pki::PendingRsaKey;
+use crate::identity::pki::PendingRsaKey;
 use crate::server::Ready;
 use crate::settings::config::Settings;
 use crate::settings::flags::{self, variable};

@@ -40,7 +40,7 @@ pub(crate) enum Error {
     #[error("{0}\nThe cluster has stopped. Mend or remove that file, and run the command again.")]
     EntriesStay(kubeconfig::Error),
     #[error(transparent)]
-    Certificate(#[from] crate::pki::Error),
+    Certificate(#[from] crate::identity::pki::Error),
 }
 
 impl Error {

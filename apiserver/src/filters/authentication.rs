@@ -8,7 +8,7 @@ use http::Version;
 use validation::text::go_quote;
 
 use super::Stopwatch;
-use crate::access::token_annotations;
+use crate::identity::access::token_annotations;
 use crate::request::{Authenticated, Received, WithDeadline};
 use crate::response::Failure;
 use crate::state::Server;

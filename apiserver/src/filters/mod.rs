@@ -28,11 +28,11 @@ use validation::text::go_quote;
 
 use self::authentication::authenticate;
 use self::completion::{Unanswered, audit_response, record_metrics, release_seats};
-use crate::access::{Access, PoolFull};
 use crate::access_log::{self, AccessLog};
 use crate::draining::Running;
 use crate::flow_control::Applicant;
 use crate::handlers::{self, Place, Route, route};
+use crate::identity::access::{Access, PoolFull};
 use crate::nonresource;
 use crate::request::query::{PARAMETERS_MAX, Query};
 use crate::request::seats::Seats;

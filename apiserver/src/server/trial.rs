@@ -15,10 +15,10 @@ use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::{Logs, Parts, StartError, build, populate};
-use crate::access::TokenKeys;
 use crate::controller_manager::ControllerManager;
+use crate::identity::access::TokenKeys;
+use crate::identity::pki::Pki;
 use crate::load::Plan;
-use crate::pki::Pki;
 use crate::secure_serving;
 use crate::settings::config::{Config, Settings};
 use crate::telemetry::metrics::Counting;

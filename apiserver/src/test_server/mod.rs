@@ -14,8 +14,8 @@ pub use builder::TestServerBuilder;
 use thread::ServerThread;
 use users::Users;
 
+use crate::identity::pki::{Identity, Kubeconfig};
 use crate::load::ManifestError;
-use crate::pki::{Identity, Kubeconfig};
 use crate::server::StartError;
 use crate::settings::config::Settings;
 

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Error;
 use super::users::Users;
-use crate::pki::Kubeconfig;
+use crate::identity::pki::Kubeconfig;
 use crate::server::{self, Setup};
 use crate::settings::config::Settings;
 use crate::transport::{Shutdown, Workers};

@@ -27,7 +27,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::{Arriving, Authorities, Connection, ConnectionInfo, Listener, Shutdown, Tls};
-use crate::pki::{Authority, Pair, PemFile, Subject};
+use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 use crate::settings::config::Bounds;
 
 const NOW: i64 = 1_780_000_000;
@@ -168,7 +168,7 @@ impl TestPki {
             .with_root_certificates(roots);
         let mut config = match certificate {
             Some(pair) => {
-                let chain = crate::pki::certificates(&pair.certificate);
+                let chain = crate::identity::pki::certificates(&pair.certificate);
                 let key = PrivateKeyDer::from_pem_slice(pair.key.as_bytes()).unwrap();
                 // Not `with_client_auth_cert`, which rejects version 1.
                 let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).unwrap();

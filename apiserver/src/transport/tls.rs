@@ -14,7 +14,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_rustls::{Accept, TlsAcceptor};
 
-use crate::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
+use crate::identity::pki::{self, CaBundle, Certificate, ChainError, PemFile, Usage, signature};
 use crate::settings::config::Protocol;
 
 /// TLS cannot be set up.

@@ -33,7 +33,7 @@ pub(crate) enum Error {
     #[error(transparent)]
     Server(#[from] crate::test_server::Error),
     #[error(transparent)]
-    Kubeconfig(#[from] crate::pki::Error),
+    Kubeconfig(#[from] crate::identity::pki::Error),
 }
 
 /// Serves the page until the future is dropped, or kubectl ends. `announce` is told its URL.

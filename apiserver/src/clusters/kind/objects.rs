@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::config::CONTROL_PLANE;
 use crate::clusters::error::Error;
 use crate::clusters::topology::{Node, Role, Taint, Topology};
-use crate::pki::{Identity, PendingRsaKey, Subject};
+use crate::identity::pki::{Identity, PendingRsaKey, Subject};
 use crate::server::Ready;
 use crate::settings::config::ManifestSource;
 

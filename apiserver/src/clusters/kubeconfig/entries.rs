@@ -173,5 +173,5 @@ fn certificates(fields: &Value, field: &str, source: &Source) -> Vec<Certificate
         }
         data => STANDARD.decode(data.replace(['\r', '\n'], "")).ok(),
     };
-    crate::pki::certificates(&String::from_utf8_lossy(&bytes.unwrap_or_default()))
+    crate::identity::pki::certificates(&String::from_utf8_lossy(&bytes.unwrap_or_default()))
 }

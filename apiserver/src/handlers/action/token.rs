@@ -13,7 +13,7 @@ use super::super::Call;
 use super::super::admission::SubresourceRequest;
 use super::super::options::Write;
 use super::answer;
-use crate::access::Issued;
+use crate::identity::access::Issued;
 use crate::response::Reply;
 use registry::objects::{Object, metadata};
 use registry::resources::GroupVersionKind;

@@ -7,7 +7,7 @@ use auth::authorize::Union;
 use delegation::{Chain, Link, TokenWebhook};
 
 use super::authorizers::Authorizers;
-use crate::authentication::{AuthenticationConfig, Reload};
+use crate::identity::jwt::{AuthenticationConfig, Reload};
 use crate::settings::config::Config;
 
 /// All of [`super::Access`] that can be invalid.

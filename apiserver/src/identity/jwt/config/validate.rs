@@ -334,7 +334,7 @@ pub(super) const NO_CERTIFICATES: &str =
 
 /// Whether `pem` holds at least one certificate, and all of them parse.
 pub(super) fn holds_certificates(pem: &str) -> bool {
-    let certificates = crate::pki::certificates(pem);
+    let certificates = crate::identity::pki::certificates(pem);
     !certificates.is_empty()
-        && certificates.iter().all(|der| crate::pki::Certificate::parse(der).is_ok())
+        && certificates.iter().all(|der| crate::identity::pki::Certificate::parse(der).is_ok())
 }

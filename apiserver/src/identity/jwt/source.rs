@@ -11,7 +11,7 @@ use validation::text::go_quote;
 
 use super::config::IssuerConfig;
 use super::limits;
-use crate::pki::{self, CaBundle};
+use crate::identity::pki::{self, CaBundle};
 use https::client::{self, Cause, Roots};
 
 /// A failure to fetch or parse a document.

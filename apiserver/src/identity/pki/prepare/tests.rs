@@ -118,7 +118,7 @@ fn errors_name_the_invalid_file() {
 #[test]
 fn the_kubeconfig_has_a_context_for_everybody() {
     let data = tempfile::tempdir().unwrap();
-    let tokens = vec![(crate::pki::SERVICE_ACCOUNT_CONTEXT, "token".to_owned())];
+    let tokens = vec![(crate::identity::pki::SERVICE_ACCOUNT_CONTEXT, "token".to_owned())];
     let kubeconfig =
         prepare(data.path(), &[]).kubeconfig("https://localhost:6443".to_owned(), tokens);
     let contexts: Vec<_> = kubeconfig.users.iter().map(|(context, _)| *context).collect();

@@ -190,7 +190,7 @@ fn oidc_flags_configure_one_issuer() {
 /// 1.37.2 for it, if any.
 #[test]
 fn expression_errors_match_kube_apiserver() {
-    let lines = include_str!("../../../tests/data/authentication-expressions.jsonl").lines();
+    let lines = include_str!("../../../../tests/data/authentication-expressions.jsonl").lines();
     for line in lines {
         let case: serde_json::Value = serde_json::from_str(line).unwrap();
         let text = serde_json::json!({
