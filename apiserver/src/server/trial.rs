@@ -37,7 +37,7 @@ pub(super) fn is_needed(config: &Config) -> bool {
 pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,
-) -> Result<Memory, crate::store::Error> {
+) -> Result<Memory, crate::data::store::Error> {
     let Some(raw) = raw else { return Ok(Memory::new()) };
     let Snapshot { revision, value } = raw.range("", At::Latest, Page::default()).await?;
     let decrypted = value.into_iter().filter_map(|stored| {
@@ -115,7 +115,7 @@ mod tests {
     use storage::{Change, Key};
 
     use super::*;
-    use crate::encryption::Encryption;
+    use crate::data::encryption::Encryption;
 
     #[tokio::test]
     async fn a_copy_keeps_the_revisions_and_leaves_the_store_as_it_is() {

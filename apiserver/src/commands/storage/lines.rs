@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use storage::sled::tools::Contents;
 use storage::{Key, KeyValue, Revision};
 
-use crate::encryption::ENCRYPTED;
+use crate::data::encryption::ENCRYPTED;
 
 const FORMAT: &str = "apiserver objects";
 const VERSION: u32 = 1;

@@ -11,7 +11,7 @@ use clap::{Arg, ArgMatches, Command};
 use storage::sled::tools::{self, Checked, Contents};
 
 use super::{Findings, with_help};
-use crate::migration;
+use crate::data::migration;
 use crate::settings::config::{EtcdFlags, OBJECTS};
 use crate::system::exit::Exit;
 use crate::system::manifests::files::STDIN;

@@ -23,9 +23,9 @@ use storage::{At, Backend, Change, Key, KeyValue, Page};
 pub(crate) use self::keys::ENCRYPTED;
 use self::keys::Keys;
 pub(crate) use self::leftovers::Unreadable;
+use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::settings::config::EncryptionFlags;
 use crate::settings::files;
-use crate::store::CLUSTER_KEYS_KEY;
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a reload waits for the caches, which may be waiting for one of its keys.

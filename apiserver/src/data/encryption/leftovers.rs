@@ -11,7 +11,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page, Revision, Snapshot};
 
 use super::keys::{Keys, resource_of};
-use crate::store::{CONCURRENCY, CRDS};
+use crate::data::store::{CONCURRENCY, CRDS};
 
 /// Followed by the value's revision and its former key.
 const ASIDE: &str = "leftovers:";

@@ -7,7 +7,7 @@ use openapi::recorded;
 use serde_json::Value;
 use storage::{KeyValue, Revision};
 
-use crate::store::{CRDS, EVENTS_EXPIRE_SINCE, RELEASES};
+use crate::data::store::{CRDS, EVENTS_EXPIRE_SINCE, RELEASES};
 
 /// The field of the installation note that lists the CRDs whose objects are still to be migrated.
 pub(super) const UNMIGRATED: &str = "unmigrated";

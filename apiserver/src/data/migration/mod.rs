@@ -13,8 +13,8 @@ use serde_json::Value;
 use storage::{At, Backend, Change, Error, Guard, Key, KeyValue, Page};
 
 use self::stranded::{Crd, Scope, UNMIGRATED};
-use crate::encryption::ENCRYPTED;
-use crate::store::{self, CONCURRENCY, CRDS, INSTALLATION_KEY};
+use crate::data::encryption::ENCRYPTED;
+use crate::data::store::{self, CONCURRENCY, CRDS, INSTALLATION_KEY};
 
 /// The most objects of one CRD that the log names.
 const LOGGED_MAX: usize = 100;

@@ -5,7 +5,7 @@ use std::fmt;
 use bytes::Bytes;
 
 use super::cipher::Cipher;
-use crate::store::CLUSTER_KEYS_KEY;
+use crate::data::store::CLUSTER_KEYS_KEY;
 
 /// The prefix of every encrypted value. `PROVIDER:v1:NAME:` follows.
 pub(crate) const ENCRYPTED: &str = "k8s:enc:";

@@ -1,0 +1,5 @@
+//! The store, its encryption and its migration.
+
+pub(crate) mod encryption;
+pub(crate) mod migration;
+pub(crate) mod store;
