@@ -19,10 +19,15 @@ pub use codec;
 pub use https::webhook;
 pub use registry::{catalog, objects, resources};
 
-/// Now [`crate::transport`].
+/// Now `connections`.
+pub mod transport {
+    pub use crate::connections::*;
+}
+
+/// Now [`crate::connections`].
 pub mod connection {
+    pub use crate::connections::*;
     pub use crate::settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
-    pub use crate::transport::*;
 }
 
 /// Now in `os`.
@@ -47,8 +52,8 @@ pub mod options {
 
 /// Now [`crate::response`].
 pub mod reply {
+    pub use crate::connections::classified_headers::ClassifiedHeaders;
     pub use crate::response::*;
-    pub use crate::transport::classified_headers::ClassifiedHeaders;
 }
 
 /// Now [`crate::filters`].

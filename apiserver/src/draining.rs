@@ -9,9 +9,9 @@ use tokio::time::timeout;
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
+use crate::connections::Shutdown;
 use crate::response::Failure;
 use crate::settings::config::ShutdownFlags;
-use crate::transport::Shutdown;
 
 /// The `Retry-After` values during shutdown: for the 429 and for the 503.
 const ELSEWHERE_SECONDS: u64 = 5;

@@ -20,6 +20,8 @@ use auth::User;
 use auth::request_info::RequestInfo;
 use insight::target;
 
+use crate::connections::classified_headers::ClassifiedHeaders;
+pub use crate::connections::last_request::LastRequest;
 use crate::request::Record;
 use crate::request::Turn;
 pub use crate::request::seats::Seats;
@@ -27,8 +29,6 @@ use crate::response::Failure;
 use crate::selector::FieldSelector;
 use crate::settings::config::Config;
 use crate::telemetry::metrics::{Counting, Metrics};
-use crate::transport::classified_headers::ClassifiedHeaders;
-pub use crate::transport::last_request::LastRequest;
 
 /// A request without a deadline waits at most `--request-timeout` divided by this.
 const DEFAULT_WAIT_PARTS: u32 = 4;

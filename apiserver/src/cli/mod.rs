@@ -16,14 +16,14 @@ use crate::clusters::{self, kind};
 use crate::command_line::{self, Command, Invocation};
 use crate::commands::apf::{self, Apf};
 use crate::commands::{Findings, kind_assets, setup_envtest};
+use crate::connections::Shutdown;
+use crate::connections::signals::shutdown_on_signal;
 use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
 use crate::server::{self, Ready};
 use crate::settings::config::{Settings, VERSION};
 use crate::settings::flags::variable;
 use crate::system::exit::Exit;
-use crate::transport::Shutdown;
-use crate::transport::signals::shutdown_on_signal;
 
 /// Worker threads for the controllers and the watch cache. Connections use other threads.
 const OWN_THREADS: usize = 2;

@@ -8,8 +8,8 @@ use axum::http::header::CONTENT_TYPE;
 use axum::routing::get;
 use tokio::net::TcpListener;
 
+use crate::connections::Shutdown;
 use crate::system::exit::Exit;
-use crate::transport::Shutdown;
 
 /// etcd's default for `--listen-client-urls`.
 const CLIENT_URL: &str = "http://localhost:2379";

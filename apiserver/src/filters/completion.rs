@@ -9,13 +9,13 @@ use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use tokio::time::Instant;
 
+use crate::connections::in_chunks;
 use crate::request::Record;
 use crate::request::seats::Seats;
 use crate::response::{self, Failure};
 use crate::state::Server;
 use crate::telemetry::audit::{Ending, Next, Trail};
 use crate::telemetry::metrics::Answer;
-use crate::transport::in_chunks;
 
 /// Responses up to this size fit in the connection's buffer, so their seats are released at once.
 const BUFFERED_BYTES: u64 = 256 * 1024;

@@ -6,10 +6,10 @@ use axum::body::Body;
 use http::{Response, StatusCode};
 use rehearsal::{Effect, Rehearsal, Stage};
 
+use crate::connections::Abort;
 use crate::flow_control::FlowControl;
 use crate::request::{Authenticated, Authorized, FAULT_ANNOTATION, caller};
 use crate::response::{Failure, Reply};
-use crate::transport::Abort;
 
 /// Injects a 429 before flow control, so the request is not counted there and takes no seat.
 pub(super) async fn before_admission(

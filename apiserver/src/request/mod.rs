@@ -18,8 +18,8 @@ use patch::managed::manager_from_user_agent;
 use tokio::time::Instant;
 
 use self::seats::Seats;
+use crate::connections::{Arriving, ConnectionInfo};
 use crate::telemetry::audit::Audited;
-use crate::transport::{Arriving, ConnectionInfo};
 use api::status::{Reason, Status};
 use codec::accept::{Accepted, Offer, negotiate};
 use query::Query;

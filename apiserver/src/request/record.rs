@@ -11,10 +11,10 @@ use uuid::Uuid;
 
 use super::seats::{Seats, Turn};
 use super::{accept_header, header_text};
+use crate::connections::classified_headers::AUDIT_ID;
 use crate::request::query::Query;
 use crate::telemetry::audit::{Notes, Trail};
 use crate::telemetry::metrics::{Endpoint, Watching};
-use crate::transport::classified_headers::AUDIT_ID;
 use codec::accept::{self, Accepted};
 
 /// A longer `Audit-ID` is replaced, because every response repeats it.

@@ -9,7 +9,7 @@ use apf::max_in_flight::Permit;
 use parking_lot::Mutex;
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::transport::classified_headers::ClassifiedHeaders;
+use crate::connections::classified_headers::ClassifiedHeaders;
 
 /// The result of flow control for a request, whether admitted or rejected.
 #[derive(Debug)]

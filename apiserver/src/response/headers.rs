@@ -3,8 +3,8 @@
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::{HeaderMap, HeaderValue};
 
+use crate::connections::classified_headers::{AUDIT_ID, NOT_CACHED};
 use crate::request::Record;
-use crate::transport::classified_headers::{AUDIT_ID, NOT_CACHED};
 
 /// The initial headers of a response; [`insert_usual`] completes them.
 pub(super) fn first(record: &Record, content_type: &'static str) -> HeaderMap {

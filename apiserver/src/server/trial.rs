@@ -15,14 +15,14 @@ use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::{Logs, Parts, StartError, build, populate};
+use crate::connections::Shutdown;
+use crate::connections::secure_serving;
 use crate::controller_manager::ControllerManager;
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
 use crate::load::Plan;
-use crate::secure_serving;
 use crate::settings::config::{Config, Settings};
 use crate::telemetry::metrics::Counting;
-use crate::transport::Shutdown;
 
 /// As much as a main thread has: the start needs it in a debug build.
 const STACK_BYTES: usize = 8 << 20;

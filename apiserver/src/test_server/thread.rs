@@ -9,10 +9,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::Error;
 use super::users::Users;
+use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
 use crate::server::{self, Setup};
 use crate::settings::config::Settings;
-use crate::transport::{Shutdown, Workers};
 
 /// Few, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;

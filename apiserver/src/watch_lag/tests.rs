@@ -13,9 +13,9 @@ use storage::cache::{HISTORY_BYTES_MAX, WATCHER_EVENTS_MAX};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
+use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
 use crate::filters::Service;
 use crate::server::{self, Ready, Setup};
-use crate::transport::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
 use super::{Framing, Pending, Watcher, refusal};
+use crate::connections::{Abort, when_woken};
 use crate::request::seats::{Seats, Sending};
-use crate::transport::{Abort, when_woken};
 use registry::objects::Object;
 
 /// The delay before retrying a bookmark that was skipped because events were waiting.

@@ -7,7 +7,7 @@ use h2::client::SendRequest;
 
 use super::limits::serve_pipe;
 use super::*;
-use crate::transport::limits::STREAMS_MAX;
+use crate::connections::limits::STREAMS_MAX;
 
 async fn connect(made: &TestPki) -> SendRequest<Bytes> {
     let stream = shake_hands(&made.connector("h2", None), serve_pipe(made).0).await;

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::transport::limits::DRAIN_MAX;
+use crate::connections::limits::DRAIN_MAX;
 
 #[tokio::test]
 async fn a_stopped_server_ends_idle_connections_and_closes_its_port() {

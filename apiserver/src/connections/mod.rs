@@ -14,6 +14,7 @@ mod limiter;
 mod listener;
 mod plain_http;
 mod request_body;
+pub(crate) mod secure_serving;
 mod serve;
 pub mod signals;
 mod stall_timeout;

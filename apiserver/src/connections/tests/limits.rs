@@ -6,11 +6,11 @@ use tokio::io::DuplexStream;
 use tokio::time::Instant;
 
 use super::*;
-use crate::transport::limits::{
+use crate::connections::limits::{
     ANSWER_STALL_MAX, HANDSHAKE_MAX, HEAD_MAX, IDLE_MAX, PING_INTERVAL, PING_TIMEOUT, STREAMS_MAX,
     UNREAD_MAX, WRITE_STALL_MAX,
 };
-use crate::transport::serve::serve;
+use crate::connections::serve::serve;
 
 /// Serves one end of a pipe.
 pub(super) fn serve_pipe(made: &TestPki) -> (DuplexStream, Shutdown, JoinHandle<()>) {

@@ -7,9 +7,9 @@ use std::time::Duration;
 use controllers::system_objects::TrustedCas;
 use tokio::sync::watch;
 
+use crate::connections::{Authorities, Listener, Reloader, Tls, TlsError};
 use crate::identity::pki::{self, Pki, Reloadable};
 use crate::settings::config::Settings;
-use crate::transport::{Authorities, Listener, Reloader, Tls, TlsError};
 use https::crypto;
 
 /// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.

@@ -1,7 +1,7 @@
 use std::time::Duration;
 
 use super::*;
-use crate::transport::client_chain::{ClientCertificate, ClientChain};
+use crate::connections::client_chain::{ClientCertificate, ClientChain};
 
 async fn seen(server: &Running, connector: &TlsConnector) -> String {
     seen_on(&mut shake_hands(connector, server.socket().await).await).await
@@ -106,7 +106,7 @@ fn trusting(made: &TestPki, clients: &str, front_proxies: &str) -> Tls {
     Tls::try_new(&certificate, &key, authorities).unwrap()
 }
 
-fn reloadable(tls: Tls) -> (Running, crate::transport::Reloader) {
+fn reloadable(tls: Tls) -> (Running, crate::connections::Reloader) {
     let listener = Listener::bind(SocketAddr::from(([127, 0, 0, 1], 0)), tls).unwrap();
     let reloader = listener.reloader();
     (Running::run(listener), reloader)
@@ -300,9 +300,11 @@ async fn a_silent_connection_is_closed_at_the_limit_of_the_handshake() {
     send_get(&mut other, "/").await;
     read_to_end(&mut other).await;
     tokio::time::pause();
-    tokio::time::sleep(crate::transport::limits::HANDSHAKE_MAX * 11 / 10).await;
+    tokio::time::sleep(crate::connections::limits::HANDSHAKE_MAX * 11 / 10).await;
     tokio::time::resume();
-    let closed =
-        tokio::time::timeout(crate::transport::limits::HANDSHAKE_MAX / 2, read_to_end(&mut silent));
+    let closed = tokio::time::timeout(
+        crate::connections::limits::HANDSHAKE_MAX / 2,
+        read_to_end(&mut silent),
+    );
     assert_eq!(closed.await.unwrap(), "");
 }

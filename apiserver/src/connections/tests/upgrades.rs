@@ -1,7 +1,7 @@
 //! Connections that are upgraded to another protocol.
 
 use super::*;
-use crate::transport::limits::DRAIN_MAX;
+use crate::connections::limits::DRAIN_MAX;
 
 /// Requests the upgrade, reads the response and checks that the server receives data.
 async fn upgrade(server: &Running, stream: &mut TlsStream<TcpStream>) {
