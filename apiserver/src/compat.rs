@@ -9,6 +9,13 @@ use crate::telemetry::metrics::Counting;
 pub use crate::identity::access;
 pub use crate::identity::jwt as authentication;
 pub use crate::identity::pki;
+pub use crate::serving::draining;
+pub use crate::serving::filters;
+pub use crate::serving::flow_control;
+pub use crate::serving::nonresource;
+pub use crate::serving::request;
+pub use crate::serving::response;
+pub use crate::serving::selector;
 pub use crate::settings::config;
 pub use crate::telemetry::audit;
 pub use crate::telemetry::logging;
@@ -50,15 +57,15 @@ pub mod options {
     pub use crate::system::exit::Exit;
 }
 
-/// Now [`crate::response`].
+/// Now [`crate::serving::response`].
 pub mod reply {
     pub use crate::connections::classified_headers::ClassifiedHeaders;
-    pub use crate::response::*;
+    pub use crate::serving::response::*;
 }
 
-/// Now [`crate::filters`].
+/// Now [`crate::serving::filters`].
 pub mod serve {
-    pub use crate::filters::Service;
+    pub use crate::serving::filters::Service;
 }
 
 impl FeatureGates {

@@ -26,12 +26,12 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use crate::data::store;
-use crate::handlers::rescale;
 use crate::identity::access;
 use crate::identity::pki::{self, Authority, Pki};
+use crate::serving::handlers::rescale;
+use crate::serving::server::Server;
 use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
-use crate::state::Server;
 use crate::telemetry::metrics::{Endpoint, Files, Metrics};
 
 /// What the three steps share.

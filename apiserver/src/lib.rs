@@ -18,9 +18,8 @@
 #![doc = include_str!("test_server/example.rs")]
 //! ```
 //!
-//! The public modules are the parts of the server. To follow a request, start at [`filters`].
+//! The public modules are the parts of the server. To follow a request, start at `serving::filters`.
 
-mod access_log;
 pub mod cli;
 mod clusters;
 mod command_line;
@@ -29,27 +28,17 @@ mod compat;
 mod connections;
 mod controller_manager;
 mod data;
-pub mod draining;
 pub mod envtest;
-pub mod filters;
-pub mod flow_control;
-mod handlers;
-mod health;
 mod identity;
 mod load;
-pub mod nonresource;
 mod remote;
-pub mod request;
-pub mod response;
-pub mod selector;
 pub mod server;
+mod serving;
 mod settings;
-mod state;
 mod system;
 mod telemetry;
 mod test_server;
 mod view;
-mod watch_lag;
 
 #[doc(hidden)]
 pub use compat::*;

@@ -22,14 +22,15 @@ use crate::data::encryption::{Encryption, Unreadable};
 use crate::data::migration;
 use crate::data::store;
 use crate::data::store::Store;
-use crate::draining::Draining;
-use crate::filters::Service;
-use crate::flow_control::FlowControl;
-use crate::health::Health;
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, ClusterKeys, Kubeconfig, Pki};
 use crate::load::{Loader, ManifestError, Plan};
-use crate::nonresource::{AboutServer, build_info};
+use crate::serving::draining::Draining;
+use crate::serving::filters::Service;
+use crate::serving::flow_control::FlowControl;
+use crate::serving::health::Health;
+use crate::serving::nonresource::{AboutServer, build_info};
+use crate::serving::watch_lag::WatchLag;
 use crate::settings::checks;
 use crate::settings::config::{Config, ManifestSource, Settings};
 use crate::settings::files;
@@ -38,7 +39,6 @@ use crate::telemetry::audit::Audit;
 use crate::telemetry::create_log::CreateLog;
 use crate::telemetry::metrics::{About, Counting};
 use crate::telemetry::object_counts::ObjectCounts;
-use crate::watch_lag::WatchLag;
 use admission::QuotaLocks;
 use admission::dynamic::WebhookCredentials;
 use controllers::system_objects::TrustedCas;
@@ -48,7 +48,7 @@ use registry::hooks::Hooks;
 use registry::hooks::services::ServiceNetwork;
 use registry::resources::Resources;
 
-pub use crate::state::Server;
+pub use crate::serving::server::Server;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);

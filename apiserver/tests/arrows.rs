@@ -15,18 +15,11 @@ const MODULES: &[&str] = &[
     "identity",
     "data",
     "connections",
-    "selector",
+    "serving",
     "remote",
-    "watch_lag",
     "envtest",
-    "request",
-    "access_log response",
-    "draining flow_control",
-    "health",
-    "state",
-    "handlers",
-    "commands controller_manager nonresource",
-    "command_line filters",
+    "commands controller_manager",
+    "command_line",
     "load",
     "server",
     "clusters test_server",
@@ -260,7 +253,7 @@ fn modules_use_only_lower_layers() {
         .iter()
         .flat_map(|from| uses(&root.join(from), 1).into_iter().map(|to| (from.clone(), to)));
     let arrows: Arrows = arrows.collect();
-    assert!(arrows.contains(&("filters".to_owned(), "request".to_owned())), "{arrows:?}");
+    assert!(arrows.contains(&("serving".to_owned(), "identity".to_owned())), "{arrows:?}");
     let found = violations(MODULES, &names, &arrows);
     assert!(found.is_empty(), "{found:#?}");
 }

@@ -14,7 +14,7 @@ use validation::text::go_quote;
 use super::order::{API_SERVICE, CRD, NAMESPACE, RESOURCE_QUOTA};
 use super::{Manifest, ManifestError, ManifestFault};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo};
-use crate::filters::Service;
+use crate::serving::filters::Service;
 use controllers::{Controller, Controllers};
 use registry::catalog::Catalog;
 use registry::internal::serving::{self, Location};

@@ -147,7 +147,7 @@ impl Notes {
     }
 
     /// Records the response body in JSON, for a response that is not a JSON
-    /// [`crate::response::Reply`].
+    /// [`crate::serving::response::Reply`].
     pub fn note_response_text(&self, text: impl FnOnce() -> Bytes) {
         if self.tells(Level::RequestResponse) {
             let text = text();

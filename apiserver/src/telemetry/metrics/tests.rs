@@ -9,8 +9,8 @@ use auth::request_info::RequestInfo;
 use tokio::time::Instant;
 
 use super::*;
-use crate::handlers::route;
-use crate::request::query::Query;
+use crate::serving::handlers::route;
+use crate::serving::request::query::Query;
 use registry::resources::Resources;
 
 fn in_flight() -> Arc<InFlight> {

@@ -1,0 +1,245 @@
+//! Graceful shutdown: rejects new requests and waits for the running ones.
+
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
+
+use api::status::Status;
+use auth::request_info::RequestInfo;
+use tokio::time::timeout;
+use tokio_util::task::TaskTracker;
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use crate::connections::Shutdown;
+use crate::serving::response::Failure;
+use crate::settings::config::ShutdownFlags;
+
+/// The `Retry-After` values during shutdown: for the 429 and for the 503.
+const ELSEWHERE_SECONDS: u64 = 5;
+const AGAIN_SECONDS: u64 = 1;
+/// The minimum rate at which watches are closed.
+const WATCHES_PER_SECOND_MIN: f64 = 200.0;
+/// Probes, metric scrapes and other API servers are served until the listener closes.
+const SERVED_PATHS: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
+const SERVED_AGENT: &str = "kube-apiserver/";
+
+/// Tracks the running requests and the progress of shutdown.
+#[derive(Debug)]
+pub struct Draining {
+    flags: ShutdownFlags,
+    shutdown: Shutdown,
+    /// The request timeout, which also bounds the wait for running requests.
+    request_timeout: Duration,
+    running: TaskTracker,
+    watches: TaskTracker,
+    /// A lock-free copy of `shutdown.refusing`.
+    refusing: AtomicBool,
+    /// The number of watches that have been scheduled to close.
+    told: AtomicU32,
+}
+
+/// A token that a request holds while it runs.
+pub type Running = TaskTrackerToken;
+
+impl Draining {
+    /// Creates the state with no running requests.
+    #[must_use]
+    pub fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
+        let (running, watches) = (TaskTracker::new(), TaskTracker::new());
+        let (refusing, told) = Default::default();
+        Self { flags, shutdown, request_timeout, running, watches, refusing, told }
+    }
+
+    /// Whether shutdown has begun.
+    #[must_use]
+    pub fn is_initiated(&self) -> bool {
+        self.shutdown.initiated.is_cancelled()
+    }
+
+    fn is_refusing(&self) -> bool {
+        self.refusing.load(Ordering::SeqCst)
+    }
+
+    fn refuse(&self) {
+        self.refusing.store(true, Ordering::SeqCst);
+        self.shutdown.refusing.cancel();
+    }
+
+    /// Registers a request. Returns `None` if shutdown does not wait for it.
+    ///
+    /// # Errors
+    ///
+    /// 503 or 429, once new requests are rejected.
+    pub fn enter(&self, info: &RequestInfo, user_agent: &str) -> Result<Option<Running>, Failure> {
+        if self.is_refusing() && !is_served_to_the_last(info, user_agent) {
+            if self.flags.send_retry_after {
+                return Err(Failure::Elsewhere { retry_after_seconds: ELSEWHERE_SECONDS });
+            }
+            if !info.is_long_running() || info.verb == "watch" {
+                return Err(Failure::Again {
+                    status: Box::new(Status::service_unavailable("apiserver is shutting down")),
+                    retry_after_seconds: AGAIN_SECONDS,
+                });
+            }
+        }
+        Ok((!info.is_long_running()).then(|| self.running.token()))
+    }
+
+    /// Registers a watch.
+    pub(crate) fn enter_watch(&self) -> Running {
+        self.watches.token()
+    }
+
+    /// Waits until the server starts rejecting new requests.
+    pub(crate) async fn refuses(&self) {
+        self.shutdown.refusing.cancelled().await;
+    }
+
+    /// How long the calling watch may continue once requests are rejected. Watches close one by
+    /// one, so that their clients do not all reconnect to the next server at once.
+    pub(crate) fn watch_may_last(&self) -> Duration {
+        let grace = self.flags.watch_grace;
+        if grace.is_zero() {
+            return Duration::ZERO;
+        }
+        let before = self.told.fetch_add(1, Ordering::Relaxed);
+        let all = u32::try_from(self.watches.len()).unwrap_or(u32::MAX).max(before);
+        let per_second = (f64::from(all) / grace.as_secs_f64()).max(WATCHES_PER_SECOND_MIN);
+        Duration::from_secs_f64(f64::from(before) / per_second).min(grace)
+    }
+
+    /// Runs the shutdown sequence, from the signal until the listener is closed.
+    pub async fn lead(&self) {
+        self.shutdown.initiated.cancelled().await;
+        tracing::info!(delay = ?self.flags.delay, "the server was told to end");
+        let orderly = async {
+            tokio::time::sleep(self.flags.delay).await;
+            self.refuse();
+            if self.flags.send_retry_after {
+                self.drained().await;
+            }
+        };
+        // A second signal skips the delay and the drain.
+        let _in_order = self.shutdown.immediate.run_until_cancelled(orderly).await;
+        self.refuse();
+        self.shutdown.graceful.cancel();
+    }
+
+    /// Waits until running requests and watches finish or time out.
+    pub async fn drained(&self) {
+        self.running.close();
+        self.watches.close();
+        let requests = timeout(self.request_timeout, self.running.wait());
+        let watches = timeout(self.flags.watch_grace, self.watches.wait());
+        // The caller aborts anything that is still running after the timeouts.
+        let _in_time = tokio::join!(requests, watches);
+    }
+}
+
+fn is_served_to_the_last(info: &RequestInfo, user_agent: &str) -> bool {
+    user_agent.starts_with(SERVED_AGENT)
+        || SERVED_PATHS.iter().any(|path| info.path.starts_with(path))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use tokio::time::Instant;
+
+    use super::*;
+
+    fn draining(flags: ShutdownFlags) -> Arc<Draining> {
+        Arc::new(Draining::new(flags, Duration::from_secs(60), Shutdown::default()))
+    }
+
+    fn info(path: &str) -> RequestInfo {
+        let (path, query) = path.split_once('?').map_or((path, None), |(p, q)| (p, Some(q)));
+        RequestInfo::resolve("GET", path, query).unwrap()
+    }
+
+    const PODS: &str = "/api/v1/pods";
+    const WATCH: &str = "/api/v1/pods?watch=1";
+
+    #[tokio::test(start_paused = true)]
+    async fn requests_are_served_normally_during_the_delay() {
+        let delay = Duration::from_secs(5);
+        let draining = draining(ShutdownFlags { delay, ..ShutdownFlags::default() });
+        let leading = Arc::clone(&draining);
+        let leading = tokio::spawn(async move { leading.lead().await });
+        draining.shutdown.initiated.cancel();
+        tokio::time::sleep(delay - Duration::from_millis(1)).await;
+        assert!(draining.is_initiated() && draining.enter(&info(PODS), "").is_ok());
+        assert!(!draining.shutdown.graceful.is_cancelled());
+        leading.await.unwrap();
+        assert!(draining.shutdown.graceful.is_cancelled());
+        let refused = draining.enter(&info(PODS), "").unwrap_err();
+        assert!(matches!(refused, Failure::Again { status, .. } if status.code == 503));
+        assert!(draining.enter(&info(WATCH), "").is_err());
+        assert!(draining.enter(&info("/readyz"), "").is_ok());
+        assert!(draining.enter(&info(PODS), "kube-apiserver/v1.37.2").is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_second_signal_skips_the_delay() {
+        let delay = Duration::from_secs(3600);
+        let draining = draining(ShutdownFlags { delay, ..ShutdownFlags::default() });
+        let (leading, begin) = (Arc::clone(&draining), Instant::now());
+        let leading = tokio::spawn(async move { leading.lead().await });
+        draining.shutdown.initiated.cancel();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        draining.shutdown.immediate.cancel();
+        leading.await.unwrap();
+        assert!(draining.shutdown.graceful.is_cancelled());
+        assert!(begin.elapsed() < Duration::from_secs(2));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn with_retry_after_the_server_listens_until_drained() {
+        let flags = ShutdownFlags { send_retry_after: true, ..ShutdownFlags::default() };
+        let draining = draining(flags);
+        let running = draining.enter(&info(PODS), "").unwrap();
+        let leading = Arc::clone(&draining);
+        let leading = tokio::spawn(async move { leading.lead().await });
+        draining.shutdown.initiated.cancel();
+        draining.refuses().await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert!(!draining.shutdown.graceful.is_cancelled());
+        assert!(matches!(draining.enter(&info(PODS), ""), Err(Failure::Elsewhere { .. })));
+        drop(running);
+        leading.await.unwrap();
+        assert!(draining.shutdown.graceful.is_cancelled());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn draining_ends_after_the_request_timeout() {
+        let draining = draining(ShutdownFlags::default());
+        let (_running, begin) = (draining.enter(&info(PODS), "").unwrap(), Instant::now());
+        draining.drained().await;
+        assert_eq!(begin.elapsed(), Duration::from_secs(60));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn watches_end_one_after_the_other_within_their_grace_period() {
+        let watch_grace = Duration::from_secs(10);
+        let draining = draining(ShutdownFlags { watch_grace, ..ShutdownFlags::default() });
+        let watches: Vec<_> = (0..3000).map(|_| draining.enter_watch()).collect();
+        let lasting: Vec<_> = watches.iter().map(|_| draining.watch_may_last()).collect();
+        assert!(lasting.is_sorted() && lasting[0] == Duration::ZERO);
+        assert!(lasting[2999] > Duration::from_secs(9) && lasting[2999] <= watch_grace);
+        let few = draining_few(watch_grace);
+        assert_eq!(few, Duration::from_millis(5));
+    }
+
+    /// How long the second of two watches lasts.
+    fn draining_few(watch_grace: Duration) -> Duration {
+        let draining = draining(ShutdownFlags { watch_grace, ..ShutdownFlags::default() });
+        let _watches = [draining.enter_watch(), draining.enter_watch()];
+        draining.watch_may_last();
+        draining.watch_may_last()
+    }
+
+    #[test]
+    fn without_a_grace_period_watches_end_at_once() {
+        assert_eq!(draining_few(Duration::ZERO), Duration::ZERO);
+    }
+}

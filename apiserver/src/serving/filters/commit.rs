@@ -1,0 +1,52 @@
+//! Lets a write finish its commit after the request timed out or the client left.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::runtime::Handle;
+
+use crate::serving::request::Record;
+
+/// How long an abandoned write may go on. After that the controllers repair what it leaked.
+const ABANDONED_MAX: Duration = Duration::from_secs(30);
+
+struct Write<T: 'static> {
+    /// `None` once it has ended.
+    handler: Option<BoxFuture<'static, T>>,
+    record: Arc<Record>,
+}
+
+/// Runs a handler. If this is dropped while the write holds reservations, a task takes it over.
+pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture<'static, T>) -> T {
+    let mut write = Write { handler: Some(handler), record };
+    poll_fn(|context| {
+        // Taken out, so that a handler that panics is not resumed.
+        let Some(mut handler) = write.handler.take() else { return Poll::Pending };
+        let polled = handler.as_mut().poll(context);
+        write.handler = polled.is_pending().then_some(handler);
+        polled
+    })
+    .await
+}
+
+impl<T> Drop for Write<T> {
+    fn drop(&mut self) {
+        let Some(mut handler) = self.handler.take().filter(|_| self.record.is_committing()) else {
+            return;
+        };
+        let Ok(runtime) = Handle::try_current() else { return };
+        // The task keeps the seats, so flow control bounds the number of abandoned writes.
+        let (record, seats) = (Arc::clone(&self.record), self.record.take_seats());
+        let committed = poll_fn(move |context| {
+            let is_pending = handler.as_mut().poll(context).is_pending();
+            if is_pending && record.is_committing() { Poll::Pending } else { Poll::Ready(()) }
+        });
+        runtime.spawn(async move {
+            let _in_time = tokio::time::timeout(ABANDONED_MAX, committed).await;
+            drop(seats);
+        });
+    }
+}

@@ -1,0 +1,73 @@
+//! Injects Faults into requests, with `--enable-rehearsal`. The watch handler injects its own.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use http::{Response, StatusCode};
+use rehearsal::{Effect, Rehearsal, Stage};
+
+use crate::connections::Abort;
+use crate::serving::flow_control::FlowControl;
+use crate::serving::request::{Authenticated, Authorized, FAULT_ANNOTATION, caller};
+use crate::serving::response::{Failure, Reply};
+
+/// Injects a 429 before flow control, so the request is not counted there and takes no seat.
+pub(super) async fn before_admission(
+    faults: &Rehearsal,
+    flow_control: &FlowControl,
+    Authenticated { request, user }: &Authenticated,
+) -> Result<(), Failure> {
+    let (received, info) = (&request.received, &request.info);
+    let Some(verdict) = faults.meet(Stage::Admission, &caller(&received.parts, info, user)).await
+    else {
+        return Ok(());
+    };
+    received.record.annotate(FAULT_ANNOTATION, verdict.fault);
+    flow_control.classify(info, user, &received.record);
+    outcome(verdict.effect).map(drop)
+}
+
+/// Injects all other Faults: instead of the handler, before it, or after it.
+pub(super) async fn around_handler<Served: Future<Output = Result<Reply, Failure>>>(
+    faults: &Rehearsal,
+    request: Authorized,
+    serve: impl FnOnce(Authorized) -> Served,
+) -> Result<Reply, Failure> {
+    let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
+    let Some(verdict) =
+        faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
+    else {
+        let served = serve(request).await;
+        if info.api_group == rehearsal::GROUP {
+            faults.settle().await;
+        }
+        return served;
+    };
+    record.annotate(FAULT_ANNOTATION, verdict.fault);
+    let Some(invented) = outcome(verdict.effect).transpose() else { return serve(request).await };
+    if verdict.after_commit {
+        drop(serve(request).await);
+    }
+    invented
+}
+
+/// The response for a Fault's effect; `None` if the request proceeds.
+fn outcome(effect: Effect) -> Result<Option<Reply>, Failure> {
+    match effect {
+        Effect::Proceed => Ok(None),
+        Effect::TooManyRequests(retry_after_seconds) => {
+            Err(Failure::TooManyRequests { retry_after_seconds })
+        }
+        Effect::Fail(status, None) => Err(Failure::Status(status)),
+        Effect::Fail(status, Some(retry_after_seconds)) => {
+            Err(Failure::Again { status, retry_after_seconds })
+        }
+        Effect::Disconnect => {
+            // Only the metrics and the audit log see this code.
+            let mut response = Response::new(Body::empty());
+            *response.status_mut() = StatusCode::INTERNAL_SERVER_ERROR;
+            response.extensions_mut().insert(Abort);
+            Ok(Some(Reply::Raw(Box::new(response))))
+        }
+    }
+}

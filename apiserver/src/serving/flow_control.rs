@@ -1,0 +1,312 @@
+//! Applies API Priority and Fairness: classifies requests and acquires their seats.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use apf::config::ConditionUpdate;
+use apf::controller::{ADJUSTMENT_PERIOD, Admitted, FlowController, Options, Rejected, Request};
+use apf::digest::{RequestDigest, RequestKind, Target};
+use apf::dump::Detail;
+use apf::estimate::{EstimatorConfig, ObjectStatisticsSource, WorkEstimate};
+use apf::gate::{RequestDescription, RequestDetails};
+use apf::max_in_flight::{MaxInFlight, RETRY_AFTER_SECONDS};
+use apf::moment::Moment;
+use apf::queue_wait_limit::QueueWaitLimit;
+use apf::ratios::{InFlight, Phase};
+use apf::watch_tracker::WatchRegistration;
+use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::time::Clock;
+use auth::User;
+use auth::request_info::RequestInfo;
+use insight::target;
+
+use crate::connections::classified_headers::ClassifiedHeaders;
+pub use crate::connections::last_request::LastRequest;
+use crate::serving::request::Record;
+use crate::serving::request::Turn;
+pub use crate::serving::request::seats::Seats;
+use crate::serving::response::Failure;
+use crate::serving::selector::FieldSelector;
+use crate::settings::config::Config;
+use crate::telemetry::metrics::{Counting, Metrics};
+
+/// A request without a deadline waits at most `--request-timeout` divided by this.
+const DEFAULT_WAIT_PARTS: u32 = 4;
+/// How often the high watermarks of concurrent requests are recorded.
+const WATERMARK_PERIOD: Duration = Duration::from_secs(1);
+/// The query parameter that adds request details to a debug dump.
+const INCLUDE_REQUEST_DETAILS: &str = "includeRequestDetails";
+
+/// The mechanism that limits concurrent requests.
+enum Limiter {
+    /// API Priority and Fairness.
+    Levels(Arc<FlowController>),
+    /// The max-in-flight limits.
+    InFlight(MaxInFlight),
+    /// No limit.
+    Nothing,
+}
+
+/// Classifies requests and gives them their seats.
+pub struct FlowControl {
+    limiter: Limiter,
+    /// The counts of in-flight requests, kept with either limiter.
+    in_flight: Arc<InFlight>,
+    default_wait: Duration,
+}
+
+/// A request that is asking for admission.
+pub struct Applicant<'a> {
+    /// The request's verb and target.
+    pub info: &'a Arc<RequestInfo>,
+    /// Its query, as it was sent.
+    pub query: &'a str,
+    /// The user that it runs as.
+    pub user: &'a Arc<User>,
+    /// The record in which its classification is stored.
+    pub record: &'a Record,
+    /// The classification of the previous request on its connection.
+    pub last: &'a LastRequest,
+    /// When it was received.
+    pub received: Instant,
+    /// When it asks to be admitted.
+    pub now: Instant,
+    /// The deadline for its response.
+    pub deadline: Option<Instant>,
+}
+
+impl FlowControl {
+    /// Builds the limiter that the flags select. The built-in priority levels apply until the first
+    /// configuration is read.
+    #[must_use]
+    pub fn new(
+        config: &Config,
+        objects: Arc<dyn ObjectStatisticsSource>,
+        counting: &Counting,
+        clock: &dyn Clock,
+    ) -> Self {
+        let default_wait = config.request_timeout / DEFAULT_WAIT_PARTS;
+        if config.priority_and_fairness {
+            let options = Options {
+                server_concurrency_limit: config.server_concurrency(),
+                estimator: EstimatorConfig::from(&config.features()),
+                observer: Arc::new(counting.observer()),
+                objects,
+            };
+            let controller = Arc::new(
+                FlowController::new(options, clock).in_release(config.features().release()),
+            );
+            let in_flight = Arc::clone(controller.in_flight());
+            Self { limiter: Limiter::Levels(controller), in_flight, default_wait }
+        } else {
+            let in_flight = Arc::new(InFlight::new(Moment::now()));
+            let limits = MaxInFlight::new(
+                config.max_requests_inflight,
+                config.max_mutating_requests_inflight,
+                Arc::clone(&in_flight),
+            );
+            let limiter = limits.map_or(Limiter::Nothing, Limiter::InFlight);
+            Self { limiter, in_flight, default_wait }
+        }
+    }
+
+    /// The counts of in-flight requests.
+    #[must_use]
+    pub fn in_flight(&self) -> &Arc<InFlight> {
+        &self.in_flight
+    }
+
+    /// Priority and Fairness, if it is on.
+    #[must_use]
+    pub fn controller(&self) -> Option<&Arc<FlowController>> {
+        match &self.limiter {
+            Limiter::Levels(controller) => Some(controller),
+            Limiter::InFlight(_) | Limiter::Nothing => None,
+        }
+    }
+
+    /// Records the high watermarks of concurrent requests every second. The waiting phase exists
+    /// only with Priority and Fairness.
+    pub async fn keep_noting_watermarks(&self, metrics: &Metrics) {
+        let phases: &[Phase] = match &self.limiter {
+            Limiter::Levels(_) => &[Phase::Executing, Phase::Waiting],
+            Limiter::InFlight(_) => &[Phase::Executing],
+            Limiter::Nothing => return,
+        };
+        loop {
+            for phase in phases {
+                for kind in RequestKind::ALL {
+                    let most = self.in_flight.take_watermark(*phase, kind);
+                    metrics.note_watermark(*phase, kind, most);
+                }
+            }
+            tokio::time::sleep(WATERMARK_PERIOD).await;
+        }
+    }
+
+    /// Applies a complete configuration, and returns the status conditions to write.
+    pub fn digest(
+        &self,
+        flow_schemas: Vec<Arc<FlowSchema>>,
+        levels: Vec<Arc<PriorityLevelConfiguration>>,
+    ) -> Vec<ConditionUpdate> {
+        match &self.limiter {
+            Limiter::Levels(controller) => controller.digest(flow_schemas, levels),
+            Limiter::InFlight(_) | Limiter::Nothing => Vec::new(),
+        }
+    }
+
+    /// Periodically redistributes seats between priority levels according to their demand.
+    pub async fn keep_adjusting(&self) {
+        let Limiter::Levels(controller) = &self.limiter else { return };
+        loop {
+            tokio::time::sleep(ADJUSTMENT_PERIOD).await;
+            controller.adjust();
+        }
+    }
+
+    /// Waits until a removed priority level becomes idle. The configuration must then be digested
+    /// again, although no object changed.
+    #[doc(hidden)]
+    pub async fn wants_digest(&self) {
+        match &self.limiter {
+            Limiter::Levels(controller) => controller.unwanted_level_idle().await,
+            Limiter::InFlight(_) | Limiter::Nothing => std::future::pending().await,
+        }
+    }
+
+    /// Waits until a request may run. Long-running requests other than watches are not limited.
+    ///
+    /// # Errors
+    ///
+    /// [`Failure::TooManyRequests`]
+    pub async fn admit(&self, applicant: Applicant<'_>) -> Result<Seats, Failure> {
+        match &self.limiter {
+            Limiter::Levels(controller) if applicant.info.is_subject_to_flow_control() => {
+                self.admit_to_level(controller, applicant).await
+            }
+            Limiter::InFlight(limits) if !applicant.info.is_long_running() => {
+                let kind = RequestKind::of_verb(&applicant.info.verb);
+                match limits.try_acquire(kind, &applicant.user.groups) {
+                    Ok(permit) => Ok(Seats::InFlight(permit)),
+                    Err(_no_room) => {
+                        Err(Failure::TooManyRequests { retry_after_seconds: RETRY_AFTER_SECONDS })
+                    }
+                }
+            }
+            _ => Ok(Seats::Unlimited),
+        }
+    }
+
+    async fn admit_to_level(
+        &self,
+        controller: &FlowController,
+        applicant: Applicant<'_>,
+    ) -> Result<Seats, Failure> {
+        let Applicant { info, query, user, record, last, received, now, deadline } = applicant;
+        let request = Request {
+            digest: RequestDigest {
+                user_name: &user.name,
+                groups: &user.groups,
+                target: target(info),
+            },
+            precedent: last.precedent_for(user),
+            query,
+            arrived: now,
+            wait_limit: QueueWaitLimit {
+                received: Some(received),
+                request_deadline: deadline,
+                default_wait: self.default_wait,
+            },
+            details: Arc::new(Details { info: Arc::clone(info), user: Arc::clone(user) }),
+        };
+        // A request is classified once, and waits once.
+        let note = |classification, work, waited| {
+            let headers = last.note(user, &classification);
+            let _first = record.turn.set(Turn { classification, headers, work, waited });
+        };
+        match controller.admit(&request).await {
+            Ok(Admitted { classification, work, waited, seats }) => {
+                note(classification, work, waited);
+                Ok(Seats::Level(seats))
+            }
+            Err(Rejected { classification, work, waited, retry_after_seconds, .. }) => {
+                note(classification, work, waited);
+                Err(Failure::TooManyRequests { retry_after_seconds })
+            }
+        }
+    }
+
+    /// Classifies a request without admitting it, for the headers of a 429 from another source.
+    pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &Record) {
+        let digest =
+            RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };
+        let Some(classification) = self.controller().and_then(|levels| levels.classify(&digest))
+        else {
+            return;
+        };
+        let headers = Arc::new(ClassifiedHeaders::of(&classification));
+        let work =
+            WorkEstimate { initial_seats: 1, final_seats: 0, additional_latency: Duration::ZERO };
+        let _first =
+            record.turn.set(Turn { classification, headers, work, waited: Duration::ZERO });
+    }
+
+    /// Registers a watch, which raises the work estimate of writes to the objects that it watches.
+    #[must_use]
+    pub fn register_watch(
+        &self,
+        info: &RequestInfo,
+        fields: &FieldSelector,
+    ) -> Option<WatchRegistration> {
+        match (&self.limiter, target(info)) {
+            (Limiter::Levels(controller), Target::Resource(target)) => {
+                controller.register_watch(&target, fields.required("spec.nodeName"))
+            }
+            _ => None,
+        }
+    }
+
+    /// A debug dump: `dump_priority_levels`, `dump_queues` or `dump_requests`.
+    /// `None` if there is no such dump.
+    #[must_use]
+    pub fn dump(&self, name: &str, first_argument: impl Fn(&str) -> bool) -> Option<String> {
+        let Limiter::Levels(controller) = &self.limiter else { return None };
+        match name {
+            "dump_priority_levels" => Some(controller.dump_priority_levels()),
+            "dump_queues" => Some(controller.dump_queues()),
+            "dump_requests" => {
+                let detailed = first_argument(INCLUDE_REQUEST_DETAILS);
+                let detail = if detailed { Detail::Included } else { Detail::Omitted };
+                Some(controller.dump_requests(detail))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// A request's details for debug dumps, formatted only when a dump is requested.
+struct Details {
+    info: Arc<RequestInfo>,
+    user: Arc<User>,
+}
+
+impl RequestDetails for Details {
+    fn describe(&self) -> RequestDescription {
+        let Self { info, user } = self;
+        let api_version = match (info.api_group.as_str(), info.api_version.as_str()) {
+            ("", version) => version.to_owned(),
+            (group, version) => format!("{group}/{version}"),
+        };
+        RequestDescription {
+            user_name: user.name.clone(),
+            verb: info.verb.clone(),
+            api_path: info.path.clone(),
+            namespace: info.namespace.clone(),
+            name: info.name.clone(),
+            api_version,
+            resource: info.resource.clone(),
+            subresource: info.subresource.clone(),
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! The `eviction` subresource: deletes a pod, unless a PodDisruptionBudget forbids it.
+
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::status::{Cause, Details, GroupResource, Reason, Status};
+use kinds::eviction;
+use serde_json::Value;
+use storage::cache::Freshness;
+use validation::field::{Error, Path};
+
+use super::super::Call;
+use super::super::admission::SubresourceRequest;
+use super::super::options::Write;
+use super::done;
+use crate::serving::response::Reply;
+use registry::Subresource;
+use registry::errors;
+use registry::internal::Committing;
+use registry::objects::{ObjectEntry, ObjectStore, metadata};
+use registry::options::DeleteOptions;
+use registry::resources::GroupVersionKind;
+use registry::write::{Deleted, UpdatedObject, WriteContext};
+
+/// The field manager for updates of a PodDisruptionBudget's status.
+const FIELD_MANAGER: &str = "kube-apiserver";
+
+/// The maximum number of attempts if the pod changes during its eviction.
+const CONFLICT_TRIES: u32 = 20;
+
+/// The other version of an Eviction that is still accepted. It has the same fields.
+pub(super) fn older_version(kind: &GroupVersionKind) -> Option<GroupVersionKind> {
+    (kind.kind == "Eviction").then(|| GroupVersionKind::new("policy", "v1beta1", "Eviction"))
+}
+
+/// Evicts the pod in the path, with the delete options in the body.
+pub(super) async fn evict(mut call: Call<'_>) -> Result<Reply, Status> {
+    let kind = GroupVersionKind::new("policy", "v1", "Eviction");
+    let asked = call.asked(&kind, Write::Create).await?;
+    call.check_given_namespace(&asked.object)?;
+    if metadata::text(&asked.object, "name") != call.name {
+        return Err(Status::bad_request("name in URL does not match name in Eviction object"));
+    }
+    let request = SubresourceRequest::create("eviction", &kind, &asked.object);
+    call.restrict(&request).await?;
+    let mut options = delete_options(&asked.object, asked.options.dry_run)?;
+    let dry_run = options.dry_run;
+    if let Some(changed) = call.admit(&request, dry_run).await? {
+        options = delete_options(&changed, dry_run)?;
+    }
+    // A client that leaves must not charge a budget for a pod that stays, nor strand a marked one.
+    let _committing = (!options.dry_run).then(|| Committing::begin(&*call.request.record));
+    let evicted = charge_and_delete(&call, &options).await;
+    evicted.map(|version| done(&call, &version, asked.accepted))
+}
+
+/// The options in an Eviction. `dry_run` is that of the request.
+fn delete_options(eviction: &Value, dry_run: bool) -> Result<DeleteOptions, Status> {
+    const UNSAFE: &str = "ignoreStoreReadErrorWithClusterBreakingPotential";
+    let given = eviction.member("deleteOptions");
+    if given.flag(UNSAFE) {
+        let detail = "can not be set for pod eviction, try after removing the option";
+        let error = Error::invalid(&Path::new("deleteOptions").child(UNSAFE), true, detail);
+        let kind = GroupResource { group: "policy", resource: "Eviction" };
+        errors::invalid_as(kind, metadata::text(eviction, "name"), &[error].into_iter().collect())?;
+    }
+    let values = given.texts("dryRun");
+    if dry_run && !values.is_empty() && values != ["All"] {
+        return Err(Status::other(format!(
+            "Non-matching dry-run options in request and content: [All] and [{}]",
+            values.join(" ")
+        )));
+    }
+    let mut options = DeleteOptions::read(given.clone())?;
+    options.dry_run |= dry_run;
+    Ok(options)
+}
+
+/// Makes up to four writes: to the budget, the pod's condition, its deletionTimestamp, its removal.
+/// Returns the resource version of the last.
+async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<String, Status> {
+    let has_conditions = options.uid.is_some() || options.resource_version.is_some();
+    for _ in 0..CONFLICT_TRIES {
+        let entry = call.entry(Freshness::Consistent).await?;
+        let pod = entry.object.value(&call.resource);
+        let disruption = call.count_disruption(&pod, options.dry_run).await?;
+        let is_counted = matches!(disruption, Disruption::Counted);
+        match call.delete_evicted(&entry, options, is_counted).await {
+            // Retry: the pod may have become ready, and so count against a budget.
+            Err(status) if status.code == 409 && !is_counted && !has_conditions => {}
+            Err(Status { code: 409, .. })
+                if options.resource_version.is_none()
+                    && let Disruption::SparedBy(budget) = &disruption =>
+            {
+                return Err(refused(eviction::Refusal::unsettled(budget)));
+            }
+            other => return other,
+        }
+    }
+    Err(Status::conflict(call.resource.group_resource(), &call.name, errors::MODIFIED))
+}
+
+/// What an eviction means to the pod's disruption budget.
+enum Disruption {
+    /// The pod is not running.
+    None,
+    /// The budget of this name lets unready pods go.
+    SparedBy(String),
+    /// The budget was charged, or there is none.
+    Counted,
+}
+
+impl Call<'_> {
+    /// Charges the pod's PodDisruptionBudget, if any.
+    async fn count_disruption(&self, pod: &Value, dry_run: bool) -> Result<Disruption, Status> {
+        if !eviction::disrupts(pod) {
+            return Ok(Disruption::None);
+        }
+        let served = self.server.served();
+        let Some(store) = served.stores.find("policy", "poddisruptionbudgets") else {
+            return Ok(Disruption::Counted);
+        };
+        let seen = store.cache.wait_until(Freshness::Consistent).await;
+        seen.map_err(|error| errors::read(&error))?;
+        let budgets = store.peek_in(&self.namespace);
+        let budgets = budgets.iter().map(|each| each.object.value(&store.resource));
+        let budgets: Vec<Value> =
+            budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
+        match budgets.as_slice() {
+            [] => Ok(Disruption::Counted),
+            [budget] if eviction::spares(budget, pod) => {
+                Ok(Disruption::SparedBy(metadata::text(budget, "name").to_owned()))
+            }
+            [budget] => self
+                .charge(store, metadata::text(budget, "name"), dry_run)
+                .await
+                .map(|()| Disruption::Counted),
+            _ => Err(Status::other(
+                "This pod has more than one PodDisruptionBudget, which the eviction subresource \
+                 does not support.",
+            )),
+        }
+    }
+
+    async fn charge(
+        &self,
+        store: &Arc<ObjectStore>,
+        name: &str,
+        dry_run: bool,
+    ) -> Result<(), Status> {
+        let (registry, budget) = (&self.server.registry, (&*self.namespace, name));
+        let mut context =
+            WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
+        context.options.dry_run = dry_run;
+        let now = self.server.clock.timestamp().to_string();
+        let propose = |live: &Value| {
+            let mut object = live.clone();
+            eviction::charge(&mut object, &self.name, &now).map_err(refused)?;
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        };
+        context.update(propose).await.map(drop)
+    }
+
+    /// Adds the `DisruptionTarget` condition and deletes the pod. If the eviction was not counted
+    /// as a disruption, the pod must not have changed since it was read.
+    async fn delete_evicted(
+        &self,
+        entry: &ObjectEntry,
+        options: &DeleteOptions,
+        is_counted: bool,
+    ) -> Result<String, Status> {
+        let mut options = options.clone();
+        if !is_counted {
+            options.resource_version.get_or_insert_with(|| entry.modified.to_string());
+        }
+        let deletion = self.deletion();
+        deletion.check_preconditions(entry, &self.name, &options)?;
+        if !options.dry_run {
+            let marked = self.mark_evicted(options.resource_version.as_deref()).await?;
+            options.resource_version = options.resource_version.and(Some(marked));
+        }
+        let key = self.resource.key(&self.namespace, &self.name);
+        let (Deleted::Gone(pod) | Deleted::Waiting(pod)) =
+            deletion.delete(&key, &self.name, &options).await?;
+        Ok(pod.metadata.resource_version.clone())
+    }
+
+    /// Adds the condition, and returns the pod's new resource version.
+    async fn mark_evicted(&self, expected: Option<&str>) -> Result<String, Status> {
+        let (registry, pod) = (&self.server.registry, (&*self.namespace, &*self.name));
+        let context = WriteContext::internal(
+            registry,
+            &self.store,
+            FIELD_MANAGER,
+            pod,
+            Subresource::EVICTION,
+        );
+        let now = self.server.clock.timestamp().to_string();
+        let propose = |live: &Value| {
+            let mut object = live.clone();
+            if let Some(expected) = expected {
+                metadata::set(&mut object, "resourceVersion", expected.into());
+            }
+            eviction::mark(&mut object, &now);
+            // The condition gets no field manager.
+            Ok(UpdatedObject { object, applied: true, uid: None })
+        };
+        let written = context.update(propose).await?;
+        Ok(written.metadata.resource_version.clone())
+    }
+}
+
+fn refused(refusal: eviction::Refusal) -> Status {
+    let eviction::Refusal { message, retry_after_seconds } = refusal;
+    let cause = Cause { reason: "DisruptionBudget".to_owned(), message, field: String::new() };
+    Status::failure(
+        429,
+        Some(Reason::TooManyRequests),
+        "Cannot evict pod as it would violate the pod's disruption budget.",
+    )
+    .with_details(Details { causes: vec![cause], retry_after_seconds, ..Details::default() })
+}

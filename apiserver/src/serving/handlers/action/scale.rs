@@ -1,0 +1,263 @@
+//! The `scale` subresource: the replica count of any scalable kind, as a Scale.
+
+mod convert;
+mod field_manager;
+mod table;
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use api::decode::{Decoded, Tree, decode};
+use api::schema::TypeDef;
+use api::status::{GroupResource, Status};
+use controllers::internal::Rescaled;
+use registry::admission::{Attributes, Operation};
+use serde_json::Value;
+use storage::cache::Freshness;
+use validation::field::Error;
+use validation::object_meta::{self, Metadata, NameRule};
+
+use self::convert::{UNSET, replicas, scale_of, spec};
+use self::field_manager::FieldManager;
+use super::super::Call;
+use super::super::options::{Write, WriteQuery};
+use super::super::patch::{PatchType, Patcher};
+use super::super::review::in_form;
+use super::answer;
+use crate::serving::request::read_body;
+use crate::serving::response::Reply;
+use codec::accept::{self, Accepted, Transform};
+use codec::yaml;
+use registry::internal::{CONFLICT_TRIES, in_this_release};
+use registry::objects::metadata;
+use registry::resources::GroupVersionKind;
+use registry::write::{UpdatedObject, WriteContext, precondition_failure};
+use registry::{Subresource, errors};
+
+fn kind() -> GroupVersionKind {
+    GroupVersionKind::new("autoscaling", "v1", "Scale")
+}
+
+fn respond(call: &Call<'_>, scale: Value, accepted: Accepted) -> Result<Reply, Status> {
+    let shown = match accepted.transform {
+        Transform::Table(version) => table::of(call, scale, version)?,
+        form => in_form(scale, &kind(), form)?,
+    };
+    Ok(answer(200, &shown, accepted))
+}
+
+pub(super) async fn get(call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let entry = call.entry(Freshness::Consistent).await?;
+    let object = entry.object.value(&call.resource);
+    if let Some(path) = convert::missing_replicas(&call.resource, &object) {
+        return Err(Status::internal_error(&format!(
+            "the spec replicas field {path:?} does not exist"
+        )));
+    }
+    respond(&call, scale_of(&call.resource, &object), accepted)
+}
+
+pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let mut asked = call.asked_for(&kind(), Write::Update, accepted).await?;
+    if let Some(warning) = metadata::drop_repeated_owners(&mut asked.object, "") {
+        call.request.record.warn(warning);
+    }
+    let context = call.context(&asked.options, &call.name);
+    context.check_name(&asked.object)?;
+    call.check_given_namespace(&asked.object)?;
+    let manager = FieldManager::of(&context)?;
+    let propose = |live: &Value| {
+        context.check_uid(live, metadata::uid(&asked.object).as_deref())?;
+        Ok(manager.update(live, asked.object.clone()))
+    };
+    respond(&call, write(&call, &asked.options, propose).await?, asked.accepted)
+}
+
+pub(super) async fn patch(mut call: Call<'_>) -> Result<Reply, Status> {
+    let patch_type = PatchType::of(&call.request, &call.resource)?;
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let text = read_body(&mut call.request.body).await?;
+    // The body is not parsed yet; the audit log includes it only if it is JSON.
+    call.request.record.audit.note_request_text(|| text.clone());
+    if patch_type == PatchType::Apply {
+        return apply(&call, &text, accepted).await;
+    }
+    let options = WriteQuery::read(&call.request.query, Write::Patch)?;
+    let patch =
+        api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
+    let context = call.context(&options, &call.name);
+    let manager = FieldManager::of(&context)?;
+    let patcher = Patcher {
+        patch_type,
+        patch: &patch,
+        field_validation: options.field_validation,
+        type_def: &manager.type_def,
+        raw: &[],
+        kind: Some(&kind()),
+        needs_version: call.resource.is_typed(),
+        decode: &|value| decoded(value, &manager.type_def),
+    };
+    let propose = |live: &Value| {
+        let (value, problems) = patcher.patched(live)?;
+        problems.into_iter().for_each(|warning| call.request.record.warn(warning));
+        Ok(manager.update(live, value))
+    };
+    respond(&call, write(&call, &options, propose).await?, accepted)
+}
+
+/// Applies a Scale. The field manager becomes the owner of the parent object's replicas field.
+async fn apply(call: &Call<'_>, text: &[u8], accepted: Accepted) -> Result<Reply, Status> {
+    let options = WriteQuery::read(&call.request.query, Write::Apply)?;
+    let yaml::Document { tree, .. } = yaml::read(text)
+        .map_err(|why| Status::bad_request(format!("error encoding patch: {why}")))?;
+    let scale = tree.into_value();
+    let context = call.context(&options, &call.name);
+    let manager = FieldManager::of(&context)?;
+    let propose = |live: &Value| manager.apply(live, &scale, options.force);
+    respond(call, write(call, &options, propose).await?, accepted)
+}
+
+/// Admits and stores what `propose` makes of the live Scale, and returns the new one.
+async fn write(
+    call: &Call<'_>,
+    options: &WriteQuery,
+    propose: impl Fn(&Value) -> Result<Value, Status>,
+) -> Result<Value, Status> {
+    let mut context = call.context(options, &call.name);
+    context.options.is_admitted = true;
+    for _ in 0..CONFLICT_TRIES {
+        let live = in_this_release(&context, &call.entry(Freshness::Consistent).await?.object);
+        let mut scale = propose(&convert::before_write(&call.resource, &live))?;
+        context.check_name(&scale)?;
+        call.check_given_namespace(&scale)?;
+        if let Some(scale) = attempt(&context, &mut scale, &live).await? {
+            return Ok(scale);
+        }
+    }
+    Err(conflict(&context))
+}
+
+/// The write of a simulated autoscaler: the replicas of `parent`, if it is still the stored object.
+pub(crate) fn rescale(mut context: WriteContext<'_>, parent: Value) -> Rescaled<'_> {
+    (context.subresource, context.options.is_admitted) = (Subresource::SCALE, true);
+    Box::pin(async move {
+        let stored = context.live().await?.ok_or_else(|| conflict(&context))?;
+        let live = in_this_release(&context, &stored.object);
+        let old = convert::before_write(context.resource, &live);
+        let mut scale =
+            FieldManager::of(&context)?.update(&old, scale_of(context.resource, &parent));
+        attempt(&context, &mut scale, &live).await?.map(drop).ok_or_else(|| conflict(&context))
+    })
+}
+
+/// Admits and stores a Scale, and returns the new one. `None` if `live` is outdated.
+async fn attempt(
+    context: &WriteContext<'_>,
+    scale: &mut Value,
+    live: &Value,
+) -> Result<Option<Value>, Status> {
+    let parent = Box::pin(admit(context, scale, live)).await?;
+    // Admission holds only for the parent that it has seen.
+    let is_outdated = AtomicBool::new(false);
+    let update = |now: &Value| {
+        if now["metadata"]["resourceVersion"] != live["metadata"]["resourceVersion"] {
+            is_outdated.store(true, Ordering::Relaxed);
+            return Err(conflict(context));
+        }
+        Ok(UpdatedObject { object: parent.clone(), applied: true, uid: None })
+    };
+    let written = context.update(update).await;
+    if is_outdated.into_inner() {
+        return Ok(None);
+    }
+    Ok(Some(scale_of(context.resource, &written?.value(context.resource))))
+}
+
+fn conflict(context: &WriteContext<'_>) -> Status {
+    Status::conflict(context.resource.group_resource(), context.name, errors::MODIFIED)
+}
+
+/// Validates the Scale of a built-in kind, even the metadata, which is not stored.
+fn validate(context: &WriteContext<'_>, scale: &Value, live: &Value) -> Result<(), Status> {
+    if !context.resource.is_typed() {
+        return Ok(());
+    }
+    let uid = metadata::text(live, "uid");
+    if let Some(why) = precondition_failure("UID", metadata::uid(scale).as_deref(), uid) {
+        let resource = &format!("{}/scale", context.resource.described.plural);
+        return Err(Status::conflict(
+            GroupResource { resource, ..context.resource.group_resource() },
+            context.name,
+            &why,
+        ));
+    }
+    let metadata = Metadata::of(scale);
+    let mut found = object_meta::validate(&metadata, NameRule::DnsSubdomain);
+    found.extend(object_meta::validate_finalizer_names(&metadata));
+    if replicas(scale) < 0 {
+        found.push(Error::invalid(
+            &"spec.replicas",
+            replicas(scale),
+            "must be greater than or equal to 0",
+        ));
+    }
+    let found = kinds::rules::reword(found, context.registry.features().release());
+    let kind = GroupResource { group: "autoscaling", resource: "Scale" };
+    errors::invalid_as(kind, context.name, &found)
+}
+
+/// Mutates and validates the Scale, and returns its new parent. Admission never sees a parent.
+async fn admit(
+    context: &WriteContext<'_>,
+    scale: &mut Value,
+    live: &Value,
+) -> Result<Value, Status> {
+    let (old, mut sent) = (scale_of(context.resource, live), scale.clone());
+    metadata::set(&mut sent, "managedFields", Value::Null);
+    metadata::set(&mut sent, "namespace", live["metadata"]["namespace"].clone());
+    if replicas(&sent) == UNSET {
+        sent["spec"] = spec(0);
+    }
+    let (kind, options) = (kind(), &context.options);
+    let request = Attributes {
+        subresource: Subresource::SCALE.name,
+        kind: &kind,
+        old: Some(&old),
+        user: options.user.as_deref(),
+        recorder: options.recorder.as_deref(),
+        dry_run: options.dry_run,
+        field_manager: options.names_manager.then_some(&options.manager),
+        field_validation: options.field_validation,
+        ..Attributes::new(
+            context.registry,
+            context.resource,
+            Operation::Update,
+            context.namespace,
+            context.name,
+        )
+    };
+    let admission = &context.registry.admission;
+    if let Some(mutated) = admission.mutate_unstored(&request, &sent).await?
+        && replicas(&mutated) != replicas(&sent)
+    {
+        scale["spec"] = spec(replicas(&mutated));
+    }
+    validate(context, scale, live)?;
+    let parent = convert::after_write(context.resource, live, scale)?;
+    // Made from the parent, so that a client cannot invent the status.
+    let result = scale_of(context.resource, &parent);
+    let version = |scale| metadata::text(scale, "resourceVersion").parse::<u64>().unwrap_or(0);
+    if ![0, version(&old)].contains(&version(&result)) {
+        return Err(conflict(context));
+    }
+    admission.validate(&request, &result).await?;
+    Ok(parent)
+}
+
+/// Decodes a patched Scale, and also returns its strict decoding errors.
+fn decoded(scale: Value, type_def: &TypeDef) -> Result<(Value, Vec<String>), String> {
+    let Decoded { value, problems } =
+        decode(type_def, Tree::from(scale)).map_err(|mismatch| mismatch.to_string())?;
+    Ok((value, problems))
+}

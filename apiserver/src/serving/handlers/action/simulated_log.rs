@@ -1,0 +1,148 @@
+//! The log of a simulated pod, which is one of its annotations.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use api::json::Fields;
+use api::status::Status;
+use axum::body::Body;
+use axum::http::header::CONTENT_TYPE;
+use axum::http::{HeaderValue, Response};
+use futures_util::stream;
+use registry::objects::Object;
+use registry::resources::Resource;
+use serde_json::Value;
+use storage::EventKind;
+use storage::cache::{Attribute, Filter, Subscription};
+
+use super::super::Call;
+use crate::serving::response::Reply;
+use crate::serving::server::Server;
+
+/// Timestamps can make a log thirty times as long, so it is sent in parts.
+const CHUNK_LINES: usize = 256;
+
+pub(super) fn of(call: &Call<'_>, mut pod: Value) -> Result<Reply, Status> {
+    let query = &call.request.query;
+    let is_set = |option| query.flag(option) == Some(true);
+    let limit = |option| query.text(option).parse().unwrap_or(usize::MAX);
+    let changes = (is_set("follow") && !is_set("previous")).then(|| subscribe(call, &mut pod));
+    let container = query.first("container").filter(|name| !name.is_empty());
+    let container = container.unwrap_or(pod["spec"]["containers"][0].text("name"));
+    let status = status_of(&pod, container);
+    let named = format!("container {container:?} in pod {:?}", call.name);
+    let (state, previous) = (&status["state"], &status["lastState"]["terminated"]);
+    let run = if is_set("previous") {
+        if previous.is_null() {
+            return Err(Status::bad_request(format!("previous terminated {named} not found")));
+        }
+        previous
+    } else if state["waiting"]["reason"] == "ImagePullBackOff" {
+        let why = format!("{named} is waiting to start: trying and failing to pull image");
+        return Err(Status::bad_request(why));
+    } else {
+        state.get("running").or(state.get("terminated")).unwrap_or(previous)
+    };
+    let started = run["startedAt"].as_str().unwrap_or(pod["metadata"].text("creationTimestamp"));
+    let text = text_of(&pod);
+    let log = Log {
+        server: Arc::clone(call.server),
+        pods: Arc::clone(&call.resource),
+        container: container.to_owned(),
+        changes: changes.flatten().filter(|_| may_write(&pod, container)),
+        sent: text.split_inclusive('\n').rev().skip(limit("tailLines")).map(str::len).sum(),
+        text: text.to_owned(),
+        stamp: is_set("timestamps").then(|| stamp(started)),
+        bytes_left: limit("limitBytes"),
+    };
+    let chunks = stream::unfold(log, |mut log| async move {
+        Some((Ok::<_, Infallible>(log.next_chunk().await?), log))
+    });
+    let mut response = Response::new(Body::from_stream(chunks));
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+    Ok(Reply::Raw(Box::new(response)))
+}
+
+/// Watches the pod, and replaces it by the state that the changes follow. `None` if it is gone.
+fn subscribe(call: &Call<'_>, pod: &mut Value) -> Option<Subscription<Object>> {
+    let values = [("metadata.name", &call.name), ("metadata.namespace", &call.namespace)]
+        .map(|(field, value)| (Attribute::Field(field.to_owned()), value.clone()));
+    let filter = Filter { prefix: call.resource.key_prefix().to_owned(), values: values.into() };
+    let mut changes = call.store.cache.subscribe_matching_with_state(filter);
+    *pod = changes.initial.take()?.entries.first()?.object.value(&call.resource);
+    Some(changes)
+}
+
+struct Log {
+    server: Arc<Server>,
+    pods: Arc<Resource>,
+    container: String,
+    /// The pod's changes, while the log is followed.
+    changes: Option<Subscription<Object>>,
+    text: String,
+    /// How many bytes of the text are sent or skipped.
+    sent: usize,
+    stamp: Option<String>,
+    bytes_left: usize,
+}
+
+impl Log {
+    async fn next_chunk(&mut self) -> Option<Vec<u8>> {
+        if self.bytes_left == 0 {
+            return None;
+        }
+        while self.sent == self.text.len() {
+            self.await_change().await?;
+        }
+        let mut chunk = Vec::new();
+        for line in self.text[self.sent..].split_inclusive('\n').take(CHUNK_LINES) {
+            if self.sent == 0 || self.text[..self.sent].ends_with('\n') {
+                chunk.extend(self.stamp.iter().flat_map(|stamp| stamp.bytes()));
+            }
+            chunk.extend(line.bytes());
+            self.sent += line.len();
+        }
+        chunk.truncate(self.bytes_left);
+        self.bytes_left -= chunk.len();
+        Some(chunk)
+    }
+
+    /// `None` once the container or the server has stopped.
+    async fn await_change(&mut self) -> Option<()> {
+        let change = self.changes.as_mut()?.events.recv();
+        let change = self.server.stop.run_until_cancelled(change).await??;
+        let pod = change.current.object.value(&self.pods);
+        if change.kind != EventKind::Put || !may_write(&pod, &self.container) {
+            self.changes = None;
+        }
+        if !text_of(&pod).starts_with(&self.text) {
+            self.sent = 0;
+        }
+        text_of(&pod).clone_into(&mut self.text);
+        if let Some(time) = &mut self.stamp {
+            *time = stamp(&self.server.clock.timestamp().to_string());
+        }
+        Some(())
+    }
+}
+
+fn text_of(pod: &Value) -> &str {
+    pod["metadata"]["annotations"].text(simulation::LOG_ANNOTATION)
+}
+
+fn status_of<'a>(pod: &'a Value, container: &str) -> &'a Value {
+    let lists = ["containerStatuses", "initContainerStatuses", "ephemeralContainerStatuses"];
+    let mut statuses = lists.into_iter().flat_map(|list| pod["status"].items(list));
+    statuses.find(|status| status["name"] == container).unwrap_or_default()
+}
+
+/// Whether a container runs, or is about to.
+fn may_write(pod: &Value, container: &str) -> bool {
+    let status = status_of(pod, container);
+    !matches!(pod["status"].text("phase"), "Succeeded" | "Failed")
+        && (status.is_null() || status["state"].has("running"))
+}
+
+fn stamp(time: &str) -> String {
+    time.replace('Z', ".000000000Z ")
+}

@@ -1,0 +1,244 @@
+//! The `token` subresource: issues a service account token.
+
+use api::status::{GroupResource, Status};
+use api::time::Timestamp;
+use auth::authenticate::service_account::{BoundObject, ObjectRef, TokenSpec};
+use features::Gate;
+use patch::managed::Writer;
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+use validation::field::{Error, ErrorList, Path};
+
+use super::super::Call;
+use super::super::admission::SubresourceRequest;
+use super::super::options::Write;
+use super::answer;
+use crate::identity::access::Issued;
+use crate::serving::response::Reply;
+use registry::objects::{Object, metadata};
+use registry::resources::GroupVersionKind;
+use registry::write::track_fields_of_unstored;
+
+/// The audit annotation for the ID of a new token.
+const ISSUED: &str = "authentication.kubernetes.io/issued-credential-id";
+const KIND: GroupResource<'static> =
+    GroupResource { group: "authentication.k8s.io", resource: "TokenRequest" };
+
+const SECONDS_DEFAULT: i64 = 3600;
+const SECONDS_MIN: i64 = 600;
+const SECONDS_MAX: i64 = 1 << 32;
+/// The lifetime in the token volume that admission adds to pods, which identifies those tokens.
+const SECONDS_OF_MOUNTED: i64 = 3607;
+const SECONDS_EXTENDED: i64 = 365 * 86_400;
+
+pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
+    let kind = GroupVersionKind::new("authentication.k8s.io", "v1", "TokenRequest");
+    let asked = call.asked(&kind, Write::Create).await?;
+    let account = call.entry(Freshness::Consistent).await?;
+    let request = SubresourceRequest::create("token", &kind, &asked.object);
+    call.restrict(&request).await?;
+    check_given(&call, &asked.object)?;
+    let uid = account.object.metadata.uid.clone();
+    check_given_uid(&call, &asked.object, &uid)?;
+    let dry_run = asked.options.dry_run;
+    let changed = call.admit(&request, dry_run).await?;
+    let spec = &changed.as_ref().unwrap_or(&asked.object)["spec"];
+    let seconds = spec["expirationSeconds"].as_i64().unwrap_or(SECONDS_DEFAULT);
+    check_seconds(seconds)?;
+    let seconds = shortened(&call, seconds);
+    let audiences = audiences(&call, spec);
+    let name = &account.object.metadata.name;
+    let mut token = TokenSpec {
+        namespace: call.namespace.clone(),
+        account: ObjectRef { name: name.clone(), uid: uid.clone() },
+        bound: call.bound(&spec["boundObjectRef"])?,
+        audiences: audiences.clone(),
+        lifetime_seconds: seconds,
+        warn_after_seconds: None,
+    };
+    extend_if_mounted(&call, &mut token);
+    let now = call.server.clock.timestamp();
+    let expires = Timestamp::from_unix_seconds(now.unix_seconds().saturating_add(seconds));
+    let issued = call.server.keys.issue(&token, now.unix_seconds());
+    let Issued { token, id } = issued.map_err(Status::other)?;
+    call.request.record.annotate(ISSUED, format!("JTI={id}"));
+    let manager = call.request.field_manager(&asked.options.field_manager);
+    let mut object = sent(&asked.object, seconds);
+    object = track_fields_of_unstored(&kind, "token", object, Writer { manager: &manager, now });
+    for (member, value) in [
+        ("name", json!(name)),
+        ("namespace", json!(call.namespace)),
+        (
+            "uid",
+            json!(
+                call.server
+                    .catalog
+                    .features()
+                    .on(Gate::TokenRequestServiceAccountUIDValidation)
+                    .then_some(&uid)
+            ),
+        ),
+        ("creationTimestamp", json!(now.to_string())),
+    ] {
+        metadata::set(&mut object, member, value);
+    }
+    object["spec"] = json!({
+        "audiences": audiences,
+        "expirationSeconds": seconds,
+        "boundObjectRef": spec["boundObjectRef"],
+    });
+    object["status"] = json!({
+        "token": token,
+        "expirationTimestamp": expires.unwrap_or(now).to_string(),
+    });
+    Ok(answer(201, &object, asked.accepted))
+}
+
+/// The body may omit the service account's name and namespace, but must not contradict the path.
+fn check_given(call: &Call<'_>, request: &Value) -> Result<(), Status> {
+    call.check_given_namespace(request)?;
+    let name = metadata::text(request, "name");
+    if name.is_empty() || name == call.name {
+        return Ok(());
+    }
+    let path = Path::new("metadata").child("name");
+    let why = "must match the service account name if specified";
+    let errors: ErrorList = [Error::invalid(&path, name, why)].into_iter().collect();
+    let aggregate = errors.aggregate().unwrap_or_default();
+    Err(Status::invalid(KIND, &call.name, &aggregate, errors.causes()))
+}
+
+/// Rejects the UID of another service account, such as a deleted one with the same name.
+fn check_given_uid(call: &Call<'_>, request: &Value, uid: &str) -> Result<(), Status> {
+    let given = metadata::text(request, "uid");
+    if given.is_empty()
+        || given == uid
+        || !call.server.catalog.features().on(Gate::TokenRequestServiceAccountUIDValidation)
+    {
+        return Ok(());
+    }
+    let why = format!(
+        "the UID in the token request ({given}) does not match the UID of the service account ({uid})"
+    );
+    Err(Status::conflict(KIND, &call.name, &why))
+}
+
+/// The request with its default `expirationSeconds`, which the client's field manager also owns.
+fn sent(request: &Value, seconds: i64) -> Value {
+    let mut object = request.clone();
+    for member in ["uid", "creationTimestamp"] {
+        metadata::set(&mut object, member, Value::Null);
+    }
+    object["spec"]["expirationSeconds"] = json!(seconds);
+    object
+}
+
+fn check_seconds(seconds: i64) -> Result<(), Status> {
+    let path = Path::new("spec").child("expirationSeconds");
+    let why = match seconds {
+        ..SECONDS_MIN => "may not specify a duration less than 10 minutes",
+        SECONDS_MIN..=SECONDS_MAX => return Ok(()),
+        _ => "may not specify a duration larger than 2^32 seconds",
+    };
+    let errors: ErrorList = [Error::invalid(&path, seconds, why)].into_iter().collect();
+    let aggregate = errors.aggregate().unwrap_or_default();
+    Err(Status::invalid(KIND, "", &aggregate, errors.causes()))
+}
+
+/// Caps the lifetime at the configured maximum, with a warning.
+fn shortened(call: &Call<'_>, asked: i64) -> i64 {
+    let Some(most) = call.server.keys.seconds_max.filter(|most| *most < asked) else {
+        return asked;
+    };
+    let warning = format!("requested expiration of {asked} seconds shortened to {most} seconds");
+    call.request.record.warn(warning);
+    most
+}
+
+/// Extends a pod's mounted token to a year, because old clients never reload it. The response keeps
+/// the short lifetime, so that kubelets still renew it.
+fn extend_if_mounted(call: &Call<'_>, token: &mut TokenSpec) {
+    let own = &call.server.access.authenticator.api_audiences;
+    if call.server.settings.extends_tokens
+        && token.lifetime_seconds == SECONDS_OF_MOUNTED
+        && matches!(token.bound, Some(BoundObject::Pod { .. }))
+        && token.audiences.iter().all(|audience| own.contains(audience))
+    {
+        token.warn_after_seconds = Some(SECONDS_OF_MOUNTED);
+        token.lifetime_seconds = SECONDS_EXTENDED;
+    }
+}
+
+fn audiences(call: &Call<'_>, spec: &Value) -> Vec<String> {
+    let asked = spec["audiences"].as_array().into_iter().flatten();
+    let asked: Vec<String> = asked.filter_map(Value::as_str).map(str::to_owned).collect();
+    if asked.is_empty() { call.server.access.authenticator.api_audiences.clone() } else { asked }
+}
+
+impl Call<'_> {
+    /// Resolves `boundObjectRef`: the object whose deletion invalidates the token.
+    fn bound(&self, reference: &Value) -> Result<Option<BoundObject>, Status> {
+        let text = |member: &str| reference[member].as_str().unwrap_or_default();
+        if !reference.is_object() {
+            return Ok(None);
+        }
+        let (name, wanted) = (text("name"), text("uid"));
+        let version = text("apiVersion");
+        // These kinds have only one version, so the given version is not checked.
+        let (group, version) = version.split_once('/').unwrap_or(("", version));
+        let (plural, namespace) = match (group, text("kind")) {
+            ("", "Pod") => ("pods", self.namespace.as_str()),
+            ("", "Secret") => ("secrets", self.namespace.as_str()),
+            ("", "Node") => ("nodes", ""),
+            (group, kind) => {
+                let kind = GroupVersionKind::new(group, version, kind);
+                let why = format!("cannot bind token to object of type {kind}");
+                return Err(Status::bad_request(why));
+            }
+        };
+        if name.is_empty() {
+            return Err(Status::bad_request("Name parameter required."));
+        }
+        super::super::check_name_parameter(name)?;
+        let resource = GroupResource { group: "", resource: plural };
+        let Some(found) = self.server.catalog.peek().stores.peek("", plural, namespace, name)
+        else {
+            return Err(Status::not_found(resource, name));
+        };
+        let uid = found.object.metadata.uid.clone();
+        if !wanted.is_empty() && wanted != uid {
+            let why = format!(
+                "the UID in the bound object reference ({wanted}) does not match the UID in \
+                 record. The object might have been deleted and then recreated"
+            );
+            return Err(Status::conflict(
+                GroupResource { group: "", resource: text("kind") },
+                name,
+                &why,
+            ));
+        }
+        let bound = ObjectRef { name: name.to_owned(), uid };
+        Ok(Some(match plural {
+            "pods" => BoundObject::Pod { pod: bound, node: self.node_of_own(&found.object)? },
+            "secrets" => BoundObject::Secret(bound),
+            _ => BoundObject::Node(bound),
+        }))
+    }
+
+    /// Returns a pod's node, with no UID if it does not exist. The pod must use this account.
+    fn node_of_own(&self, pod: &Object) -> Result<Option<ObjectRef>, Status> {
+        let pod: Value = pod.parse().unwrap_or_default();
+        if pod["spec"]["serviceAccountName"] != *self.name {
+            return Err(Status::bad_request(format!(
+                "cannot bind token for serviceaccount {:?} to pod running with different \
+                 serviceaccount name.",
+                self.name
+            )));
+        }
+        Ok(pod["spec"]["nodeName"].as_str().map(|name| {
+            let node = self.server.served().stores.peek("", "nodes", "", name);
+            let uid = node.map(|node| node.object.metadata.uid.clone()).unwrap_or_default();
+            ObjectRef { name: name.to_owned(), uid }
+        }))
+    }
+}

@@ -1,0 +1,129 @@
+//! ComponentStatuses: the health of control plane components. The only one reported is the server's
+//! own store.
+
+use std::sync::{Arc, LazyLock};
+
+use api::status::{GroupResource, Status};
+use features::Release;
+use http::Method;
+use kinds::table;
+use openapi::recorded;
+use openapi::resource::GroupVersion;
+use serde_json::{Value, json};
+use storage::cache::Entry;
+use storage::{Key, Revision};
+use validation::field::ErrorList;
+use validation::flowcontrol::Context;
+
+use super::options::ListOptions;
+use super::present::{ListMeta, Presenter};
+use super::selection::{check_supported, selects};
+use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
+use crate::serving::request::Authorized;
+use crate::serving::response::Reply;
+use crate::serving::server::Server;
+use codec::accept;
+use registry::objects::Object;
+use registry::resources::{Resource, Strategy};
+
+const PLURAL: &str = "componentstatuses";
+/// The resource name in kube-apiserver's NotFound error.
+const SINGULAR: &str = "componentstatus";
+/// kube-apiserver's name for its first etcd server.
+const STORE: &str = "etcd-0";
+
+static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {
+    let core = GroupVersion::new("", "v1");
+    let mut recorded = recorded::group_versions().iter();
+    let core = recorded.find(|recorded| *recorded.group_version() == core)?;
+    let described = core
+        .resources_in(Release::default())
+        .into_iter()
+        .find(|resource| resource.plural == PLURAL)?;
+    let table = table::in_release("", PLURAL, Release::LATEST);
+    Some(Resource::built_in(core.group_version(), described, table, Box::new(Computed)))
+});
+
+/// The strategy of a read-only kind, with nothing to validate.
+struct Computed;
+
+impl Strategy for Computed {
+    fn validate_create(&self, _: &Value, _: Context<'_>) -> ErrorList {
+        ErrorList::default()
+    }
+
+    fn validate_update(&self, _: &Value, _: &Value, _: Context<'_>) -> ErrorList {
+        ErrorList::default()
+    }
+}
+
+/// The component name in a path, empty for a list; `None` for other paths.
+pub(super) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String> {
+    match (group, version, parts) {
+        ("", "v1", [PLURAL]) => Some(String::new()),
+        ("", "v1", [PLURAL, name]) if !name.is_empty() => Some((*name).to_owned()),
+        _ => None,
+    }
+}
+
+pub(super) fn serve(server: &Server, request: &Authorized, name: &str) -> Result<Reply, Status> {
+    let Some(resource) = &*RESOURCE else { return Err(Status::unknown_resource()) };
+    if request.parts.method != Method::GET || request.info.verb == "watch" {
+        return Err(Status::method_not_allowed());
+    }
+    check_accept(request, if name.is_empty() { &LIST_TYPES } else { &OBJECT_TYPES })?;
+    note_deprecation(&request.record, resource);
+    let accepted = request.negotiate(&accept::OBJECT)?;
+    let presenter = Presenter::of(request, resource, accepted, server.clock.timestamp())?;
+    let store = store(server.storage_status().failure.as_deref());
+    let store = Object::unstored(store, resource.layout);
+    match name {
+        "" => {
+            let options = ListOptions::read(&request.query, false)?;
+            check_supported(&options, resource)?;
+            let (key, bytes) = (Key::new(STORE), store.item_len());
+            let entry = Entry { key, modified: Revision(0), bytes, object: store };
+            let selected = selects(&options, resource, &entry.object).then(|| Arc::new(entry));
+            presenter.list(selected.as_slice(), &ListMeta::default())
+        }
+        STORE => presenter.object(200, &store),
+        other => Err(Status::not_found(GroupResource { group: "", resource: SINGULAR }, other)),
+    }
+}
+
+/// The ComponentStatus of the store.
+fn store(failure: Option<&str>) -> Value {
+    let condition = match failure {
+        None => json!({ "type": "Healthy", "status": "True", "message": "ok" }),
+        Some(why) => json!({ "type": "Healthy", "status": "False", "error": why }),
+    };
+    json!({ "metadata": { "name": STORE }, "conditions": [condition] })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn paths_select_all_components_or_one() {
+        assert_eq!(find("", "v1", &[PLURAL]).as_deref(), Some(""));
+        assert_eq!(find("", "v1", &[PLURAL, "etcd-0"]).as_deref(), Some("etcd-0"));
+        assert_eq!(find("", "v1", &[PLURAL, "etcd-0", "status"]), None);
+        assert_eq!(find("apps", "v1", &[PLURAL]), None);
+    }
+
+    #[test]
+    fn the_kind_is_known_and_deprecated() {
+        let resource = RESOURCE.as_ref().unwrap();
+        assert_eq!(resource.kind.kind, "ComponentStatus");
+        assert!(resource.deprecation.is_some());
+    }
+
+    #[test]
+    fn a_failing_store_reports_its_error() {
+        assert_eq!(store(None)["conditions"][0]["message"], "ok");
+        let failed = store(Some("disk full"));
+        assert_eq!(failed["conditions"][0]["status"], "False");
+        assert_eq!(failed["conditions"][0]["error"], "disk full");
+    }
+}

@@ -1,0 +1,120 @@
+//! The create handler.
+
+use std::sync::Arc;
+
+use api::status::Status;
+use bytes::Bytes;
+use registry::Subresource;
+use serde_json::Value;
+
+use super::options::{Write, WriteQuery, sent_field_validation};
+use super::{Call, body_type};
+use crate::serving::request::read_body;
+use crate::serving::response::Reply;
+use codec::raw::RawTexts;
+use codec::{accept, body};
+use registry::objects::metadata;
+use registry::write::Conversions;
+use registry::write::RawJson;
+use registry::write::WriteContext;
+use registry::write::{WriteOptions, Written};
+
+pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let options = WriteQuery::read(&call.request.query, Write::Create)?;
+    let (mut object, raw, _) = call.read_object(&options).await?;
+    if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
+        call.request.record.warn(warning);
+    }
+    let written =
+        call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await?;
+    call.log_create(&options);
+    call.presenter(accepted)?.object(201, &written)
+}
+
+impl Call<'_> {
+    /// Notes for `--log-creates` that this request has created an object.
+    pub(super) fn log_create(&self, options: &WriteQuery) {
+        if let Some(log) = self.server.create_log.as_ref().filter(|_| !options.dry_run) {
+            log.note(&self.resource);
+        }
+    }
+
+    /// The write with which `update` creates a missing object. It is one to the main resource even
+    /// if `update` is to the status, so that it skips no authorization, admission or allocation.
+    pub(super) fn creating(
+        &self,
+        options: &WriteQuery,
+        update: &WriteContext<'_>,
+    ) -> WriteContext<'_> {
+        let context =
+            self.context(options, &self.name).with_raw_json(update.options.raw_json.clone());
+        WriteContext { subresource: Subresource::NONE, ..context }
+    }
+
+    /// Creates an object whose managedFields are already set.
+    pub(super) async fn create_tracked(
+        &self,
+        context: &WriteContext<'_>,
+        object: Value,
+    ) -> Result<Written, Status> {
+        if !self.subresource.is_none() {
+            let errors = self.resource.strategy.validate_create_by_status(&object);
+            registry::errors::invalid(&self.resource, &self.name, &errors)?;
+        }
+        context.create_applied(object).await
+    }
+
+    /// The target, user and options of this request's write.
+    pub(super) fn context<'a>(&'a self, options: &WriteQuery, name: &'a str) -> WriteContext<'a> {
+        WriteContext {
+            registry: &self.server.registry,
+            resource: &self.resource,
+            store: &self.store,
+            namespace: &self.namespace,
+            name,
+            subresource: self.subresource,
+            options: WriteOptions {
+                manager: self.request.field_manager(&options.field_manager),
+                names_manager: !options.field_manager.is_empty(),
+                field_validation: sent_field_validation(&self.request.query),
+                user: Some(Arc::clone(&self.request.user)),
+                dry_run: options.dry_run,
+                recorder: Some(Arc::clone(&self.request.record) as _),
+                is_admitted: false,
+                raw_json: RawJson::Stored,
+                conversions: Conversions::default(),
+            },
+        }
+    }
+
+    /// The object in the body, with defaults, its raw JSON, and the body itself.
+    pub(super) async fn read_object(
+        &mut self,
+        options: &WriteQuery,
+    ) -> Result<(Value, RawTexts, Bytes), Status> {
+        let media_type = body_type(&self.request.parts.headers)?;
+        let text = read_body(&mut self.request.body).await?;
+        let read = body::read(
+            &text,
+            media_type,
+            &*self.resource,
+            &self.server.served().resources,
+            options.field_validation,
+        )?;
+        for warning in read.warnings {
+            self.request.record.warn(warning);
+        }
+        let mut object = read.object;
+        self.resource.apply_defaults(&mut object);
+        self.request.record.audit.note_object(&object, || {
+            let mut told = object.clone();
+            self.resource.drop_empty(&mut told);
+            if self.resource.is_typed() {
+                self.resource.set_type_meta(&mut told);
+            }
+            told
+        });
+        Ok((object, read.raw, text))
+    }
+}

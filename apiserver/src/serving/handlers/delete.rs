@@ -1,0 +1,141 @@
+//! The delete and deletecollection handlers.
+
+use api::status::{Details, Status};
+use codec::{accept, body};
+use registry::conversion;
+use registry::options::DeleteOptions;
+use registry::resources::Resource;
+use registry::write::{Deleted, Deleter, Deletion};
+use serde_json::{Value, json};
+
+use super::options::{ListOptions, delete_options_of_query};
+use super::{Call, body_type};
+use crate::serving::request::read_body;
+use crate::serving::response::Reply;
+
+/// The fields of DeleteOptions, in the order in which the audit log shows them.
+const TOLD_OPTIONS: [&str; 6] = [
+    "gracePeriodSeconds",
+    "preconditions",
+    "orphanDependents",
+    "propagationPolicy",
+    "dryRun",
+    "ignoreStoreReadErrorWithClusterBreakingPotential",
+];
+
+pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let options = call.delete_options().await?;
+    call.warn_of_orphans(&options);
+    let key = call.resource.key(&call.namespace, &call.name);
+    match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
+        // The empty result of a dry run is returned for every kind.
+        // The empty object of a dry run is not for a conversion webhook.
+        Deleted::Gone(object) if object.metadata.name.is_empty() => {
+            call.presenter(accepted)?.object(200, &object)
+        }
+        Deleted::Gone(object) if !returns_deleted_object(&call.resource) => {
+            let details = Details {
+                uid: object.metadata.uid.clone(),
+                ..call.resource.group_resource().details(&call.name)
+            };
+            Ok(call.success(
+                200,
+                &Status::success(details),
+                &object.metadata.resource_version,
+                accepted,
+            ))
+        }
+        Deleted::Gone(object) => {
+            let object =
+                conversion::one_as_served(&call.server.registry, &call.resource, object).await?;
+            call.presenter(accepted)?.object(200, &object)
+        }
+        Deleted::Waiting(object) => {
+            // Only the deprecated `orphanDependents=false` gets a 202 for a pending deletion.
+            let code = if options.orphans_asked == Some(false) { 202 } else { 200 };
+            let object =
+                conversion::one_as_served(&call.server.registry, &call.resource, object).await?;
+            call.presenter(accepted)?.object(code, &object)
+        }
+    }
+}
+
+pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let options = call.delete_options().await?.for_many()?;
+    let mut list_options = ListOptions::read(&call.request.query, false)?;
+    // kube-apiserver lists with a limit here, so all pages have one resource version.
+    list_options.limit.get_or_insert(usize::MAX);
+    call.check_fields(&list_options)?;
+    let page = call.page(&list_options).await?;
+    if !page.entries.is_empty() {
+        // A path without a namespace lists all namespaces, but cannot delete their objects.
+        call.check_namespaced()?;
+    }
+    call.warn_of_orphans(&options);
+    for entry in page.entries.iter() {
+        let name = &entry.object.metadata.name;
+        // The request succeeds, as on kube-apiserver, but what the cluster needs stays.
+        if call.resource.strategy.deletion_refusal(name).is_some() {
+            continue;
+        }
+        // An abandoned request ends here, between two deletions.
+        tokio::task::yield_now().await;
+        let deletion = call.deletion();
+        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
+            Ok(_) => {}
+            // Another client has already deleted it.
+            Err(status) if status.code == 404 => {}
+            Err(status) => return Err(status),
+        }
+    }
+    call.presenter(accepted)?.list(&page.entries, &page.meta)
+}
+
+/// The options for the audit log, in kube-apiserver's internal version.
+fn audited(options: &Value) -> bytes::Bytes {
+    let mut told = json!({ "kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal" });
+    for member in TOLD_OPTIONS {
+        if let Some(value) = options.get(member).filter(|value| !value.is_null()) {
+            told[member] = value.clone();
+        }
+    }
+    codec::json::to_vec(&told).into()
+}
+
+impl Call<'_> {
+    fn warn_of_orphans(&self, options: &DeleteOptions) {
+        if options.propagation.is_none()
+            && let Some(warning) = self.resource.strategy.traits().deletion_warning
+        {
+            self.request.record.warn(warning.to_owned());
+        }
+    }
+
+    /// The options in the body or, if there is none, in the query.
+    async fn delete_options(&mut self) -> Result<DeleteOptions, Status> {
+        let text = read_body(&mut self.request.body).await?;
+        if text.is_empty() {
+            return DeleteOptions::check(delete_options_of_query(&self.request.query)?);
+        }
+        let media_type = body_type(&self.request.parts.headers)?;
+        let value = body::read_delete_options(&text, media_type).map_err(Status::bad_request)?;
+        self.request.record.audit.note_request_text(|| audited(&value));
+        DeleteOptions::read(value)
+    }
+
+    fn deleter(&self, of_collection: bool) -> Option<Deleter<'_>> {
+        Some(Deleter { user: &self.request.user, recorder: &*self.request.record, of_collection })
+    }
+
+    pub(super) fn deletion(&self) -> Deletion<'_> {
+        Deletion { registry: &self.server.registry, resource: &self.resource, store: &self.store }
+    }
+}
+
+/// A Namespace is returned although OpenAPI announces a Status.
+fn returns_deleted_object(resource: &Resource) -> bool {
+    resource.described.returns_deleted_object
+        || (&*resource.kind.group, &*resource.kind.kind) == ("", "Namespace")
+}

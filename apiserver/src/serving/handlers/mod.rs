@@ -1,0 +1,305 @@
+//! The handlers of resource requests.
+
+mod action;
+mod admission;
+mod components;
+mod create;
+mod delete;
+mod frame;
+mod options;
+mod patch;
+mod present;
+mod read;
+mod review;
+mod route;
+mod selection;
+mod update;
+mod watch;
+mod web_socket;
+
+use std::sync::Arc;
+
+use api::status::{Reason, Status};
+use http::header::CONTENT_TYPE;
+use http::{HeaderMap, Method};
+use kinds::deprecation::Deprecation;
+use openapi::resource::Verb;
+use registry::Subresource;
+use validation::format::path_segment;
+use validation::text::go_quote;
+
+use crate::serving::request::{Authorized, Record};
+use crate::serving::response::{Failure, Reply};
+use crate::serving::server::Server;
+use codec::MediaType;
+use codec::accept::check_route;
+use registry::objects::ObjectStore;
+use registry::resources::Resource;
+
+pub(crate) use action::rescale;
+pub(crate) use route::{Place, Route, route};
+
+/// A request for objects of one resource.
+pub(crate) struct Call<'a> {
+    pub(crate) server: &'a Arc<Server>,
+    pub(crate) request: Authorized,
+    pub(crate) resource: Arc<Resource>,
+    pub(crate) store: Arc<ObjectStore>,
+    /// Empty for cluster-scoped resources and for requests across all namespaces.
+    pub(crate) namespace: String,
+    /// Empty for collections.
+    pub(crate) name: String,
+    /// The subresource, if any.
+    pub(crate) subresource: Subresource,
+}
+
+const OBJECT_TYPES: [&str; 3] =
+    ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+
+const LIST_TYPES: [&str; 5] = [
+    "application/json",
+    "application/yaml",
+    "application/vnd.kubernetes.protobuf",
+    "application/json;stream=watch",
+    "application/vnd.kubernetes.protobuf;stream=watch",
+];
+
+/// Serves a resource request. All handlers but reads are boxed: a future is as large as its largest
+/// branch, and is copied several times on its way to the connection.
+pub(crate) async fn serve(
+    server: &Arc<Server>,
+    request: Authorized,
+    place: Place,
+) -> Result<Reply, Failure> {
+    if let Place::Review(review) = place {
+        check_accept(&request, &OBJECT_TYPES)?;
+        return Ok(Box::pin(review::serve(server, request, review)).await?);
+    }
+    if let Place::Components { name } = place {
+        return Ok(components::serve(server, &request, &name)?);
+    }
+    let (resource, namespace, name, kind) = place.into_parts();
+    let Some(store) = server.catalog.peek().stores.of(&resource).map(Arc::clone) else {
+        return Err(Status::unknown_resource().into());
+    };
+    registry::internal::check_servable(&resource)?;
+    note_deprecation(&request.record, &resource);
+    let method = request.parts.method.clone();
+    let subresource = if let route::Kind::Subresource(subresource) = kind {
+        subresource
+    } else {
+        Subresource::NONE
+    };
+    let call = Call { server, request, resource, store, namespace, name, subresource };
+    if !call.offers(kind, &method) {
+        return call.unoffered();
+    }
+    match (kind, &method) {
+        (route::Kind::Collection | route::Kind::Everywhere, &Method::GET) => {
+            call.check_accept(&LIST_TYPES)?;
+            if call.request.info.verb == "watch" {
+                return Ok(Box::pin(watch::serve(call)).await?);
+            }
+            Ok(read::list(&call).await?)
+        }
+        (route::Kind::Collection, &Method::POST) => {
+            call.check_accept(&OBJECT_TYPES)?;
+            Ok(Box::pin(create::create(call)).await?)
+        }
+        (route::Kind::Collection, &Method::DELETE) => {
+            call.check_accept(&OBJECT_TYPES)?;
+            Ok(Box::pin(delete::delete_collection(call)).await?)
+        }
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::GET) => {
+            call.check_accept(&OBJECT_TYPES)?;
+            call.check_name()?;
+            Ok(read::get(&call).await?)
+        }
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::PUT) => {
+            call.check_accept(&OBJECT_TYPES)?;
+            call.check_named()?;
+            Ok(Box::pin(update::update(call)).await?)
+        }
+        (route::Kind::Object | route::Kind::Subresource(_), &Method::PATCH) => {
+            let patch_type = patch::PatchType::of(&call.request, &call.resource)?;
+            call.check_accept(&OBJECT_TYPES)?;
+            call.check_name()?;
+            Ok(Box::pin(patch::patch(call, patch_type)).await?)
+        }
+        (route::Kind::Object, &Method::DELETE) => {
+            call.check_accept(&OBJECT_TYPES)?;
+            call.check_name()?;
+            Ok(Box::pin(delete::delete(call)).await?)
+        }
+        (route::Kind::Action(action), _) => {
+            if let Some(produces) = action.produces() {
+                call.check_accept(produces)?;
+            }
+            Ok(Box::pin(action::serve(call, action)).await?)
+        }
+        (route::Kind::Watch, &Method::GET) => {
+            call.check_accept(&LIST_TYPES)?;
+            Ok(Box::pin(watch::serve(call)).await?)
+        }
+        (route::Kind::Unknown, _) => {
+            let resource = call.resource.group_resource();
+            Err(Status::not_found(resource, &call.name).into())
+        }
+        _ => Err(call.not_supported().into()),
+    }
+}
+
+/// Adds the warning and audit annotations for a deprecated resource.
+fn note_deprecation(record: &Record, resource: &Resource) {
+    let Some(Deprecation { warning, removed_release }) = &resource.deprecation else { return };
+    record.warn(warning.clone());
+    record.annotate("k8s.io/deprecated", "true");
+    if let Some(release) = removed_release {
+        record.annotate("k8s.io/removed-release", *release);
+    }
+}
+
+impl Call<'_> {
+    /// The response to an unsupported verb: 405, or 404 for a namespaced custom resource that is
+    /// requested across all namespaces.
+    fn unoffered(&self) -> Result<Reply, Failure> {
+        if !self.resource.is_typed() && !self.is_in_one_scope() {
+            return Ok(Reply::unknown_path(self.server.catalog.features()));
+        }
+        Err(self.not_supported().into())
+    }
+
+    /// The response to a write that returns no object.
+    fn success(
+        &self,
+        code: u16,
+        status: &Status,
+        resource_version: &str,
+        accepted: codec::accept::Accepted,
+    ) -> Reply {
+        let mut status = serde_json::json!(status);
+        if self.server.catalog.features().has(features::Change::StatusResourceVersion)
+            && !resource_version.is_empty()
+        {
+            status["metadata"]["resourceVersion"] = resource_version.into();
+        }
+        Reply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
+    }
+
+    fn not_supported(&self) -> Status {
+        if self.resource.is_typed() {
+            return Status::method_not_allowed();
+        }
+        let verb = &self.request.info.verb;
+        if self.name.is_empty() && matches!(verb.as_str(), "update" | "patch") {
+            return Status::bad_request("name must be provided");
+        }
+        Status::not_supported(self.resource.group_resource(), verb)
+    }
+
+    /// Rejects an empty name, which a path with two adjacent slashes can have.
+    fn check_named(&self) -> Result<(), Status> {
+        if self.name.is_empty() {
+            return Err(Status::bad_request("name must be provided"));
+        }
+        Ok(())
+    }
+
+    fn check_namespaced(&self) -> Result<(), Status> {
+        if self.resource.described.namespaced && self.namespace.is_empty() {
+            return Err(Status::bad_request("Namespace parameter required."));
+        }
+        Ok(())
+    }
+
+    /// Rejects a path that lacks the object's name or namespace.
+    fn check_place(&self) -> Result<(), Status> {
+        self.check_named()?;
+        self.check_namespaced()
+    }
+
+    /// Rejects a name that is not a valid path segment, before any lookup.
+    fn check_name(&self) -> Result<(), Status> {
+        if self.resource.is_typed() {
+            self.check_place()?;
+        }
+        check_name_parameter(&self.name)
+    }
+
+    /// Checks `Accept` for built-in resources. kube-apiserver skips this for custom resources.
+    fn check_accept(&self, produces: &[&str]) -> Result<(), Status> {
+        if self.resource.is_typed() { check_accept(&self.request, produces) } else { Ok(()) }
+    }
+
+    /// Whether the resource supports the verb of this route and method.
+    fn offers(&self, kind: route::Kind, method: &Method) -> bool {
+        let described = &self.resource.described;
+        match (kind, method) {
+            (route::Kind::Collection | route::Kind::Everywhere, &Method::GET) => {
+                let watches = self.request.info.verb == "watch";
+                described.offers(if watches { Verb::Watch } else { Verb::List })
+            }
+            (route::Kind::Everywhere, _) => false,
+            (route::Kind::Collection, &Method::POST) => described.offers(Verb::Create),
+            (route::Kind::Collection, &Method::DELETE) => described.offers(Verb::DeleteCollection),
+            (route::Kind::Object, &Method::GET) => described.offers(Verb::Get),
+            (route::Kind::Object, &Method::PUT) => described.offers(Verb::Update),
+            (route::Kind::Object, &Method::PATCH) => described.offers(Verb::Patch),
+            (route::Kind::Object, &Method::DELETE) => described.offers(Verb::Delete),
+            (route::Kind::Subresource(subresource), method) => {
+                let verb = match *method {
+                    Method::GET => Verb::Get,
+                    Method::PUT => Verb::Update,
+                    Method::PATCH => Verb::Patch,
+                    _ => return true,
+                };
+                let known = described.subresources.iter();
+                let mut known = known.filter(|known| known.name == subresource.name);
+                known.any(|known| known.verbs.contains(&verb))
+            }
+            _ => true,
+        }
+    }
+}
+
+/// The coarse `Accept` check that kube-apiserver makes when it selects a route.
+pub(crate) fn check_accept(request: &Authorized, produces: &[&str]) -> Result<(), Status> {
+    check_route(&request.record.accept, produces).map_err(|message| {
+        let details = api::status::Details::default();
+        Status::media_type(406, Reason::NotAcceptable, message).with_details(details)
+    })
+}
+
+/// The media type of a body.
+pub(crate) fn body_type(headers: &HeaderMap) -> Result<MediaType, Status> {
+    let content_type = https::header_text(headers, &CONTENT_TYPE);
+    if content_type.is_empty() {
+        return Ok(MediaType::Json);
+    }
+    MediaType::parse(content_type).ok_or_else(|| {
+        let names: Vec<&str> = MediaType::ALL.iter().map(|media| media.name()).collect();
+        unknown_format(&names)
+    })
+}
+
+/// A 415 that lists the supported media types.
+fn unknown_format(names: &[&str]) -> Status {
+    Status::media_type(
+        415,
+        Reason::UnsupportedMediaType,
+        format!(
+            "the body of the request was in an unknown format - accepted media types include: {}",
+            names.join(", ")
+        ),
+    )
+}
+
+fn check_name_parameter(name: &str) -> Result<(), Status> {
+    match path_segment(name).as_slice() {
+        [] => Ok(()),
+        wrong => {
+            let (name, wrong) = (go_quote(name), wrong.join(";"));
+            Err(Status::bad_request(format!("Name parameter invalid: {name}: {wrong}")))
+        }
+    }
+}

@@ -1,0 +1,184 @@
+//! The patch and server-side apply handlers.
+
+mod patcher;
+
+use api::status::{Details, Reason, Status};
+use http::header::CONTENT_TYPE;
+use serde_json::Value;
+
+use super::options::{Write, WriteQuery};
+use super::update::update_or_create;
+use super::{Call, unknown_format};
+use crate::serving::request::{Authorized, read_body};
+use crate::serving::response::Reply;
+use codec::accept;
+use codec::body::FieldValidation;
+use codec::yaml::{self, RepeatedKeys};
+use registry::objects::metadata;
+use registry::resources::Resource;
+use registry::write::{RawJson, UpdatedObject};
+
+pub(super) use patcher::Patcher;
+
+/// The format of a patch.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PatchType {
+    Json,
+    Merge,
+    Strategic,
+    Apply,
+}
+
+impl PatchType {
+    const ALL: [(Self, &str); 4] = [
+        (Self::Json, "application/json-patch+json"),
+        (Self::Merge, "application/merge-patch+json"),
+        (Self::Strategic, "application/strategic-merge-patch+json"),
+        (Self::Apply, "application/apply-patch+yaml"),
+    ];
+
+    /// The patch type of a request. Custom resources do not support strategic merge patch, because
+    /// their lists have no patch strategy.
+    pub(super) fn of(request: &Authorized, resource: &Resource) -> Result<Self, Status> {
+        let content_type = request.header(&CONTENT_TYPE);
+        let content_type = content_type.split(';').next().unwrap_or_default().trim();
+        let typed = resource.is_typed();
+        let mut offered = Self::ALL.iter().filter(|(of, _)| typed || *of != Self::Strategic);
+        let found = offered.clone().find(|(_, name)| *name == content_type);
+        found.map(|(of, _)| *of).ok_or_else(|| {
+            if typed {
+                let message = "415: Unsupported Media Type";
+                return Status::media_type(415, Reason::UnsupportedMediaType, message)
+                    .with_details(Details::default());
+            }
+            let names: Vec<&str> = offered.by_ref().map(|(_, name)| *name).collect();
+            unknown_format(&names)
+        })
+    }
+}
+
+pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let text = read_body(&mut call.request.body).await?;
+    let write = if patch_type == PatchType::Apply { Write::Apply } else { Write::Patch };
+    let options = WriteQuery::read(&call.request.query, write)?;
+    if patch_type == PatchType::Apply {
+        let applied = applied(&text)?;
+        call.request.record.audit.note_request(|| sorted(&applied.object));
+        return apply(call, &options, applied, accepted).await;
+    }
+    let tree =
+        api::decode::parse_json(&text).map_err(|_| Status::bad_request("invalid JSON patch"))?;
+    call.request.record.audit.note_request_text(|| text.clone());
+    let context = call.context(&options, &call.name).with_raw_json(match patch_type {
+        PatchType::Json | PatchType::Merge => RawJson::Compact,
+        PatchType::Strategic | PatchType::Apply => RawJson::Maps,
+    });
+    let resource = &call.resource;
+    let patcher = Patcher {
+        patch_type,
+        patch: &tree,
+        field_validation: options.field_validation,
+        type_def: resource.type_def(),
+        raw: resource.raw,
+        kind: resource.is_typed().then_some(&resource.kind),
+        needs_version: resource.is_typed(),
+        decode: &|value| context.decode(value),
+    };
+    let warnings = parking_lot::Mutex::new(Vec::new());
+    let written = context
+        .update(|live| {
+            let (mut object, problems) = patcher.patched(live)?;
+            *warnings.lock() = problems;
+            context.drop_repeated_owners(&mut object);
+            context.check_name(&object)?;
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        })
+        .await;
+    // The warnings are sent even if the write failed.
+    warnings.into_inner().into_iter().for_each(|warning| call.request.record.warn(warning));
+    let written = written?;
+    call.respond(200, &written, accepted)
+}
+
+/// Sorts an applied document's keys, as kube-apiserver's audit log does for YAML.
+fn sorted(document: &Value) -> Value {
+    let mut document = document.clone();
+    document.sort_all_objects();
+    document
+}
+
+/// A parsed apply configuration.
+struct Applied {
+    object: Value,
+    repeated_keys: RepeatedKeys,
+}
+
+fn applied(text: &[u8]) -> Result<Applied, Status> {
+    // kube-apiserver parses the body twice, and a body that starts with `{` fails only in the
+    // second.
+    let phase = match text.trim_ascii_start().first() {
+        Some(b'{') => "decoding patch: error converting YAML to JSON",
+        _ => "encoding patch",
+    };
+    let yaml::Document { tree, repeated_keys } =
+        yaml::read(text).map_err(|why| Status::bad_request(format!("error {phase}: {why}")))?;
+    Ok(Applied { object: tree.into_value(), repeated_keys })
+}
+
+async fn apply(
+    call: Call<'_>,
+    options: &WriteQuery,
+    applied: Applied,
+    accepted: accept::Accepted,
+) -> Result<Reply, Status> {
+    let Applied { object: applied, repeated_keys } = &applied;
+    let context = call.context(options, &call.name).with_raw_json(RawJson::Maps);
+    // Errors in the applied fields take precedence over a wrong name or duplicate keys.
+    let apply = |live: Option<&Value>| {
+        let updated = context.applied(live, applied, options.force)?;
+        context.check_name(&updated.object)?;
+        check_repeated(repeated_keys, options, &call.request)?;
+        Ok(updated)
+    };
+    let create = || async {
+        let object = apply(None)?.object;
+        let context = call.creating(options, &context);
+        context.authorize_create_of(&object).await?;
+        let uid = metadata::text(applied, "uid");
+        if !uid.is_empty() {
+            let why = format!(
+                "uid mismatch: the provided object specified uid {uid}, and no existing object was \
+                 found"
+            );
+            return Err(Status::conflict(call.resource.group_resource(), &call.name, &why));
+        }
+        call.create_tracked(&context, object).await
+    };
+    let create = (call.subresource.is_none()
+        || call.resource.strategy.traits().is_created_by_status_apply)
+        .then_some(create);
+    let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
+    if code == 201 {
+        call.log_create(options);
+    }
+    call.respond(code, &written, accepted)
+}
+
+/// Rejects duplicate keys or warns about them, according to `fieldValidation`.
+fn check_repeated(
+    repeated_keys: &RepeatedKeys,
+    options: &WriteQuery,
+    request: &Authorized,
+) -> Result<(), Status> {
+    match (options.field_validation, repeated_keys.message()) {
+        (FieldValidation::Strict, Some(message)) => Err(Status::bad_request(format!(
+            "error strict decoding patch: error converting YAML to JSON: {message}"
+        ))),
+        (FieldValidation::Warn, Some(_)) => {
+            repeated_keys.lines.iter().for_each(|line| request.record.warn(line.clone()));
+            Ok(())
+        }
+        (FieldValidation::Strict | FieldValidation::Warn | FieldValidation::Ignore, _) => Ok(()),
+    }
+}

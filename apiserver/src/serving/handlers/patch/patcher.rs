@@ -1,0 +1,162 @@
+//! Applies a JSON, merge or strategic merge patch, and decodes the result.
+
+use api::decode::{Tree, kind_of};
+use api::json::Fields;
+use api::schema::TypeDef;
+use api::status::{Cause, GroupResource, Status};
+use codec::body::{FieldValidation, no_kind, not_text};
+use codec::{json, raw};
+use kinds::raw::RawMember;
+use patch::internal::{spent_patch, unknown_fields};
+use patch::{Patched, go_text};
+use registry::errors;
+use registry::resources::GroupVersionKind;
+use serde_json::{Map, Value};
+use validation::text::go_quote;
+
+use super::PatchType;
+
+/// An object and its strict decoding errors.
+type Decoded = (Value, Vec<String>);
+
+/// A patch, and the type of object that it applies to.
+pub(in crate::serving::handlers) struct Patcher<'a> {
+    pub patch_type: PatchType,
+    pub patch: &'a Tree,
+    pub field_validation: FieldValidation,
+    pub type_def: &'a TypeDef,
+    pub raw: &'static [RawMember],
+    /// The kind that the result must have; `None` if validation checks it.
+    pub kind: Option<&'a GroupVersionKind>,
+    /// Whether a result without an `apiVersion` loses all its fields.
+    pub needs_version: bool,
+    pub decode: &'a (dyn Fn(Value) -> Result<Decoded, String> + Sync),
+}
+
+impl Patcher<'_> {
+    /// Patches the live object, and returns the result with the warnings about it.
+    pub(in crate::serving::handlers) fn patched(&self, live: &Value) -> Result<Decoded, Status> {
+        // managedFields are half of a typical object, and an update without them keeps the live ones.
+        let target = if self.patch_type == PatchType::Json || names_managed_fields(self.patch) {
+            live.clone()
+        } else {
+            patch::managed::copy_without_managed_fields(live)
+        };
+        let Patched { value, mut problems } = self.merged(target)?;
+        // The document is rendered only on an error, by applying the patch again.
+        let rejected = |why: String| undecodable(&self.shown(live), &why);
+        let (object, mut further) = self.decoded(value).map_err(rejected)?;
+        if self.patch_type == PatchType::Strategic && !further.is_empty() {
+            let patched = self.merged(live.clone())?.value;
+            let paths = unknown_fields(self.type_def, &patched, further.len());
+            further =
+                paths.iter().map(|path| format!("unknown field {}", go_quote(path))).collect();
+        }
+        problems.extend(further);
+        match self.field_validation {
+            FieldValidation::Strict if !problems.is_empty() => {
+                Err(rejected(format!("strict decoding error: {}", problems.join(", "))))
+            }
+            FieldValidation::Strict | FieldValidation::Warn => Ok((object, problems)),
+            FieldValidation::Ignore => Ok((object, Vec::new())),
+        }
+    }
+
+    /// Applies the patch to the live object, without decoding the result.
+    fn merged(&self, live: Value) -> Result<Patched, Status> {
+        let patch = self.patch.clone();
+        let mut patched = match self.patch_type {
+            PatchType::Json => patch::json_patch(live, patch),
+            PatchType::Merge => patch::merge_patch(live, patch),
+            PatchType::Strategic | PatchType::Apply => patch::strategic(self.type_def, live, patch),
+        }
+        .map_err(errors::patch)?;
+        if self.patch_type == PatchType::Merge && !self.raw.is_empty() {
+            raw::sort_merged(self.raw, &mut patched.value, &self.patch.clone().into_value());
+        }
+        Ok(patched)
+    }
+
+    /// The patched document for error messages. For a strategic merge patch, they show the patch.
+    fn shown(&self, live: &Value) -> String {
+        if self.patch_type == PatchType::Strategic {
+            let patch = self.patch.clone().into_value();
+            return go_text::plain(&spent_patch(self.type_def, live, patch));
+        }
+        let text = |patched: Patched| String::from_utf8(json::to_vec(&patched.value)).ok();
+        self.merged(live.clone()).ok().and_then(text).unwrap_or_default()
+    }
+
+    fn decoded(&self, mut value: Value) -> Result<Decoded, String> {
+        if self.patch_type == PatchType::Strategic {
+            patch::restore(self.type_def, &mut value)?;
+            return (self.decode)(value);
+        }
+        if let Some(kind) = self.kind {
+            check_kind(kind, &value)?;
+        }
+        if self.needs_version && value.text("apiVersion").is_empty() {
+            return self.without_version(&value);
+        }
+        (self.decode)(value)
+    }
+
+    /// Decodes a document without a version: all fields but `kind` and `apiVersion` are unknown.
+    fn without_version(&self, value: &Value) -> Result<Decoded, String> {
+        let fields = value.as_object().into_iter().flat_map(Map::keys);
+        let unknown = fields.filter(|name| !matches!(name.as_str(), "kind" | "apiVersion"));
+        let problems = unknown.map(|name| format!("unknown field {}", go_quote(name))).collect();
+        let (object, _) = (self.decode)(Value::Object(Map::new()))?;
+        Ok((object, problems))
+    }
+}
+
+/// Whether a merge patch may depend on the live managedFields, also by a directive.
+fn names_managed_fields(patch: &Tree) -> bool {
+    match patch.member("metadata") {
+        Some(Tree::Object(fields)) => {
+            fields.iter().any(|(name, _)| name == "managedFields" || name.starts_with('$'))
+        }
+        _ => false,
+    }
+}
+
+/// Rejects a patched document that declares another kind. The result of a strategic merge patch is
+/// not checked: it is always decoded as the resource's kind.
+fn check_kind(own: &GroupVersionKind, value: &Value) -> Result<(), String> {
+    for name in ["apiVersion", "kind"] {
+        if let Some(other) = value.get(name).filter(|value| !(value.is_null() || value.is_string()))
+        {
+            return Err(not_text(name, kind_of(other)));
+        }
+    }
+    let kind = Some(value.text("kind")).filter(|kind| !kind.is_empty()).unwrap_or(&own.kind);
+    let api_version = value.text("apiVersion");
+    if api_version.is_empty() {
+        return if *kind == own.kind {
+            Ok(())
+        } else {
+            Err(format!(
+                "no kind {} is registered for the internal version of group {} in scheme \
+                 \"apiserver\"",
+                go_quote(kind),
+                go_quote(&own.group)
+            ))
+        };
+    }
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+    let said = GroupVersionKind::new(group, version, kind);
+    if said == *own { Ok(()) } else { Err(no_kind(&said)) }
+}
+
+/// A 422 for a patched document that cannot be decoded as its kind.
+fn undecodable(document: &str, why: &str) -> Status {
+    let body = format!("Invalid value: {}: {why}", go_quote(document));
+    let cause = Cause {
+        reason: "FieldValueInvalid".to_owned(),
+        message: body.clone(),
+        field: "patch".to_owned(),
+    };
+    let nameless = GroupResource { group: "", resource: "" };
+    Status::invalid(nameless, "", &format!("patch: {body}"), vec![cause])
+}

@@ -1,0 +1,273 @@
+//! The get and list handlers.
+
+use std::borrow::Cow;
+use std::ops::{Deref, Range};
+
+use api::status::Status;
+use features::Change;
+use storage::Revision;
+use storage::cache::{Filter, Freshness, List, ReadError};
+
+use super::Call;
+use super::options::{ListOptions, Match};
+use super::present::{ListMeta, Presenter};
+use super::selection::selects;
+use crate::serving::response::Reply;
+use api::strconv::parse_uint;
+use codec::accept::{self, Accepted};
+use codec::continue_token::ContinueToken;
+use registry::blocking;
+use registry::conversion;
+use registry::errors;
+use registry::objects::{Object, ObjectEntry};
+use registry::resources::needs_whole;
+use validation::field::{Error, ErrorList};
+use validation::text::go_quote;
+
+/// The error message for an expired continue token.
+const EXPIRED: &str = "The provided continue parameter is too old to display a consistent list \
+    result. You can start a new list without the continue parameter, or use the continue token in \
+    this response to retrieve the remainder of the results. Continuing with the provided token \
+    results in an inconsistent list - objects that were created, modified, or deleted between the \
+    time the first chunk was returned and now may show up in the list.";
+
+pub(super) async fn get(call: &Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let query = &call.request.query;
+    if query.flag("export") == Some(true) {
+        return Err(Status::bad_request(
+            "the export parameter, deprecated since v1.14, is no longer supported",
+        ));
+    }
+    let freshness = match query.text("resourceVersion") {
+        "" => Freshness::Consistent,
+        "0" => Freshness::Any,
+        text => {
+            let revision = parse_uint(text).map_err(|why| malformed_in_get(call, text, &why))?;
+            Freshness::NotOlderThan(Revision(revision))
+        }
+    };
+    let entry = call.entry(freshness).await?;
+    call.respond(200, &entry.object, accepted)
+}
+
+fn malformed_in_get(call: &Call<'_>, text: &str, why: &str) -> Status {
+    let message = wrong_version(text, why);
+    if !call.server.catalog.features().has(Change::InvalidGetRevision) {
+        return Status::other(message);
+    }
+    let errors = ErrorList::from_iter([Error::invalid(&"resourceVersion", text, why)]);
+    Status::invalid(call.resource.group_resource(), &call.name, &message, errors.causes())
+}
+
+/// The error message for a malformed resource version.
+pub(super) fn wrong_version(text: &str, why: &str) -> String {
+    format!("resourceVersion: Invalid value: {}: {why}", go_quote(text))
+}
+
+pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let options = ListOptions::read(&call.request.query, false)?;
+    call.check_fields(&options)?;
+    let presenter = call.presenter(accepted)?;
+    let page = call.page(&options).await?;
+    let is_long = page.entries.len() >= blocking::LONG_OBJECTS_MIN;
+    blocking::run(is_long, || presenter.list(&page.entries, &page.meta))
+}
+
+/// One page of a list.
+pub(super) struct Page {
+    pub(super) entries: Entries,
+    pub(super) meta: ListMeta,
+}
+
+/// The objects of a page.
+pub(super) enum Entries {
+    /// A range of a cached list, without copying.
+    Stretch(List<Object>, Range<usize>),
+    /// Objects that were filtered or converted.
+    Picked(Vec<ObjectEntry>),
+}
+
+impl Deref for Entries {
+    type Target = [ObjectEntry];
+
+    fn deref(&self) -> &[ObjectEntry] {
+        match self {
+            Self::Stretch(list, positions) => &list.entries[positions.clone()],
+            Self::Picked(entries) => entries,
+        }
+    }
+}
+
+impl Call<'_> {
+    /// The object that the request names.
+    pub(super) async fn entry(&self, freshness: Freshness) -> Result<ObjectEntry, Status> {
+        let key = self.resource.key(&self.namespace, &self.name);
+        let found = self.store.cache.get(&key, freshness).await;
+        let found = found.map_err(|error| errors::read(&error))?;
+        let found = self.as_served(found.into_iter().collect()).await?.pop();
+        found.ok_or_else(|| Status::not_found(self.resource.group_resource(), &self.name))
+    }
+
+    async fn as_served(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
+        conversion::as_served(&self.server.registry, &self.resource, entries).await
+    }
+
+    pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
+        Presenter::of(&self.request, &self.resource, accepted, self.server.clock.timestamp())
+    }
+
+    /// The response with the object that was read or updated.
+    pub(super) fn respond(
+        &self,
+        code: u16,
+        object: &Object,
+        accepted: Accepted,
+    ) -> Result<Reply, Status> {
+        let whole =
+            if self.subresource.is_none() { None } else { object.undecorated(&self.resource) };
+        let whole = whole.map(|value| Object::unstored(value, self.resource.layout));
+        self.presenter(accepted)?.object(code, whole.as_ref().unwrap_or(object))
+    }
+
+    /// The part of the list that the options ask for.
+    pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
+        let (list, start, consistent) = self.snapshot(options).await?;
+        let prefix = self.resource.key_prefix_in(&self.namespace);
+        let mut ahead = list.positions_below(&prefix);
+        if let Some(start) = start {
+            let from = prefix.clone() + &start;
+            let below = &list.entries[ahead.clone()];
+            ahead.start += below.partition_point(|entry| entry.key.as_str() < from.as_str());
+        }
+        let candidates = &list.entries[ahead.clone()];
+        let limit = page_size(options);
+        let unfiltered = options.labels.is_empty() && options.fields.is_empty();
+        let count = limit.min(ahead.len());
+        let (entries, looked_at) =
+            if unfiltered && !conversion::is_needed(&self.resource, &candidates[..count]) {
+                (Entries::Stretch(list.clone(), ahead.start..ahead.start + count), count)
+            } else {
+                self.pick(candidates, options, limit).await?
+            };
+        let rest = if self.is_of_one(options) { 0 } else { candidates.len() - looked_at };
+        let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
+        if rest > 0
+            && let Some(last) = candidates[..looked_at].last()
+        {
+            let key = last.key.as_str().strip_prefix(&prefix).unwrap_or_default();
+            let revision = consistent.then_some(list.revision.0);
+            meta.continue_token = ContinueToken::after(key, revision).encode();
+            meta.remaining_items = unfiltered.then_some(rest);
+        }
+        Ok(Page { entries, meta })
+    }
+
+    /// Returns up to `limit` matching objects in the served version, and the number examined.
+    async fn pick(
+        &self,
+        candidates: &[ObjectEntry],
+        options: &ListOptions,
+        limit: usize,
+    ) -> Result<(Entries, usize), Status> {
+        let mut candidates = Cow::Borrowed(candidates);
+        let by_fields = self.resource.reviewed.is_some() && needs_whole(options.fields.fields());
+        if by_fields {
+            candidates = self.as_served(candidates.into_owned()).await?.into();
+        }
+        let mut rest = candidates.iter();
+        let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
+        let mut entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
+        if !by_fields {
+            entries = self.as_served(entries).await?;
+        }
+        Ok((Entries::Picked(entries), candidates.len() - rest.len()))
+    }
+
+    /// Whether the field selector narrows the list to one object by name.
+    fn is_of_one(&self, options: &ListOptions) -> bool {
+        let name = options.fields.required("metadata.name");
+        self.is_in_one_scope() && name.is_some_and(|name| !name.is_empty())
+    }
+
+    /// The current objects that may match the selectors.
+    async fn candidates(
+        &self,
+        options: &ListOptions,
+        freshness: Freshness,
+    ) -> Result<List<Object>, ReadError> {
+        let (cache, filter) = (&self.store.cache, self.filter(options));
+        let list = cache.list_matching(&filter, freshness).await?;
+        if filter.values.is_empty() || list.entries.len() < page_size(options) {
+            return Ok(list);
+        }
+        // A full page has a continue token if any object follows it, matching or not.
+        let prefix = self.resource.key_prefix_in(&self.namespace);
+        cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
+    }
+
+    /// The snapshot to list, the key to start at, and whether later pages can use the same
+    /// snapshot.
+    async fn snapshot(
+        &self,
+        options: &ListOptions,
+    ) -> Result<(List<Object>, Option<String>, bool), Status> {
+        let cache = &self.store.cache;
+        let version = options.resource_version.as_str();
+        if !options.continue_token.is_empty() {
+            let token = ContinueToken::decode(&options.continue_token)?;
+            if !version.is_empty() && version != "0" {
+                return Err(Status::bad_request(
+                    "specifying resource version is not allowed when using continue",
+                ));
+            }
+            return self.continued(token).await;
+        }
+        let revision = match version {
+            "" => None,
+            text => Some(parse_uint(text).map_err(|why| {
+                let why = wrong_version(text, &why);
+                Status::bad_request(format!("invalid resource version: {why}"))
+            })?),
+        };
+        let revision = revision.filter(|revision| *revision > 0).map(Revision);
+        let exactly = match options.resource_version_match {
+            Some(Match::Exact) => true,
+            Some(Match::NotOlderThan) => false,
+            None => options.limit.is_some(),
+        };
+        let list = match revision {
+            Some(revision) if exactly => cache.list_exact(revision).await,
+            Some(revision) => self.candidates(options, Freshness::NotOlderThan(revision)).await,
+            None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
+            None => self.candidates(options, Freshness::Any).await,
+        };
+        Ok((list.map_err(|error| errors::read(&error))?, None, true))
+    }
+
+    async fn continued(
+        &self,
+        token: ContinueToken,
+    ) -> Result<(List<Object>, Option<String>, bool), Status> {
+        let cache = &self.store.cache;
+        let list = match token.revision {
+            None => cache.list(Freshness::Consistent).await,
+            Some(revision) => cache.list_exact(Revision(revision)).await,
+        };
+        match list {
+            Ok(list) => Ok((list, Some(token.start), true)),
+            Err(ReadError::TooOld { .. }) => {
+                let inconsistent = ContinueToken { revision: None, start: token.start };
+                let mut status = Status::expired(EXPIRED);
+                status.metadata.continue_token = inconsistent.encode();
+                Err(status)
+            }
+            Err(error) => Err(errors::read(&error)),
+        }
+    }
+}
+
+fn page_size(options: &ListOptions) -> usize {
+    options.limit.filter(|_| !options.takes_any_version()).unwrap_or(usize::MAX)
+}

@@ -1,0 +1,324 @@
+//! Token, user and access reviews, which are evaluated and never stored.
+
+mod check;
+mod selectors;
+
+use std::sync::Arc;
+
+use api::status::{GroupResource, Reason, Status};
+use auth::User;
+use auth::authorize::{
+    Attributes, Authorizer as _, Decision, ResourceTarget, Target, Verdict, decide,
+};
+use features::{Change, Release};
+use http::Method;
+use patch::managed::Writer;
+use serde_json::{Value, json};
+
+use super::{body_type, options};
+use crate::serving::request::{Authorized, read_body};
+use crate::serving::response::Reply;
+use crate::serving::server::Server;
+use codec::accept::{self, Transform};
+use codec::body::{self, Body, Typed};
+use registry::objects::metadata;
+use registry::resources::GroupVersionKind;
+use registry::write::track_fields_of_unstored;
+
+const AUTHENTICATION: &str = "authentication.k8s.io";
+const AUTHORIZATION: &str = "authorization.k8s.io";
+const VERSION: &str = "v1";
+
+/// The kind of a review.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Review {
+    /// SelfSubjectReview
+    SelfSubject,
+    /// TokenReview
+    Token,
+    /// SelfSubjectAccessReview
+    SelfSubjectAccess,
+    /// SubjectAccessReview
+    SubjectAccess,
+    /// LocalSubjectAccessReview, with its namespace
+    LocalSubjectAccess(String),
+    /// SelfSubjectRulesReview
+    SelfSubjectRules,
+}
+
+impl Review {
+    pub(crate) fn has_group(group: &str) -> bool {
+        registry::catalog::REVIEW_GROUPS.contains(&group)
+    }
+
+    pub(crate) fn has_version(group: &str, version: &str) -> bool {
+        Self::has_group(group) && version == VERSION
+    }
+
+    pub(crate) fn find(group: &str, version: &str, parts: &[&str]) -> Option<Self> {
+        if !Self::has_version(group, version) {
+            return None;
+        }
+        match (group, parts) {
+            (AUTHENTICATION, ["selfsubjectreviews"]) => Some(Self::SelfSubject),
+            (AUTHENTICATION, ["tokenreviews"]) => Some(Self::Token),
+            (AUTHORIZATION, ["selfsubjectaccessreviews"]) => Some(Self::SelfSubjectAccess),
+            (AUTHORIZATION, ["subjectaccessreviews"]) => Some(Self::SubjectAccess),
+            (AUTHORIZATION, ["selfsubjectrulesreviews"]) => Some(Self::SelfSubjectRules),
+            (AUTHORIZATION, ["namespaces", namespace, "localsubjectaccessreviews"]) => {
+                Some(Self::LocalSubjectAccess((*namespace).to_owned()))
+            }
+            _ => None,
+        }
+    }
+
+    fn group(&self) -> &'static str {
+        match self {
+            Self::SelfSubject | Self::Token => AUTHENTICATION,
+            _ => AUTHORIZATION,
+        }
+    }
+
+    fn group_version(&self) -> String {
+        format!("{}/{VERSION}", self.group())
+    }
+
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::SelfSubject => "SelfSubjectReview",
+            Self::Token => "TokenReview",
+            Self::SelfSubjectAccess => "SelfSubjectAccessReview",
+            Self::SubjectAccess => "SubjectAccessReview",
+            Self::LocalSubjectAccess(_) => "LocalSubjectAccessReview",
+            Self::SelfSubjectRules => "SelfSubjectRulesReview",
+        }
+    }
+}
+
+pub(super) async fn serve(
+    server: &Arc<Server>,
+    mut request: Authorized,
+    review: Review,
+) -> Result<Reply, Status> {
+    if request.parts.method != Method::POST {
+        return Err(Status::method_not_allowed());
+    }
+    let accepted = request.negotiate(&accept::ANSWER)?;
+    let options = options::WriteQuery::read(&request.query, options::Write::Create)?;
+    let media_type = body_type(&request.parts.headers)?;
+    let text = read_body(&mut request.body).await?;
+    let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
+    let release = server.catalog.features().release();
+    let type_def = codec::internal::type_in(release, &kind).ok_or_else(Status::unknown_resource)?;
+    let read_as = Typed { kind: &kind, type_def: &type_def };
+    let resources = &server.served().resources;
+    let Body { object: mut asked, warnings, .. } =
+        body::read(&text, media_type, &read_as, resources, options.field_validation)?;
+    warnings.into_iter().for_each(|warning| request.record.warn(warning));
+    type_def.prune(&mut asked);
+    place(&review, &mut asked)?;
+    request.record.audit.note_object(&asked, || asked.clone());
+    // Its gate, ConditionalAuthorization, cannot be turned on here.
+    if let Some(Value::Object(spec)) = asked.get_mut("spec") {
+        spec.shift_remove("authorizationOptions");
+    }
+    let manager = request.field_manager(&options.field_manager);
+    let answer = Box::pin(answer(server, &request.user, &review, asked, &manager)).await?;
+    let answer = in_form(answer, &kind, accepted.transform)?;
+    let text = codec::json::to_vec(&answer).into();
+    Ok(Reply::Json { code: 201, text, accepted })
+}
+
+/// Returns the object, or only its metadata if the client asked for that.
+pub(super) fn in_form(
+    answer: Value,
+    kind: &GroupVersionKind,
+    form: Transform,
+) -> Result<Value, Status> {
+    match form {
+        Transform::None | Transform::Table(_) => Ok(answer),
+        Transform::PartialObjectMetadata(version) => Ok(json!({
+            "kind": "PartialObjectMetadata",
+            "apiVersion": version.group_version(),
+            "metadata": answer["metadata"],
+        })),
+        Transform::PartialObjectMetadataList(_) => {
+            let message = format!(
+                "you requested PartialObjectMetadataList, but the requested object is not a list \
+                 (*{}.{})",
+                kind.internal_package(),
+                kind.kind
+            );
+            Err(Status::media_type(406, Reason::NotAcceptable, message))
+        }
+    }
+}
+
+/// Clears the server-owned metadata of a review, and sets its namespace.
+fn place(review: &Review, asked: &mut Value) -> Result<(), Status> {
+    let namespace = match review {
+        Review::LocalSubjectAccess(namespace) => namespace.as_str(),
+        _ => "",
+    };
+    let said = metadata::text(asked, "namespace");
+    if !(namespace.is_empty() || said.is_empty() || said == namespace) {
+        return Err(Status::bad_request(
+            "the namespace of the provided object does not match the namespace sent on the request",
+        ));
+    }
+    let own =
+        ["creationTimestamp", "uid", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"];
+    own.iter().for_each(|member| metadata::set(asked, member, Value::Null));
+    let namespace = Some(namespace).filter(|namespace| !namespace.is_empty());
+    metadata::set(asked, "namespace", namespace.into());
+    Ok(())
+}
+
+async fn answer(
+    server: &Server,
+    user: &User,
+    review: &Review,
+    asked: Value,
+    manager: &str,
+) -> Result<Value, Status> {
+    let now = server.clock.timestamp();
+    if *review == Review::SelfSubject {
+        return Ok(json!({
+            "kind": review.kind(),
+            "apiVersion": review.group_version(),
+            "metadata": { "creationTimestamp": now.to_string() },
+            "status": { "userInfo": user.info() },
+        }));
+    }
+    let release = server.catalog.features().release();
+    let mut answer = with_managed_fields(review, asked, Writer { manager, now }, release);
+    let errors = check::check(review, &answer, release);
+    if let Some(aggregate) = errors.aggregate() {
+        // kube-apiserver leaves the kind out.
+        let group = GroupResource { group: review.group(), resource: "" };
+        return Err(Status::invalid(group, "", &aggregate, errors.causes()));
+    }
+    let spec = &answer["spec"];
+    let status = match review {
+        Review::SelfSubject => Value::Null,
+        Review::Token => {
+            if spec["token"].as_str().unwrap_or_default().is_empty() {
+                let why = "token is required for TokenReview in authentication";
+                return Err(Status::bad_request(why));
+            }
+            token_status(server, spec, now.unix_seconds()).await
+        }
+        Review::SelfSubjectAccess => access_status(server, user, spec).await,
+        Review::LocalSubjectAccess(namespace) if namespace.is_empty() => {
+            return Err(Status::bad_request("namespace is required on this type: "));
+        }
+        Review::SubjectAccess | Review::LocalSubjectAccess(_) => {
+            access_status(server, &subject(spec), spec).await
+        }
+        Review::SelfSubjectRules => {
+            let namespace = spec["namespace"].as_str().unwrap_or_default();
+            if namespace.is_empty() {
+                return Err(Status::bad_request("no namespace on request"));
+            }
+            let rules = server.access.authorizer.rules_for(user, namespace);
+            return Ok(json!({
+                "kind": review.kind(),
+                "apiVersion": review.group_version(),
+                "metadata": {},
+                "spec": {},
+                "status": rules,
+            }));
+        }
+    };
+    if let Value::Object(members) = &mut answer {
+        members.shift_remove("status");
+    }
+    answer["status"] = status;
+    Ok(answer)
+}
+
+/// Adds managedFields to a review. The client owns what it sent, except the status.
+fn with_managed_fields(
+    review: &Review,
+    mut question: Value,
+    writer: Writer<'_>,
+    release: Release,
+) -> Value {
+    if let Value::Object(members) = &mut question
+        && release.has(Change::UnownedReviewStatus)
+    {
+        members.shift_remove("status");
+    }
+    let kind = GroupVersionKind::new(review.group(), VERSION, review.kind());
+    track_fields_of_unstored(&kind, "", question, writer)
+}
+
+async fn token_status(server: &Server, spec: &Value, now: i64) -> Value {
+    let token = spec["token"].as_str().unwrap_or_default();
+    match server.access.review_token(token, &texts(&spec["audiences"]), now).await {
+        Ok(found) => json!({
+            "authenticated": true,
+            "user": found.user.info(),
+            "audiences": &*found.audiences,
+        }),
+        Err(why) => json!({ "user": {}, "error": why.to_string() }),
+    }
+}
+
+/// Authorizes the attributes in `spec` for `user`, and returns the review's status.
+async fn access_status(server: &Server, user: &User, spec: &Value) -> Value {
+    let (verb, target) = question(spec);
+    let attributes = Attributes { user, verb, target };
+    let Verdict { authorization: answer, failure, .. } =
+        decide(&*server.access.chain, &attributes).await;
+    let mut status = json!({ "allowed": answer.is_allowed() });
+    if answer.decision == Decision::Deny {
+        status["denied"] = json!(true);
+    }
+    if !answer.reason.is_empty() {
+        status["reason"] = json!(answer.reason);
+    }
+    let of_selectors = spec.get("resourceAttributes").map(selectors::problems).unwrap_or_default();
+    let problems: Vec<String> = failure.into_iter().chain(of_selectors).collect();
+    if !problems.is_empty() {
+        status["evaluationError"] = json!(problems.join("; "));
+    }
+    status
+}
+
+/// The verb and target of an access review's spec.
+fn question(spec: &Value) -> (&str, Target<'_>) {
+    fn text<'a>(value: &'a Value, member: &str) -> &'a str {
+        value[member].as_str().unwrap_or_default()
+    }
+    let Some(resource) = spec.get("resourceAttributes") else {
+        let other = &spec["nonResourceAttributes"];
+        return (text(other, "verb"), Target::NonResource { path: text(other, "path") });
+    };
+    let target = ResourceTarget {
+        group: text(resource, "group"),
+        version: text(resource, "version"),
+        resource: text(resource, "resource"),
+        subresource: text(resource, "subresource"),
+        namespace: text(resource, "namespace"),
+        name: text(resource, "name"),
+        ..ResourceTarget::default()
+    };
+    (text(resource, "verb"), Target::Resource(target))
+}
+
+/// The strings in a JSON array.
+fn texts(list: &Value) -> Vec<String> {
+    let items = list.as_array().into_iter().flatten();
+    items.filter_map(Value::as_str).map(str::to_owned).collect()
+}
+
+fn subject(spec: &Value) -> User {
+    let extra = spec["extra"].as_object().into_iter().flatten();
+    User {
+        name: spec["user"].as_str().unwrap_or_default().to_owned(),
+        uid: spec["uid"].as_str().unwrap_or_default().to_owned(),
+        groups: texts(&spec["groups"]),
+        extra: extra.map(|(key, values)| (key.clone(), texts(values))).collect(),
+    }
+}

@@ -1,0 +1,79 @@
+//! The selectors of an access review. Invalid parts are ignored, and reported in its status.
+
+use serde_json::Value;
+
+use super::check::{given, text};
+use crate::serving::selector::{FieldSelector, LabelSelector};
+
+/// The evaluation errors for invalid selectors.
+pub(super) fn problems(resource: &Value) -> Vec<String> {
+    let fields = given(resource, "fieldSelector").and_then(|selector| {
+        unread(selector, |raw| FieldSelector::parse(raw).is_ok(), is_of_field)
+    });
+    let labels = given(resource, "labelSelector").and_then(|selector| {
+        unread(selector, |raw| LabelSelector::parse(raw).is_ok(), is_of_label)
+    });
+    [("fieldSelector", fields), ("labelSelector", labels)]
+        .into_iter()
+        .filter_map(|(name, how)| {
+            Some(format!("spec.resourceAttributes.{name} {} due to parse error", how?))
+        })
+        .collect()
+}
+
+/// Returns `ignored` or `partially ignored` for an invalid selector, and `None` for a valid one.
+fn unread(
+    selector: &Value,
+    is_selector: impl Fn(&str) -> bool,
+    is_requirement: impl Fn(&Value) -> bool,
+) -> Option<&'static str> {
+    let raw = text(selector, "rawSelector");
+    if !raw.is_empty() {
+        return (!is_selector(raw)).then_some("ignored");
+    }
+    let requirements = selector["requirements"].as_array().map_or(&[][..], Vec::as_slice);
+    let read = requirements.iter().filter(|requirement| is_requirement(requirement)).count();
+    match read {
+        read if read == requirements.len() => None,
+        0 => Some("ignored"),
+        _ => Some("partially ignored"),
+    }
+}
+
+/// Whether a requirement is valid for a field selector, which supports only (in)equality.
+fn is_of_field(requirement: &Value) -> bool {
+    let values = requirement["values"].as_array().map_or(0, Vec::len);
+    matches!(text(requirement, "operator"), "In" | "NotIn") && values == 1
+}
+
+fn is_of_label(requirement: &Value) -> bool {
+    matches!(text(requirement, "operator"), "In" | "NotIn" | "Exists" | "DoesNotExist")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn invalid_selectors_are_reported() {
+        let ignored = "spec.resourceAttributes.fieldSelector ignored due to parse error";
+        let partially = ignored.replace("ignored", "partially ignored");
+        let equal = json!({"key": "a", "operator": "In", "values": ["x"]});
+        let either = json!({"key": "a", "operator": "In", "values": ["x", "y"]});
+        for (selector, expected) in [
+            (json!({"rawSelector": "a=b,c!=d"}), None),
+            (json!({"rawSelector": "a=b,c"}), Some(ignored)),
+            (json!({"requirements": [equal]}), None),
+            (json!({"requirements": [either]}), Some(ignored)),
+            (json!({"requirements": [equal, either]}), Some(partially.as_str())),
+        ] {
+            let told = problems(&json!({"fieldSelector": selector}));
+            assert_eq!(told, expected.into_iter().collect::<Vec<_>>(), "{selector}");
+        }
+        let labels = json!({"rawSelector": "a b"});
+        let both = json!({"fieldSelector": {"rawSelector": "a"}, "labelSelector": labels});
+        assert_eq!(problems(&both).len(), 2);
+    }
+}

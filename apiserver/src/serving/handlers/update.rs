@@ -1,0 +1,100 @@
+//! The update handler.
+
+use ::patch::typed::with_sent_quantities;
+use api::status::{Reason, Status};
+use serde_json::Value;
+
+use super::Call;
+use super::options::{Write, WriteQuery};
+use crate::serving::response::Reply;
+use codec::accept;
+use registry::errors;
+use registry::objects::metadata;
+use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
+
+/// The maximum number of attempts if other clients keep creating and deleting the object.
+const TRIES: u32 = 10;
+
+pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
+    let accepted = call.negotiate(&accept::OBJECT)?;
+    let options = WriteQuery::read(&call.request.query, Write::Update)?;
+    let (mut object, raw, body) = call.read_object(&options).await?;
+    if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
+        call.request.record.warn(warning);
+    }
+    let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
+    context.check_name(&object)?;
+    call.check_name()?;
+    let respelt = call.resource.is_typed().then(|| {
+        with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body))
+    });
+    let (code, written) = put(&call, &options, &context, &object, respelt.flatten()).await?;
+    if code == 201 {
+        call.log_create(&options);
+    }
+    call.respond(code, &written, accepted)
+}
+
+/// Updates the object, or creates it if the resource allows create on update. managedFields see
+/// `respelt` in its place.
+async fn put(
+    call: &Call<'_>,
+    options: &WriteQuery,
+    context: &WriteContext<'_>,
+    object: &Value,
+    respelt: Option<Value>,
+) -> Result<(u16, Written), Status> {
+    let uid = metadata::uid(object);
+    let propose = |live: &Value| {
+        let mut object = object.clone();
+        if let Some(respelt) = &respelt {
+            let mut tracked = context.track_fields(Some(live), respelt.clone());
+            metadata::set(
+                &mut object,
+                "managedFields",
+                tracked["metadata"]["managedFields"].take(),
+            );
+        }
+        Ok(UpdatedObject { object, applied: respelt.is_some(), uid: uid.clone() })
+    };
+    let create = || async {
+        let creating = call.creating(options, context);
+        creating.check_uid(&Value::Null, uid.as_deref())?;
+        creating.authorize_create_of(object).await?;
+        let mut new = object.clone();
+        metadata::set(&mut new, "resourceVersion", Value::Null);
+        if call.subresource.is_none() {
+            return creating.create(new).await;
+        }
+        call.create_tracked(&creating, context.track_fields(None, new)).await
+    };
+    let creates = context.resource.strategy.traits().allows_create_on_update;
+    update_or_create(context, propose, creates.then_some(create)).await
+}
+
+/// Updates the object, or calls `create` if it is missing, and also returns the status code.
+/// Retries if another client creates or deletes the object meanwhile.
+pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>>(
+    context: &WriteContext<'_>,
+    propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
+    create: Option<impl Fn() -> F>,
+) -> Result<(u16, Written), Status> {
+    for _ in 0..TRIES {
+        if let Some(create) = &create
+            && context.live().await?.is_none()
+        {
+            match create().await {
+                Err(Status { reason: Some(Reason::AlreadyExists), .. }) => continue,
+                created => return Ok((201, created?)),
+            }
+        }
+        let updated = context.update(&propose).await;
+        // NotFound may also be about another object that this one refers to.
+        let is_missed = matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }));
+        if !is_missed || create.is_none() || context.live().await?.is_some() {
+            return Ok((200, updated?));
+        }
+    }
+    let resource = context.resource.group_resource();
+    Err(Status::conflict(resource, context.name, errors::MODIFIED))
+}

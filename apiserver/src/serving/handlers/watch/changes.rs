@@ -1,0 +1,124 @@
+//! The changes on their way from the cache to one watch. With `--watch-lag` they wait here.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use registry::objects::Object;
+use storage::Revision;
+use storage::cache::{Event, HISTORY_BYTES_MAX, HISTORY_EVENTS_MAX};
+use tokio::sync::mpsc::Receiver;
+use tokio::time::Instant;
+
+use crate::serving::watch_lag::Delay;
+
+type Change = Arc<Event<Object>>;
+
+/// A watch's changes, in order.
+pub(super) struct Changes {
+    channel: Receiver<Change>,
+    /// `None` if the watch does not lag.
+    held: Option<Box<Held>>,
+}
+
+/// The changes that were taken from the channel, so that the cache does not find the watch slow.
+struct Held {
+    delay: Delay,
+    /// Each with the time when it is due.
+    changes: VecDeque<(Instant, Change)>,
+    bytes: u64,
+}
+
+impl Changes {
+    /// Takes over the changes of `backlog` that are not due yet.
+    pub(super) fn new(
+        channel: Receiver<Change>,
+        backlog: &mut Vec<Change>,
+        delay: Option<Delay>,
+    ) -> Self {
+        let held = delay.map(|delay| {
+            let due = backlog.partition_point(|it| delay.due(it.revision()) <= Instant::now());
+            let mut held = Box::new(Held { delay, changes: VecDeque::new(), bytes: 0 });
+            backlog.drain(due..).for_each(|change| held.push(change));
+            held
+        });
+        Self { channel, held }
+    }
+
+    /// The next change, if it is there and due.
+    pub(super) fn try_next(&mut self) -> Option<Change> {
+        match &mut self.held {
+            None => self.channel.try_recv().ok(),
+            Some(held) => held.try_next(&mut self.channel),
+        }
+    }
+
+    /// The next change; `None` after the last one of a watch that the cache has ended. It is
+    /// cancel-safe.
+    pub(super) async fn next(&mut self) -> Option<Change> {
+        match &mut self.held {
+            None => self.channel.recv().await,
+            Some(held) => Box::pin(held.next(&mut self.channel)).await,
+        }
+    }
+
+    /// The revision before the first change that is held back, if one is.
+    pub(super) fn before_held(&self) -> Option<Revision> {
+        let (_, first) = self.held.as_ref()?.changes.front()?;
+        Some(Revision(first.revision().0.saturating_sub(1)))
+    }
+
+    /// The revision for a bookmark that overtakes no change; `None` if that is not known now.
+    /// `progress` is the cache's, read before this call.
+    pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
+        // A closed channel may hide events that were never sent.
+        let is_complete = self.channel.is_empty() && !self.channel.is_closed();
+        self.before_held().or(is_complete.then_some(progress))
+    }
+}
+
+impl Held {
+    fn push(&mut self, change: Change) {
+        self.bytes += change.current.bytes as u64;
+        self.changes.push_back((self.delay.due(change.revision()), change));
+    }
+
+    /// The bounds are those of the cache's history, with which all watches share the objects.
+    fn is_full(&self) -> bool {
+        self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
+    }
+
+    /// When it is full, the oldest change goes out early, so that none is lost.
+    fn try_next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
+        while !self.is_full()
+            && let Ok(change) = channel.try_recv()
+        {
+            self.push(change);
+        }
+        let (due, _) = self.changes.front()?;
+        if *due > Instant::now() && !self.is_full() {
+            return None;
+        }
+        let (_, change) = self.changes.pop_front()?;
+        self.bytes -= change.current.bytes as u64;
+        Some(change)
+    }
+
+    async fn next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
+        loop {
+            if let Some(change) = self.try_next(channel) {
+                return Some(change);
+            }
+            let Some(&(due, _)) = self.changes.front() else {
+                self.changes.shrink_to_fit();
+                self.push(channel.recv().await?);
+                continue;
+            };
+            // What is held outlasts the channel: the client cannot ask again for the deletions of
+            // a resource whose CRD is gone.
+            tokio::select! {
+                Some(change) = channel.recv() => self.push(change),
+                () = tokio::time::sleep_until(due) => {}
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! Watches over WebSockets, one message for each event.
+
+mod channel;
+mod handshake;
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use bytes::Bytes;
+use futures_util::Stream;
+use http::Response;
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+
+pub(super) use auth::authenticate::is_web_socket as is_requested;
+pub(super) use channel::Form;
+
+use crate::serving::request::Authorized;
+
+/// The status code in the metrics of a WebSocket watch, for which kube-apiserver writes none.
+const COUNTED_CODE: u16 = 0;
+
+/// Responds to the handshake and, if it is valid, sends the events on the upgraded connection.
+pub(super) fn answer(
+    request: &mut Authorized,
+    events: impl Stream<Item = Bytes> + Send + 'static,
+    form: Form,
+) -> Response<Body> {
+    let upgrade = request.parts.extensions.remove::<OnUpgrade>();
+    let handshake = handshake::Handshake::read(&request.parts.headers, upgrade.is_some());
+    let (handshake, upgrade) = match (handshake, upgrade) {
+        (Ok(handshake), Some(upgrade)) => (handshake, upgrade),
+        (Ok(_), None) => return handshake::Refusal::NotUpgradable.response(),
+        (Err(refusal), _) => return refusal.response(),
+    };
+    let watching = request.record.watching.lock().take();
+    let record = Arc::clone(&request.record);
+    request.connection.continue_with(async move {
+        let _counted = watching.map(|watching| watching.answered(COUNTED_CODE));
+        // The upgrade fails if the client disconnects before it gets the response.
+        if let Ok(upgraded) = upgrade.await {
+            channel::send(TokioIo::new(upgraded), events, form).await;
+        }
+        // Dropping the record reports the end of the watch to the metrics and the audit log.
+        drop(record);
+    });
+    handshake.response()
+}

@@ -1,0 +1,13 @@
+//! A request, from the filters to its response. Start reading at `filters`.
+
+pub mod draining;
+pub mod filters;
+pub mod flow_control;
+pub(crate) mod handlers;
+pub(crate) mod health;
+pub mod nonresource;
+pub mod request;
+pub mod response;
+pub mod selector;
+pub(crate) mod server;
+pub(crate) mod watch_lag;

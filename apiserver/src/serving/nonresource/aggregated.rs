@@ -1,0 +1,210 @@
+//! Paths below `/apis` and `/openapi/v3` that may be an aggregated API server's.
+
+use std::cmp::Reverse;
+use std::slice::IterMut;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::json::Fields as _;
+use api::status::Status;
+use axum::body::Body;
+use delegation::aggregation::{ForwardError, Listing, Sender};
+use features::Gate;
+use futures_util::{StreamExt as _, stream};
+use http::Request;
+use http_body_util::BodyDataStream;
+use https::client::Cause;
+use hyper::body::Incoming;
+use registry::documents::Aggregated;
+use registry::internal::serving;
+use registry::resources::custom::version_order;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use crate::serving::handlers::{Place, Route};
+use crate::serving::request::{Authorized, read_body};
+use crate::serving::response::{Failure, Reply};
+use crate::serving::server::Server;
+use crate::telemetry::audit::Waiting;
+
+/// Clients read every discovery document before their first request, so one must not keep them long.
+const DISCOVERY_MAX: Duration = Duration::from_secs(5);
+
+/// `/apis`, with the aggregated groups.
+pub(super) fn groups(server: &Server) -> Value {
+    let mut groups = server.served().documents.groups();
+    let listing = server.aggregator.listing();
+    remove_taken_over(server, &listing, groups.items_mut("groups"), "/name");
+    listing.add_to_groups(&mut groups);
+    order_versions(server, &listing, groups.items_mut("groups"), "/name");
+    groups
+}
+
+/// `/apis` as aggregated discovery; `None` if the server's own document is all there is.
+pub(super) fn all_groups(server: &Server) -> Option<Aggregated> {
+    let listing = Some(server.aggregator.listing()).filter(|listing| !listing.is_empty())?;
+    let mut groups: Value =
+        serde_json::from_slice(&server.served().documents.all_groups().text).ok()?;
+    remove_taken_over(server, &listing, groups.items_mut("items"), "/metadata/name");
+    listing.add_to_aggregated(&mut groups);
+    order_versions(server, &listing, groups.items_mut("items"), "/metadata/name");
+    Some(Aggregated::new(&groups))
+}
+
+/// `/apis/GROUP`; `None` if the server's own document is all there is, or there is no such group.
+pub(super) fn group(server: &Server, name: &str) -> Option<Value> {
+    let groups = (!server.aggregator.listing().is_empty()).then(|| groups(server))?;
+    let group = groups.items("groups").iter().find(|group| group.text("name") == name)?;
+    Some(
+        json!({"kind": "APIGroup", "apiVersion": "v1", "name": name, "versions": group["versions"], "preferredVersion": group["preferredVersion"]}),
+    )
+}
+
+/// Takes the versions that other servers have taken over out of a discovery document's groups.
+fn remove_taken_over(
+    server: &Server,
+    listing: &Listing,
+    groups: IterMut<'_, Value>,
+    name_at: &str,
+) {
+    for group in groups {
+        let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
+        if let Some(versions) = group["versions"].as_array_mut() {
+            versions.retain(|it| !takes_over(server, listing, &name, it.text("version")));
+        }
+    }
+}
+
+/// Orders the versions of CRDs and of other servers within a group by their APIServices' priorities.
+fn order_versions(server: &Server, listing: &Listing, groups: IterMut<'_, Value>, name_at: &str) {
+    for group in groups {
+        let name = group.pointer(name_at).and_then(Value::as_str).unwrap_or_default().to_owned();
+        let Some(versions) = group["versions"].as_array_mut() else { continue };
+        if !versions.iter().any(|it| takes_over(server, listing, &name, it.text("version"))) {
+            continue;
+        }
+        versions.sort_by_cached_key(|it| {
+            let version = it.text("version");
+            let stored = stored(server, &format!("{version}.{name}")).unwrap_or_default();
+            (Reverse(stored["spec"].int("versionPriority")), version_order(version))
+        });
+        if group.has("preferredVersion") {
+            group.set("preferredVersion", group["versions"][0].clone());
+        }
+    }
+}
+
+fn stored(server: &Server, api_service: &str) -> Option<Value> {
+    server.served().object("apiregistration.k8s.io", "apiservices", "", api_service)
+}
+
+/// Whether another server has the group version that a route of this server belongs to.
+pub(crate) fn is_taken_over(server: &Server, route: &Route, path: &str) -> bool {
+    match route {
+        Route::Objects(Place::Stored { resource, .. }) if resource.is_typed() => false,
+        Route::Other => false,
+        _ => api_service(server, path).is_some(),
+    }
+}
+
+/// Whether discovery has another server's entry for a version, in place of a CRD's.
+fn takes_over(server: &Server, listing: &Listing, group: &str, version: &str) -> bool {
+    !listing.is_empty()
+        && serving::api_service_of(&server.catalog.peek(), group, version)
+            .is_some_and(|name| listing.remote(&name).is_some())
+}
+
+/// Replaces the documents of CRDs in `/openapi/v3` by those of the servers that have their versions.
+pub(super) fn add_to_openapi(server: &Server, index: &mut Value) {
+    if let Some(paths) = index["paths"].as_object_mut() {
+        paths.retain(|key, _| owner(server, key).is_none());
+    }
+    server.aggregator.listing().add_to_openapi(index);
+}
+
+/// The name of the APIService that hands this path to another server.
+pub(super) fn api_service(server: &Server, path: &str) -> Option<String> {
+    match path.strip_prefix("/openapi/v3/") {
+        Some(key) if key.split('/').count() == 3 => owner(server, key),
+        _ => owner(server, path.strip_prefix('/')?),
+    }
+}
+
+/// The APIService of another server whose `apis/GROUP/VERSION` this path begins with.
+fn owner(server: &Server, path: &str) -> Option<String> {
+    let mut segments = path.strip_prefix("apis/")?.split('/');
+    let (group, version) = segments.next().zip(segments.next())?;
+    serving::api_service_of(&server.catalog.peek(), group, version)
+}
+
+/// Passes a request on. It keeps its seats until the response begins.
+pub(super) async fn forward(
+    server: &Server,
+    mut request: Authorized,
+    api_service: &str,
+) -> Result<Reply, Failure> {
+    if has_dot_segment(&request.info.path) {
+        let why =
+            "a path with the segment \".\" or \"..\" is not passed on to an aggregated API server";
+        return Err(Status::bad_request(why).into());
+    }
+    let remote = server
+        .aggregator
+        .listing()
+        .remote(api_service)
+        .cloned()
+        .ok_or_else(|| failure(&ForwardError::Unavailable))?;
+    let body = read_body(&mut request.body).await?;
+    let Authorized { record, parts, mut user, connection, info, deadline, .. } = request;
+    if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
+        Arc::make_mut(&mut user).uid.clear();
+    }
+    if info.verb == "watch" {
+        // When its initial events end is not known here, and they are the other server's work.
+        drop(record.take_seats());
+    }
+    let sender = Sender { user: &user, peer: connection.peer.ip(), audit_id: &record.audit_id };
+    let is_discovery =
+        !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
+    record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
+    let forwarding = remote.forward(&*server.catalog, sender, Request::from_parts(*parts, body));
+    let response = tokio::select! {
+        response = forwarding => response,
+        () = tokio::time::sleep(DISCOVERY_MAX), if is_discovery => {
+            Err(ForwardError::Unreachable(Cause::Deadline.to_string()))
+        }
+    };
+    let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
+    head.version = http::Version::default();
+    let body = BodyDataStream::new(body);
+    let body = match deadline {
+        None => Body::from_stream(body.take_until(server.stop.clone().cancelled_owned())),
+        Some(deadline) => until(deadline, body),
+    };
+    Ok(Reply::Raw(Box::new(http::Response::from_parts(head, body))))
+}
+
+/// Whether a server that normalizes paths could take this one for another. Some also end a segment
+/// at `\` or `;`.
+fn has_dot_segment(path: &str) -> bool {
+    path.split(['/', '\\', ';']).any(|segment| matches!(segment, "." | ".."))
+}
+
+/// A body that fails at the deadline, so that the client does not take a part for the whole.
+fn until(deadline: Instant, body: BodyDataStream<Incoming>) -> Body {
+    Body::from_stream(stream::try_unfold(body, move |mut body| async move {
+        let next = tokio::time::timeout_at(deadline, body.next()).await?;
+        Ok::<_, axum::BoxError>(next.transpose()?.map(|data| (data, body)))
+    }))
+}
+
+fn failure(error: &ForwardError) -> Failure {
+    let text = |code| Failure::Text { code, text: format!("{error}\n") };
+    match error {
+        ForwardError::Unavailable => text(503),
+        ForwardError::Redirect => text(502),
+        ForwardError::Upgrade => text(501),
+        ForwardError::Unreachable(_) => Status::service_unavailable(error.to_string()).into(),
+        ForwardError::Identity(_) => Status::internal_error(&error.to_string()).into(),
+    }
+}

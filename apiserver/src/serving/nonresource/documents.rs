@@ -1,0 +1,134 @@
+//! The responses of `/`, `/version`, aggregated discovery and OIDC discovery.
+
+use axum::body::Body;
+use bytes::Bytes;
+use features::Release;
+use http::header::{
+    CACHE_CONTROL, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, IF_NONE_MATCH, VARY,
+};
+use http::{Response, StatusCode};
+use registry::documents::{Aggregated, Documents};
+use serde_json::{Value, json};
+
+use crate::serving::health::{Endpoint, Health};
+use crate::serving::request::Authorized;
+use crate::serving::response::{self, Reply};
+use codec::accept::Accepted;
+use codec::{MediaType, json};
+
+// Clients recognize aggregated discovery by these parameters, in this order.
+const AGGREGATED_JSON: &str =
+    "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+const AGGREGATED_YAML: &str =
+    "application/yaml;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+const AGGREGATED_PROTOBUF: &str =
+    "application/vnd.kubernetes.protobuf;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList";
+
+/// `/version`
+pub(super) fn version(release: Release) -> Value {
+    let [minor, compatible] = release.minor_labels();
+    json!({
+        "major": "1",
+        "minor": minor,
+        "emulationMajor": "1",
+        "emulationMinor": minor,
+        "minCompatibilityMajor": "1",
+        "minCompatibilityMinor": compatible,
+        "gitVersion": release.git_version(),
+        "gitCommit": "$Format:%H$",
+        "gitTreeState": "clean",
+        "buildDate": "1970-01-01T00:00:00Z",
+        "goVersion": "go1.26.8",
+        "compiler": "gc",
+        "platform": "linux/amd64",
+    })
+}
+
+/// The labels of `kubernetes_build_info` and their values.
+pub(crate) fn build_info(release: Release) -> Vec<(&'static str, String)> {
+    let version = version(release);
+    let labels = [
+        ("build_date", "buildDate"),
+        ("compiler", "compiler"),
+        ("git_commit", "gitCommit"),
+        ("git_tree_state", "gitTreeState"),
+        ("git_version", "gitVersion"),
+        ("go_version", "goVersion"),
+        ("major", "major"),
+        ("minor", "minor"),
+        ("platform", "platform"),
+    ];
+    labels
+        .map(|(label, member)| (label, version[member].as_str().unwrap_or_default().to_owned()))
+        .into()
+}
+
+/// The response with an aggregated discovery document.
+pub(super) fn aggregated(document: &Aggregated, request: &Authorized, accepted: Accepted) -> Reply {
+    let content_type = match accepted.media_type {
+        MediaType::Json => AGGREGATED_JSON,
+        MediaType::Yaml => AGGREGATED_YAML,
+        MediaType::Protobuf => AGGREGATED_PROTOBUF,
+    };
+    let mut response = if request.header(&IF_NONE_MATCH) == document.etag {
+        raw(304, content_type, Bytes::new())
+    } else {
+        request.record.audit.note_response_text(|| document.text.clone());
+        let (_, body) = response::in_form(&request.record, document.text.clone(), accepted);
+        response::compressed(&request.record, 200, content_type, body)
+    };
+    let headers = response.headers_mut();
+    insert(headers, ETAG, &document.etag);
+    headers.append(VARY, HeaderValue::from_static("Accept"));
+    insert(headers, CACHE_CONTROL, "public");
+    Reply::Raw(Box::new(response))
+}
+
+/// `/`: the paths that are served.
+pub(super) fn root(documents: &Documents, health: &Health) -> Value {
+    let mut paths: Vec<String> = [
+        "/.well-known/openid-configuration",
+        "/api",
+        "/apis",
+        "/apis/",
+        "/healthz",
+        "/livez",
+        "/metrics",
+        "/metrics/slis",
+        "/openapi/v2",
+        "/openapi/v3",
+        "/openapi/v3/",
+        "/openid/v1/jwks",
+        "/readyz",
+        "/version",
+    ]
+    .map(str::to_owned)
+    .into();
+    paths.extend(documents.paths());
+    for endpoint in [Endpoint::Healthz, Endpoint::Livez, Endpoint::Readyz] {
+        let checks = health.checks(endpoint);
+        paths.extend(checks.map(|check| format!("/{}/{check}", endpoint.name())));
+    }
+    paths.sort_unstable();
+    json!({ "paths": paths })
+}
+
+/// The response with a document of OIDC discovery, which clients may cache for an hour.
+pub(super) fn cacheable(content_type: &'static str, document: &Value) -> Reply {
+    let mut response = raw(200, content_type, json::to_vec(document).into());
+    insert(response.headers_mut(), CACHE_CONTROL, "public, max-age=3600");
+    Reply::Raw(Box::new(response))
+}
+
+pub(super) fn raw(code: u16, content_type: &'static str, body: Bytes) -> Response<Body> {
+    let mut response = Response::new(Body::from(body));
+    *response.status_mut() = StatusCode::from_u16(code).unwrap_or(StatusCode::OK);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+}
+
+pub(super) fn insert(headers: &mut http::HeaderMap, name: HeaderName, value: &str) {
+    if let Ok(value) = HeaderValue::from_str(value) {
+        headers.insert(name, value);
+    }
+}

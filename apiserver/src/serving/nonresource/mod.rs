@@ -1,0 +1,160 @@
+//! Paths that are no objects: health, discovery, OpenAPI, version, metrics, debugging.
+
+mod aggregated;
+mod documents;
+mod file;
+mod openapi;
+mod router;
+
+use std::sync::Arc;
+
+use api::status::Status;
+use http::{HeaderName, Method};
+use serde_json::Value;
+
+use crate::serving::handlers::check_accept;
+use crate::serving::request::Authorized;
+use crate::serving::response::{self, Failure, Reply};
+use crate::serving::server::Server;
+use codec::accept::{self, Accepted};
+use codec::json;
+
+#[doc(hidden)]
+pub use crate::serving::health::Health;
+pub(crate) use aggregated::is_taken_over;
+pub(crate) use documents::build_info;
+#[doc(hidden)]
+pub use registry::documents::{AboutServer, Documents};
+pub(crate) use router::serve;
+
+const PROCESS_START_TIME: HeaderName = HeaderName::from_static("process-start-time-unix");
+
+const DOCUMENT_TYPES: [&str; 3] =
+    ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+
+fn index(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    request.record.audit.hide_response();
+    Ok(Reply::Json {
+        code: 200,
+        text: json::to_vec(&documents::root(&server.served().documents, &server.health)).into(),
+        accepted: Accepted { pretty: true, ..Accepted::JSON },
+    })
+}
+
+fn core_versions(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &DOCUMENT_TYPES)?;
+    let documents = &server.served().documents;
+    match accept::negotiate_aggregated(&request.record.accept) {
+        Some(accepted) => Ok(documents::aggregated(documents.core_groups(), request, accepted)),
+        None => plain(request, Some(documents.core_versions())),
+    }
+}
+
+fn groups(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    let Some(accepted) = accept::negotiate_aggregated(&request.record.accept) else {
+        return plain(request, Some(aggregated::groups(server)));
+    };
+    let (served, completed) = (server.served(), aggregated::all_groups(server));
+    Ok(documents::aggregated(
+        completed.as_ref().unwrap_or_else(|| served.documents.all_groups()),
+        request,
+        accepted,
+    ))
+}
+
+fn json_web_keys(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &["application/jwk-set+json"])?;
+    Ok(documents::cacheable("application/jwk-set+json", server.served().documents.json_web_keys()))
+}
+
+fn openid_configuration(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &["application/json"])?;
+    Ok(documents::cacheable("application/json", server.served().documents.openid_configuration()))
+}
+
+fn server_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    server.metrics.note_tasks(&server.runtimes);
+    Ok(metrics(server, request, server.metrics.text_with(&server.served())))
+}
+
+fn health_metrics(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    Ok(metrics(server, request, server.health.indicators.text(server.metrics.start_seconds())))
+}
+
+/// A path without a route: the document of an aggregated group, or else 404.
+fn unrouted(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    let name = request.info.path.strip_prefix("/apis/").map(|name| name.trim_end_matches('/'));
+    match name.filter(|name| !name.contains('/')).and_then(|name| aggregated::group(server, name)) {
+        Some(group) => plain(request, Some(group)),
+        None => Ok(Reply::unknown_path(server.catalog.features())),
+    }
+}
+
+/// Metrics; compressed, however few, for those who take them so. Who compares them with earlier ones
+/// sees in a header whether the server was started again.
+fn metrics(server: &Server, request: &Authorized, text: String) -> Reply {
+    let content_type = "text/plain; version=0.0.4; charset=utf-8; escaping=underscores";
+    let mut response = response::scraped(&request.record, content_type, text.into());
+    let started = format!("{:.0}", server.metrics.start_seconds().floor());
+    documents::insert(response.headers_mut(), PROCESS_START_TIME, &started);
+    Reply::Raw(Box::new(response))
+}
+
+/// A dump of the state of flow control.
+fn dump(server: &Server, request: &Authorized, name: &str) -> Reply {
+    let is_given = |argument: &str| request.query.first(argument).is_some_and(|v| !v.is_empty());
+    match server.flow_control.dump(name, is_given) {
+        Some(text) => Reply::Text {
+            code: 200,
+            text,
+            content_type: "text/plain; charset=utf-8",
+            nosniff: false,
+        },
+        None => Reply::not_found(),
+    }
+}
+
+/// The document of a group, whatever the method: in front of it, and of the list of groups,
+/// kube-apiserver has no routes that could tell.
+pub(crate) fn group(
+    server: &Arc<Server>,
+    request: &Authorized,
+    group: &str,
+) -> Result<Reply, Failure> {
+    plain(
+        request,
+        aggregated::group(server, group).or_else(|| server.served().documents.group(group)),
+    )
+}
+
+/// The document of a group version.
+pub(crate) fn group_version(
+    server: &Arc<Server>,
+    request: &Authorized,
+    group: &str,
+    version: &str,
+) -> Result<Reply, Failure> {
+    if request.parts.method != Method::GET {
+        return Err(Status::method_not_allowed().into());
+    }
+    check_accept(request, &DOCUMENT_TYPES)?;
+    plain(request, server.served().documents.group_version(group, version))
+}
+
+/// A document in the form that the client accepts.
+fn plain(request: &Authorized, document: Option<Value>) -> Result<Reply, Failure> {
+    let accepted = request.negotiate(&accept::DOCUMENT)?;
+    match document {
+        Some(document) => Ok(Reply::document(&document, accepted)),
+        None => Err(Status::unknown_resource().into()),
+    }
+}
+
+fn version(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    check_accept(request, &["application/json"])?;
+    request.record.audit.hide_response();
+    Ok(Reply::document(
+        &documents::version(server.catalog.features().release()),
+        Accepted { pretty: true, ..Accepted::JSON },
+    ))
+}

@@ -1,0 +1,117 @@
+//! Serves OpenAPI v2 and v3.
+
+use api::time::Timestamp;
+use axum::body::Body;
+use bytes::Bytes;
+use codec::{accept, json};
+use http::header::{CACHE_CONTROL, ETAG, HeaderValue, LOCATION, VARY};
+use http::{Response, StatusCode};
+use registry::documents::{Encoding, OpenApi, Rendered};
+
+use super::aggregated;
+use super::documents::{insert, raw};
+use super::file::{File, nothing};
+use crate::serving::request::Authorized;
+use crate::serving::response::{self, Failure, Reply};
+use crate::serving::server::Server;
+
+const JSON: &str = "application/json";
+
+/// The protobuf form of OpenAPI v2, which is not that of objects; kube-apiserver spells it in two ways,
+/// and always answers in the first one.
+const V2_PROTOBUF: [&str; 2] = [
+    "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
+    "application/com.github.proto-openapi.spec.v2@v1.0+protobuf",
+];
+/// The same of OpenAPI v3.
+const V3_PROTOBUF: [&str; 2] = [
+    "application/com.github.proto-openapi.spec.v3.v1.0+protobuf",
+    "application/com.github.proto-openapi.spec.v3@v1.0+protobuf",
+];
+
+/// `/openapi/v2`, compressed for clients that accept that and want all of it.
+pub(super) async fn v2(
+    openapi: &OpenApi,
+    request: &Authorized,
+    now: Timestamp,
+) -> Result<Reply, Failure> {
+    const VARIES_BY: [&str; 2] = ["Accept-Encoding", "Accept"];
+    let Some((content_type, encoding)) = negotiate(request, V2_PROTOBUF) else {
+        return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &VARIES_BY));
+    };
+    let (file, headers) = (file(openapi.v2(encoding, now).await?), &request.parts.headers);
+    if !file.is_wanted_whole(headers) {
+        return Ok(vary(file.answer(headers, content_type), &VARIES_BY));
+    }
+    let mut response = response::compressed(&request.record, 200, content_type, file.bytes.clone());
+    file.describe(response.headers_mut());
+    Ok(vary(response, &VARIES_BY))
+}
+
+/// `/openapi/v3`
+pub(super) async fn v3_index(
+    server: &Server,
+    request: &Authorized,
+    now: Timestamp,
+) -> Result<Reply, Failure> {
+    let mut index = server.served().documents.openapi.v3_index(now).await?;
+    aggregated::add_to_openapi(server, &mut index);
+    let index = File::new(json::to_vec(&index).into(), String::new(), now);
+    Ok(Reply::Raw(Box::new(index.answer(&request.parts.headers, "text/plain; charset=utf-8"))))
+}
+
+/// `/openapi/v3/KEY`. A request with an outdated hash is redirected.
+pub(super) async fn v3(
+    openapi: &OpenApi,
+    request: &Authorized,
+    key: &str,
+    now: Timestamp,
+) -> Result<Reply, Failure> {
+    let Some(document) = openapi.find_v3(key) else {
+        return Ok(Reply::Raw(Box::new(nothing(StatusCode::NOT_FOUND))));
+    };
+    let Some((content_type, encoding)) = negotiate(request, V3_PROTOBUF) else {
+        return Ok(vary(nothing(StatusCode::NOT_ACCEPTABLE), &["Accept"]));
+    };
+    let requested_hash = request.query.first("hash");
+    if let Some(requested) = requested_hash {
+        let hash = openapi.v3_hash(document, now).await?;
+        if requested != hash {
+            let mut response = raw(301, JSON, Bytes::new());
+            let headers = response.headers_mut();
+            insert(headers, ETAG, &format!("\"{hash}\""));
+            insert(headers, LOCATION, &format!("/openapi/v3/{key}?hash={hash}"));
+            return Ok(vary(response, &["Accept"]));
+        }
+    }
+    let file = file(openapi.v3(document, encoding, now).await?);
+    let mut response = file.answer(&request.parts.headers, content_type);
+    if requested_hash.is_some() {
+        insert(response.headers_mut(), CACHE_CONTROL, "public, immutable");
+    }
+    Ok(vary(response, &["Accept"]))
+}
+
+fn negotiate(
+    request: &Authorized,
+    [protobuf, older]: [&'static str; 2],
+) -> Option<(&'static str, Encoding)> {
+    Some(match accept::choose(&request.record.accept, &[JSON, protobuf, older])? {
+        JSON => (JSON, Encoding::Json),
+        _ => (protobuf, Encoding::Protobuf),
+    })
+}
+
+fn file(rendered: &Rendered) -> File {
+    File::new(rendered.bytes.clone(), format!("\"{}\"", rendered.hash), rendered.modified)
+}
+
+/// Replaces the `Vary` header.
+fn vary(mut response: Response<Body>, by: &[&'static str]) -> Reply {
+    let headers = response.headers_mut();
+    headers.remove(VARY);
+    for name in by {
+        headers.append(VARY, HeaderValue::from_static(name));
+    }
+    Reply::Raw(Box::new(response))
+}

@@ -1,0 +1,179 @@
+//! The axum [`Router`] of the non-resource paths.
+//!
+//! Handlers yield a [`Reply`] or a [`Failure`], not a response, because the filters audit and
+//! encode the result afterwards. The result comes back in the [`Call`], and axum's own response is
+//! dropped.
+
+use std::future::{Ready, ready};
+use std::sync::{Arc, LazyLock};
+
+use api::status::Status;
+use axum::body::Body;
+use axum::routing::{MethodRouter, any, get};
+use axum::{Extension, Router};
+use http::{Request, Uri};
+use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use tower::ServiceExt as _;
+
+use super::{aggregated, openapi};
+use crate::serving::health::{Endpoint, Probed};
+use crate::serving::request::Authorized;
+use crate::serving::response::{Failure, Reply};
+use crate::serving::server::Server;
+
+/// Paths that kube-apiserver also serves with any number of trailing slashes.
+const SLASH_TOLERANT: [&str; 4] =
+    ["/api", "/version", "/openid/v1/jwks", "/.well-known/openid-configuration"];
+/// No route is this long. Routing on a prefix keeps the encoded path within the limit of a [`Uri`].
+const ROUTED_BYTES_MAX: usize = 128;
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');
+
+static ROUTER: LazyLock<Router> = LazyLock::new(routes);
+
+fn routes() -> Router {
+    let router = Router::new()
+        .route("/", any(handler(super::index)))
+        .route("/index.html", any(handler(super::index)))
+        .route("/api", get_only(super::core_versions))
+        .route("/apis", any(handler(super::groups)))
+        .route("/apis/", any(handler(super::groups)))
+        .route("/version", get_only(super::version))
+        .route("/version/{*rest}", any(handler(|_, _| Err(Status::unknown_resource().into()))))
+        .route("/metrics", any(handler(super::server_metrics)))
+        .route("/metrics/slis", any(handler(super::health_metrics)))
+        .route("/openapi/v2", any(openapi_v2))
+        .route("/openapi/v3", any(openapi_v3_index))
+        .route("/openapi/v3/", any(openapi_v3))
+        .route("/openapi/v3/{*key}", any(openapi_v3))
+        .route("/openid/v1/jwks", get_only(super::json_web_keys))
+        .route("/.well-known/openid-configuration", get_only(super::openid_configuration))
+        .route("/debug/api_priority_and_fairness/{*name}", any(handler(dump)))
+        .fallback(handler(super::unrouted));
+    // `with_state` turns the handlers into services now, rather than for each request.
+    Endpoint::ALL.into_iter().fold(router, with_health).with_state(())
+}
+
+/// Adds a health endpoint and its individual checks.
+fn with_health(router: Router, endpoint: Endpoint) -> Router {
+    let check = any(handler(move |server, request| {
+        let probed = Probed { storage: &*server.backend, draining: &server.draining };
+        Ok(server.health.answer(probed, request, endpoint, tail(request, 1)))
+    }));
+    let name = endpoint.name();
+    router.route(&format!("/{name}"), check.clone()).route(&format!("/{name}/{{*check}}"), check)
+}
+
+/// One request on its way through the router.
+struct Call {
+    server: Arc<Server>,
+    request: Authorized,
+    result: Mutex<Option<Result<Reply, Failure>>>,
+}
+
+type Routed = Extension<Arc<Call>>;
+
+impl Call {
+    fn finish(&self, result: Result<Reply, Failure>) {
+        *self.result.lock() = Some(result);
+    }
+}
+
+/// Serves a non-resource request.
+pub(crate) async fn serve(server: &Arc<Server>, request: Authorized) -> Result<Reply, Failure> {
+    if let Some(api_service) = aggregated::api_service(server, &request.info.path) {
+        let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
+        let forwarded = Box::pin(aggregated::forward(server, request, &api_service)).await;
+        if let Err(Failure::Text { code: code @ 503, .. }) = &forwarded
+            && let Some(endpoint) = record.endpoint.get().filter(|it| !it.is_counted())
+        {
+            server.metrics.requests.not_forwarded(endpoint, &info, *code);
+        }
+        return forwarded;
+    }
+    let Some(uri) = routed_uri(&request.info.path) else { return Ok(Reply::not_found()) };
+    let mut routed = Request::new(Body::empty());
+    *routed.uri_mut() = uri;
+    *routed.method_mut() = request.parts.method.clone();
+    let call = Arc::new(Call { server: Arc::clone(server), request, result: Mutex::default() });
+    routed.extensions_mut().insert(Arc::clone(&call));
+    let Ok(_dropped) = ROUTER.clone().oneshot(routed).await;
+    call.result.lock().take().unwrap_or_else(|| Ok(Reply::not_found()))
+}
+
+/// The URI to route on, made from the decoded path that was authorized: axum matches the path as
+/// sent, and would not take `/%76ersion` for `/version`. `None` for a target such as `*`.
+fn routed_uri(path: &str) -> Option<Uri> {
+    let trimmed = path.trim_end_matches('/');
+    let path = if SLASH_TOLERANT.contains(&trimmed) { trimmed } else { path };
+    let path = &path[..path.floor_char_boundary(ROUTED_BYTES_MAX)];
+    path.starts_with('/').then(|| utf8_percent_encode(path, ESCAPED).to_string().parse().ok())?
+}
+
+/// The decoded path after its first `segments` segments: what a route's wildcard stands for.
+fn tail(request: &Authorized, segments: usize) -> &str {
+    request.info.path.splitn(segments + 2, '/').nth(segments + 1).unwrap_or_default()
+}
+
+/// Makes an axum handler of a function that does not wait.
+fn handler(
+    handle: impl Fn(&Server, &Authorized) -> Result<Reply, Failure> + Clone,
+) -> impl Fn(Routed) -> Ready<()> + Clone {
+    move |call| {
+        call.finish(handle(&call.server, &call.request));
+        ready(())
+    }
+}
+
+/// Responds with 405 to every other method, HEAD included, as kube-apiserver does.
+fn get_only(handle: fn(&Server, &Authorized) -> Result<Reply, Failure>) -> MethodRouter {
+    let reject = handler(|_, _| Err(Status::method_not_allowed().into()));
+    get(handler(handle)).head(reject.clone()).fallback(reject)
+}
+
+fn dump(server: &Server, request: &Authorized) -> Result<Reply, Failure> {
+    Ok(super::dump(server, request, tail(request, 2)))
+}
+
+async fn openapi_v2(call: Routed) {
+    let (served, now) = (call.server.served(), call.server.clock.timestamp());
+    call.finish(openapi::v2(&served.documents.openapi, &call.request, now).await);
+}
+
+async fn openapi_v3_index(call: Routed) {
+    let now = call.server.clock.timestamp();
+    call.finish(openapi::v3_index(&call.server, &call.request, now).await);
+}
+
+async fn openapi_v3(call: Routed) {
+    let (served, now) = (call.server.served(), call.server.clock.timestamp());
+    call.finish(
+        openapi::v3(&served.documents.openapi, &call.request, tail(&call.request, 2), now).await,
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_routes_do_not_conflict() {
+        assert!(routes().has_routes());
+    }
+
+    #[test]
+    fn a_decoded_path_is_routed_as_a_path_and_nothing_else() {
+        for (path, expected) in [
+            ("/version//", Some("/version")),
+            ("/healthz/", Some("/healthz/")),
+            ("/metrics?x#y", Some("/metrics%3Fx%23y")),
+            ("/%61pi", Some("/%2561pi")),
+            ("//host/api", Some("//host/api")),
+            ("*", None),
+        ] {
+            assert_eq!(routed_uri(path).as_ref().map(Uri::path), expected, "{path}");
+        }
+        let long = routed_uri(&format!("/version/{}", "é".repeat(30_000)));
+        assert!(long.unwrap().path().starts_with("/version/%C3%A9"));
+    }
+}

@@ -1,0 +1,263 @@
+//! The request context: state collected while a request is served.
+
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use auth::User;
+use http::request::Parts;
+use parking_lot::Mutex;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::seats::{Seats, Turn};
+use super::{accept_header, header_text};
+use crate::connections::classified_headers::AUDIT_ID;
+use crate::serving::request::query::Query;
+use crate::telemetry::audit::{Notes, Trail};
+use crate::telemetry::metrics::{Endpoint, Watching};
+use codec::accept::{self, Accepted};
+
+/// A longer `Audit-ID` is replaced, because every response repeats it.
+const AUDIT_ID_BYTES_MAX: usize = 1024;
+/// The limit on the total size of warnings; above it, each is truncated.
+const WARNINGS_BYTES_MAX: usize = 4096;
+const CUT_WARNING_BYTES: usize = 256;
+
+/// The context of one request.
+#[derive(Debug)]
+pub struct Record {
+    /// Identifies the request in logs and in the response.
+    pub audit_id: String,
+    /// The result of flow control, once the request is classified.
+    pub turn: OnceLock<Turn>,
+    /// The seats held until the response is ready.
+    pub seats: Mutex<Seats>,
+    /// The user after impersonation, once known.
+    pub user: OnceLock<Arc<User>>,
+    /// The body size, once it is read.
+    pub body_bytes: OnceLock<usize>,
+    /// The metric labels; a response without them is not counted.
+    pub endpoint: OnceLock<Arc<Endpoint>>,
+    /// The metrics guard of a watch, until it moves into the response body.
+    pub watching: Mutex<Option<Watching>>,
+    /// The data for the request's audit events.
+    pub audit: Arc<Notes>,
+    /// The audit context of an upgraded connection, which logs its end.
+    pub trail: Mutex<Option<Trail>>,
+    /// When the request arrived.
+    pub(crate) received: Instant,
+    warnings: Mutex<Vec<String>>,
+    /// All `Accept` headers in one.
+    pub accept: String,
+    accept_encoding: String,
+    pretty: bool,
+    is_patch: bool,
+    /// How many `Committing` guards its write holds.
+    commits: AtomicI32,
+    /// Whether it has passed authorization.
+    pub(crate) is_authorized: AtomicBool,
+    /// Whether its connection or stream broke within the body.
+    pub(crate) is_cut_off: AtomicBool,
+}
+
+impl Record {
+    /// Whether its write must go on if the request ends.
+    pub(crate) fn is_committing(&self) -> bool {
+        self.commits.load(Ordering::Relaxed) > 0
+    }
+
+    pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
+        let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
+            given if (1..=AUDIT_ID_BYTES_MAX).contains(&given.len()) => given.to_owned(),
+            _ => Uuid::new_v4().hyphenated().encode_lower(&mut Uuid::encode_buffer()).to_owned(),
+        };
+        let agent = header_text(&parts.headers, &http::header::USER_AGENT);
+        let pretty = match query.text("pretty") {
+            "" => ["curl", "Wget", "Mozilla/5.0"].iter().any(|start| agent.starts_with(start)),
+            value => api::strconv::parse_bool(value).unwrap_or(false),
+        };
+        Self {
+            audit_id,
+            turn: OnceLock::new(),
+            commits: AtomicI32::new(0),
+            is_authorized: AtomicBool::new(false),
+            is_cut_off: AtomicBool::new(false),
+            is_patch: parts.method == http::Method::PATCH,
+            seats: Mutex::default(),
+            user: OnceLock::new(),
+            body_bytes: OnceLock::new(),
+            endpoint: OnceLock::new(),
+            watching: Mutex::default(),
+            audit: Arc::new(Notes::new(at)),
+            trail: Mutex::default(),
+            received: at,
+            warnings: Mutex::default(),
+            accept: accept_header(&parts.headers),
+            accept_encoding: header_text(&parts.headers, &http::header::ACCEPT_ENCODING).to_owned(),
+            pretty,
+        }
+    }
+
+    /// Takes the seats, so that the caller decides when to release them.
+    pub(crate) fn take_seats(&self) -> Seats {
+        std::mem::take(&mut self.seats.lock())
+    }
+
+    /// Adds a warning to the response, unless it is a duplicate or the size limit is reached. Empty
+    /// warnings and those with control characters are dropped, as in kube-apiserver.
+    pub fn warn(&self, text: String) {
+        if text.is_empty() || text.contains(char::is_control) {
+            return;
+        }
+        let mut warnings = self.warnings.lock();
+        let cut_bytes: usize = warnings.iter().map(|said| said.len().min(CUT_WARNING_BYTES)).sum();
+        if cut_bytes < WARNINGS_BYTES_MAX && !warnings.contains(&text) {
+            warnings.push(text);
+        }
+    }
+
+    /// Adds an annotation to the request's audit events; the first value under a key stays.
+    pub fn annotate(&self, key: impl Into<String>, value: impl Into<String>) {
+        self.audit.annotate(key, value);
+    }
+
+    /// The values of the `Warning` headers.
+    #[must_use]
+    pub fn warnings(&self) -> Vec<String> {
+        let warnings = self.warnings.lock();
+        let too_many = warnings.iter().map(String::len).sum::<usize>() > WARNINGS_BYTES_MAX;
+        let cut = |text: &str| {
+            let end = text.char_indices().map(|(at, _)| at).find(|at| *at >= CUT_WARNING_BYTES);
+            text[..end.filter(|_| too_many).unwrap_or(text.len())].to_owned()
+        };
+        warnings.iter().map(|text| warning_header(&cut(text))).collect()
+    }
+
+    /// The representation for error responses; indented JSON if the client accepts none.
+    #[must_use]
+    pub fn accepted_for_errors(&self) -> Accepted {
+        let otherwise = Accepted { pretty: true, ..Accepted::JSON };
+        accept::negotiate(&self.accept, &accept::DOCUMENT).unwrap_or(otherwise)
+    }
+
+    /// Whether the client wants indented JSON.
+    #[must_use]
+    pub fn pretty(&self) -> bool {
+        self.pretty
+    }
+
+    /// Whether the client accepts gzip.
+    #[must_use]
+    pub fn accepts_gzip(&self) -> bool {
+        self.accept_encoding.split(',').any(|coding| {
+            let (name, quality) = coding.split_once(';').unwrap_or((coding, ""));
+            let quality = quality.trim().strip_prefix("q=").and_then(|text| text.parse().ok());
+            let is_wanted = quality.is_none_or(|quality: f32| quality > 0.0);
+            is_wanted && name.trim().eq_ignore_ascii_case("gzip")
+        })
+    }
+}
+
+impl registry::admission::Recorder for Record {
+    fn warn(&self, text: String) {
+        self.warn(text);
+    }
+
+    fn annotate(&self, key: String, value: String) {
+        self.annotate(key, value);
+    }
+
+    fn is_patch(&self) -> bool {
+        self.is_patch
+    }
+
+    fn set_committing(&self, is_committing: bool) {
+        self.commits.fetch_add(if is_committing { 1 } else { -1 }, Ordering::Relaxed);
+    }
+}
+
+fn warning_header(text: &str) -> String {
+    format!("299 - \"{}\"", text.replace('\\', "\\\\").replace('"', "\\\""))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_is_committing_until_its_outermost_guard_ends() {
+        use registry::internal::Committing;
+
+        let (parts, ()) = http::Request::new(()).into_parts();
+        let record = Record::new(&parts, &Query::default(), Instant::now());
+        let eviction = Committing::begin(&record);
+        drop(Committing::begin(&record));
+        assert!(record.is_committing());
+        drop(eviction);
+        assert!(!record.is_committing());
+    }
+
+    fn record(uri: &str, agent: &str) -> Record {
+        let request = http::Request::get(uri).header("user-agent", agent).body(()).unwrap();
+        let query = Query::parse(request.uri().query().unwrap_or_default());
+        Record::new(&request.into_parts().0, &query, Instant::now())
+    }
+
+    #[test]
+    fn pretty_follows_the_query_or_else_the_user_agent() {
+        assert!(record("/", "curl/8.0").pretty());
+        assert!(record("/?pretty=1", "x").pretty());
+        assert!(!record("/?pretty=false", "curl/8.0").pretty());
+        assert!(!record("/", "kubectl/1.37").pretty());
+    }
+
+    #[test]
+    fn errors_are_indented_json_if_no_media_type_is_accepted() {
+        let errors = |accept: &str| {
+            let request = http::Request::get("/").header("accept", accept).body(()).unwrap();
+            Record::new(&request.into_parts().0, &Query::parse(""), Instant::now())
+                .accepted_for_errors()
+        };
+        let table = "application/json;as=Table;v=v1;g=meta.k8s.io";
+        assert!(errors(table).pretty);
+        assert!(!errors(&format!("{table},application/json")).pretty);
+    }
+
+    #[test]
+    fn gzip_follows_accept_encoding() {
+        for (encodings, expected) in
+            [("gzip", true), ("br, GZIP;q=0.5", true), ("gzip;q=0", false), ("identity", false)]
+        {
+            let request = http::Request::get("/").header("accept-encoding", encodings).body(());
+            let parts = request.unwrap().into_parts().0;
+            let record = Record::new(&parts, &Query::parse(""), Instant::now());
+            assert_eq!(record.accepts_gzip(), expected, "{encodings}");
+        }
+    }
+
+    #[test]
+    fn warnings_are_deduplicated_and_quoted() {
+        let record = record("/", "x");
+        record.warn("unknown field \"a\"".to_owned());
+        record.warn("unknown field \"a\"".to_owned());
+        record.warn(String::new());
+        record.warn("two\nlines".to_owned());
+        assert_eq!(record.warnings(), [r#"299 - "unknown field \"a\"""#]);
+    }
+
+    #[test]
+    fn warnings_are_truncated_above_the_limit() {
+        let record = record("/", "x");
+        for number in 0..20 {
+            record.warn(format!("{number} {}", "x".repeat(300)));
+        }
+        assert!(record.warnings().iter().all(|warning| warning.len() < 270));
+    }
+
+    #[test]
+    fn excess_warnings_are_dropped() {
+        let record = record("/", "x");
+        (0..1_000).for_each(|number| record.warn(format!("{number:064}")));
+        assert_eq!(record.warnings().len(), WARNINGS_BYTES_MAX / 64);
+    }
+}

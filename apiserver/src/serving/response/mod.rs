@@ -1,0 +1,406 @@
+//! Turns a handler's result into an HTTP response.
+
+mod audited;
+mod headers;
+
+use std::io::Write as _;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+
+use api::status::{GroupResource, Status};
+use auth::authorize::Forbidden;
+use axum::body::Body;
+use bytes::{Bytes, BytesMut};
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use http::header::{
+    CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
+};
+use http::{Response, StatusCode};
+use hyper::body::{Frame, SizeHint};
+use serde_json::Value;
+
+use self::headers::{insert_audit_id, insert_classification, insert_usual};
+use crate::serving::request::Record;
+use codec::accept::Accepted;
+use codec::{MediaType, json, protobuf, yaml};
+use registry::blocking;
+
+/// The size limit on each string in a filter's rejection.
+const REJECTION_BYTES_MAX: usize = 4096;
+/// Larger bodies are compressed for clients that accept gzip.
+const GZIP_BYTES_MIN: usize = 128 * 1024;
+
+/// The Status of a timed-out request, which has no `kind` or `apiVersion`.
+const TIMED_OUT: &str = concat!(
+    r#"{"metadata":{},"status":"Failure","message":"Timeout: request did not complete within the "#,
+    r#"allotted timeout","reason":"Timeout","details":{},"code":504}"#,
+    "\n"
+);
+
+/// A handler's response, before encoding.
+#[derive(Debug)]
+pub enum Reply {
+    /// An object or document as JSON text, still to be converted to the negotiated media type.
+    Json {
+        /// The HTTP status code.
+        code: u16,
+        /// The text, without a newline at the end.
+        text: Bytes,
+        /// The negotiated representation.
+        accepted: Accepted,
+    },
+    /// An object or a list in protobuf.
+    Protobuf {
+        /// The HTTP status code.
+        code: u16,
+        /// The envelope.
+        body: Bytes,
+        /// The same as JSON text, if the audit log records it.
+        audited: Option<Bytes>,
+    },
+    /// A success Status.
+    Status(Box<Status>, Accepted),
+    /// Plain text.
+    Text {
+        /// The HTTP status code.
+        code: u16,
+        /// The text.
+        text: String,
+        /// The content type.
+        content_type: &'static str,
+        /// Whether to send `X-Content-Type-Options: nosniff`.
+        nosniff: bool,
+    },
+    /// A response that is made elsewhere, such as a stream.
+    Raw(Box<Response<Body>>),
+    /// The response to a protocol upgrade, sent without additional headers.
+    Handshake(Box<Response<Body>>),
+}
+
+impl Reply {
+    /// A `text/plain` response.
+    #[must_use]
+    pub fn text(code: u16, text: impl Into<String>) -> Self {
+        let content_type = "text/plain; charset=utf-8";
+        Self::Text { code, text: text.into(), content_type, nosniff: true }
+    }
+
+    /// A document that is always JSON.
+    #[must_use]
+    pub fn document(value: &Value, accepted: Accepted) -> Self {
+        Self::Json { code: 200, text: json::to_vec(value).into(), accepted }
+    }
+
+    /// The response for an unknown path.
+    #[must_use]
+    pub fn not_found() -> Self {
+        Self::text(404, "404 page not found\n")
+    }
+
+    /// The response for a path that no part of the server takes.
+    pub(crate) fn unknown_path(features: &features::Features) -> Self {
+        if !features.has(features::Change::NotFoundStatus) {
+            return Self::not_found();
+        }
+        let text = json::to_vec(&Status::unknown_resource()).into();
+        Self::Json { code: 404, text, accepted: Accepted::JSON }
+    }
+}
+
+/// A failed or rejected request.
+#[derive(Debug)]
+pub enum Failure {
+    /// A Status.
+    Status(Box<Status>),
+    /// A Status, sent with `nosniff`.
+    Forbidden(Box<Status>),
+    /// Plain text.
+    Text {
+        /// The HTTP status code.
+        code: u16,
+        /// The text.
+        text: String,
+    },
+    /// `RequestInfo` could not be resolved: a plain text 500 without `Cache-Control`.
+    Undetermined {
+        /// The text.
+        text: String,
+    },
+    /// The deadline passed. kube-apiserver responds outside content negotiation and flow control.
+    TimedOut,
+    /// The path is malformed. In kube-apiserver, Go's HTTP server rejects such requests.
+    Malformed,
+    /// The server is shutting down, and the client should retry on another: a plain text 429.
+    Elsewhere {
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+    /// The server is shutting down: a Status with `Retry-After`.
+    Again {
+        /// The Status.
+        status: Box<Status>,
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+    /// Flow control rejected the request.
+    TooManyRequests {
+        /// When to try again.
+        retry_after_seconds: u64,
+    },
+}
+
+impl Failure {
+    /// Truncates strings that may echo client input, which escaping can enlarge many times. Any
+    /// client can keep an early rejection buffered by not reading it.
+    pub(crate) fn truncated(mut self) -> Self {
+        let truncate =
+            |text: &mut String| text.truncate(text.floor_char_boundary(REJECTION_BYTES_MAX));
+        match &mut self {
+            Self::Status(status) | Self::Forbidden(status) => {
+                truncate(&mut status.message);
+                if let Some(details) = &mut status.details {
+                    let causes = details.causes.iter_mut().map(|cause| &mut cause.message);
+                    [&mut details.name, &mut details.group, &mut details.kind]
+                        .into_iter()
+                        .chain(causes)
+                        .for_each(truncate);
+                }
+            }
+            Self::Text { text, .. } | Self::Undetermined { text } => truncate(text),
+            _ => {}
+        }
+        self
+    }
+}
+
+impl From<Forbidden> for Failure {
+    fn from(forbidden: Forbidden) -> Self {
+        let resource = GroupResource { group: &forbidden.group, resource: &forbidden.resource };
+        Self::Forbidden(Box::new(Status::forbidden(resource, &forbidden.name, &forbidden.cause)))
+    }
+}
+
+impl From<Status> for Failure {
+    fn from(status: Status) -> Self {
+        Self::Status(Box::new(status))
+    }
+}
+
+/// Builds the response to a request.
+#[must_use]
+pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body> {
+    let mut response = match outcome {
+        Ok(Reply::Handshake(response)) => return *response,
+        Ok(reply) => render(record, reply),
+        Err(Failure::Status(status)) => render_failure(record, &status),
+        Err(Failure::Forbidden(status)) => nosniff(render_failure(record, &status)),
+        Err(Failure::Text { code, text }) => render(record, Reply::text(code, text)),
+        Err(Failure::Undetermined { text }) => {
+            let mut response = render(record, Reply::text(500, text));
+            insert_audit_id(response.headers_mut(), record);
+            return response;
+        }
+        Err(Failure::TimedOut) => {
+            let mut response = Response::new(Body::from(TIMED_OUT));
+            *response.status_mut() = StatusCode::GATEWAY_TIMEOUT;
+            let headers = response.headers_mut();
+            headers.insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
+            insert_usual(headers, record);
+            return response;
+        }
+        Err(Failure::Malformed) => {
+            let text = "400 Bad Request".to_owned();
+            let content_type = "text/plain; charset=utf-8";
+            return render(record, Reply::Text { code: 400, text, content_type, nosniff: false });
+        }
+        Err(Failure::Elsewhere { retry_after_seconds }) => {
+            let text = "The apiserver is shutting down, please try again later.\n";
+            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
+        }
+        Err(Failure::Again { status, retry_after_seconds }) => {
+            with_retry_after(nosniff(render_failure(record, &status)), retry_after_seconds)
+        }
+        Err(Failure::TooManyRequests { retry_after_seconds }) => {
+            let text = "Too many requests, please try again later.\n";
+            with_retry_after(render(record, Reply::text(429, text)), retry_after_seconds)
+        }
+    };
+    let headers = response.headers_mut();
+    insert_usual(headers, record);
+    for warning in record.warnings() {
+        if let Ok(value) = HeaderValue::from_str(&warning) {
+            headers.append(WARNING, value);
+        }
+    }
+    response
+}
+
+/// The response to a request whose handler panicked.
+#[must_use]
+pub fn write_panic(record: &Record) -> Response<Body> {
+    let text = "This request caused apiserver to panic. Look in the logs for details.\n";
+    write(record, Ok(Reply::text(500, text)))
+}
+
+fn render(record: &Record, reply: Reply) -> Response<Body> {
+    match reply {
+        Reply::Json { code, text, accepted } => {
+            blocking::run(text.len() >= blocking::LONG_BYTES_MIN, || {
+                let (content_type, body) = in_form(record, text, accepted);
+                compressed(record, code, content_type, body)
+            })
+        }
+        Reply::Protobuf { code, body, .. } => {
+            blocking::run(body.len() >= blocking::LONG_BYTES_MIN, || {
+                compressed(record, code, MediaType::Protobuf.name(), body)
+            })
+        }
+        Reply::Status(status, accepted) => {
+            let text = json::to_vec(&status).into();
+            let (content_type, body) = in_form(record, text, accepted);
+            compressed(record, 200, content_type, body)
+        }
+        Reply::Text { code, text, content_type, nosniff: quiet } => {
+            let response = compressed(record, code, content_type, text.into());
+            if quiet { nosniff(response) } else { response }
+        }
+        Reply::Raw(mut response) => {
+            insert_classification(response.headers_mut(), record);
+            *response
+        }
+        Reply::Handshake(response) => *response,
+    }
+}
+
+fn render_failure(record: &Record, status: &Status) -> Response<Body> {
+    let text = json::to_vec(status).into();
+    let (content_type, body) = in_form(record, text, record.accepted_for_errors());
+    let response = compressed(record, status.code, content_type, body);
+    match status.retry_after_seconds() {
+        Some(seconds) => with_retry_after(response, seconds.into()),
+        None => response,
+    }
+}
+
+/// Converts JSON text to the negotiated media type; returns the content type and the body.
+pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'static str, Bytes) {
+    match accepted.media_type {
+        MediaType::Yaml => {
+            // JSON is YAML too.
+            let value = api::json::parse(&text);
+            (MediaType::Yaml.name(), value.map_or(text, |value| yaml::to_vec(&value).into()))
+        }
+        MediaType::Protobuf => {
+            match protobuf::known::write_text(&text) {
+                Some(bytes) => (MediaType::Protobuf.name(), bytes.into()),
+                // Fall back to JSON for kinds without a protobuf encoding.
+                None => in_form(record, text, Accepted { media_type: MediaType::Json, ..accepted }),
+            }
+        }
+        MediaType::Json => {
+            // Only compact JSON ends with a newline.
+            if (accepted.pretty || record.pretty())
+                && let Some(value) = api::json::parse(&text)
+            {
+                return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
+            }
+            // Lists are large and unshared, so the newline is appended in place. Stored objects are
+            // shared, and are copied once.
+            let mut out = text.try_into_mut().unwrap_or_else(|shared| {
+                let mut copy = BytesMut::with_capacity(shared.len() + 1);
+                copy.extend_from_slice(&shared);
+                copy
+            });
+            out.extend_from_slice(b"\n");
+            (MediaType::Json.name(), out.freeze())
+        }
+    }
+}
+
+/// Builds a response, compressed if it is large and the client accepts gzip.
+#[must_use]
+pub fn compressed(
+    record: &Record,
+    code: u16,
+    content_type: &'static str,
+    body: Bytes,
+) -> Response<Body> {
+    let compressed = (body.len() > GZIP_BYTES_MIN && record.accepts_gzip()).then(|| gzip(&body));
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() =
+        StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    let headers = response.headers_mut();
+    *headers = headers::first(record, content_type);
+    let body = match compressed.flatten() {
+        Some(compressed) => {
+            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+            headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
+            compressed
+        }
+        None => body,
+    };
+    *response.body_mut() = Body::from(body);
+    response
+}
+
+/// Builds a response for a scraped endpoint: compressed at any size if the client accepts gzip.
+#[must_use]
+pub(crate) fn scraped(record: &Record, content_type: &'static str, body: Bytes) -> Response<Body> {
+    let compressed = record.accepts_gzip().then(|| gzip(&body)).flatten();
+    let gzipped = compressed.is_some();
+    let mut response = Response::new(Body::from(compressed.unwrap_or(body)));
+    let headers = response.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    if gzipped {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
+    response
+}
+
+fn gzip(body: &[u8]) -> Option<Bytes> {
+    let mut encoder = GzEncoder::new(Vec::with_capacity(body.len() / 4), Compression::fast());
+    encoder.write_all(body).ok()?;
+    encoder.finish().ok().map(Bytes::from)
+}
+
+/// A body that holds `guard` until it has been sent or is dropped.
+pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Body {
+    Body::new(Guarded { body, _guard: guard })
+}
+
+struct Guarded<G> {
+    body: Body,
+    _guard: G,
+}
+
+impl<G: Unpin> hyper::body::Body for Guarded<G> {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        Pin::new(&mut self.body).poll_frame(context)
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// Adds `Retry-After`.
+fn with_retry_after(mut response: Response<Body>, seconds: u64) -> Response<Body> {
+    response.headers_mut().insert(RETRY_AFTER, seconds.into());
+    response
+}
+
+fn nosniff(mut response: Response<Body>) -> Response<Body> {
+    response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+}

@@ -1,0 +1,114 @@
+//! [`Server`]: the state that all requests share. [`crate::server`] builds it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::time::Clock;
+use storage::Backend;
+use tokio::runtime::Handle;
+use tokio_util::sync::CancellationToken;
+use validation::flowcontrol::{Context, Gates};
+
+use crate::identity::access::{Access, TokenKeys};
+use crate::serving::draining::Draining;
+use crate::serving::flow_control::FlowControl;
+use crate::serving::health::Health;
+use crate::serving::watch_lag::WatchLag;
+use crate::settings::config::Settings;
+use crate::telemetry::audit::Audit;
+use crate::telemetry::create_log::CreateLog;
+use crate::telemetry::metrics::{Metrics, ValidationObserver};
+use crate::telemetry::object_counts::ObjectCounts;
+use admission::QuotaLocks;
+use admission::dynamic::DynamicAdmission;
+use registry::catalog::{Catalog, Served};
+use registry::hooks::services::ServiceNetwork;
+
+/// The state shared by all requests.
+pub struct Server {
+    /// Creates, updates and deletes objects.
+    pub registry: Arc<registry::Registry>,
+    /// The kinds that are served, their objects and documents.
+    pub catalog: Arc<Catalog>,
+    /// Authentication and authorization.
+    pub access: Access,
+    /// The keys for service account tokens.
+    pub keys: TokenKeys,
+    /// The configuration of built-in admission.
+    pub admission: admission::Config,
+    /// Webhook and policy admission.
+    pub dynamic: DynamicAdmission,
+    /// ClusterIP and NodePort allocation.
+    pub services: ServiceNetwork,
+    /// The locks that serialize ResourceQuota charges.
+    pub quota_locks: QuotaLocks,
+    /// API Priority and Fairness, or the max-in-flight limit.
+    pub flow_control: FlowControl,
+    /// The number of stored objects per resource.
+    pub object_counts: Arc<ObjectCounts>,
+    /// The server's metrics.
+    pub metrics: Arc<Metrics>,
+    /// The clock.
+    pub clock: Arc<dyn Clock>,
+    /// The feature gates of validation.
+    #[doc(hidden)]
+    pub gates: Gates,
+    /// Records validation metrics.
+    #[doc(hidden)]
+    pub rules_observer: ValidationObserver,
+    /// How long a request may take.
+    pub request_timeout: Duration,
+    /// The minimum timeout of a watch that sets none.
+    pub min_request_timeout: Duration,
+    /// The state of the health checks.
+    pub health: Health,
+    /// The audit log, if enabled.
+    pub audit: Option<Arc<Audit>>,
+    /// Tracks in-flight requests and shutdown.
+    pub draining: Draining,
+    /// The runtimes that run the server's tasks.
+    pub runtimes: Vec<Handle>,
+    /// The probability that a request closes its HTTP/2 connection.
+    pub goaway_chance: f64,
+    /// Cancelled when the server stops.
+    pub stop: CancellationToken,
+    /// The Faults, with `--enable-rehearsal`.
+    pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
+    /// The aggregated API servers.
+    pub(crate) aggregator: Arc<delegation::aggregation::Aggregator>,
+    pub(crate) backend: Arc<dyn Backend>,
+    /// The value of that header in all responses.
+    pub(crate) strict_transport_security: Option<http::HeaderValue>,
+    /// What the server was started with.
+    pub(crate) settings: Settings,
+    /// `--watch-lag`
+    pub(crate) watch_lag: Option<Arc<WatchLag>>,
+    /// `--log-creates`
+    pub(crate) create_log: Option<CreateLog>,
+}
+
+impl Server {
+    /// What is served now.
+    #[must_use]
+    pub fn served(&self) -> Arc<Served> {
+        self.catalog.now()
+    }
+
+    /// The status of the storage backend.
+    #[must_use]
+    pub fn storage_status(&self) -> storage::Status {
+        self.backend.status()
+    }
+
+    /// The feature gates and observer for validation.
+    #[must_use]
+    #[doc(hidden)]
+    pub fn validation(&self) -> Context<'_> {
+        Context { gates: self.gates, observer: &self.rules_observer }
+    }
+
+    /// Compacts old revisions at every `interval`.
+    pub fn keep_compacting(&self, interval: Duration) -> impl Future<Output = ()> + Send + use<> {
+        storage::compact_each(interval, &self.backend)
+    }
+}

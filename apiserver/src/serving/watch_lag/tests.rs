@@ -1,0 +1,327 @@
+//! Lagging watches on a whole server, without sockets and with paused time.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::time::SystemClock;
+use axum::body::Body;
+use http::Request;
+use http_body_util::BodyExt as _;
+use serde_json::{Value, json};
+use storage::cache::{HISTORY_BYTES_MAX, WATCHER_EVENTS_MAX};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
+use crate::server::{self, Ready, Setup};
+use crate::serving::filters::Service;
+
+const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const WIDGETS: &str = "/apis/example.com/v1/widgets";
+const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
+const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
+
+struct Stage {
+    ready: Ready,
+    shutdown: Shutdown,
+    /// Times are given in tenths of a second after this.
+    start: Instant,
+}
+
+/// What a watch got until it ended.
+struct Watched {
+    /// Each as `TIME TYPE NAME`, and last `TIME end` or `TIME reset`.
+    events: Vec<String>,
+    /// The resourceVersion of the last event.
+    version: String,
+}
+
+impl Stage {
+    async fn new(flags: &str) -> Self {
+        let tokens = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&tokens, TOKENS).unwrap();
+        let mut flags: Vec<_> = flags.split(' ').map(Into::into).collect();
+        flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
+        flags.push(tokens.path().into());
+        let settings = crate::settings::flags::parse_temporary(flags).unwrap();
+        let setup =
+            Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
+        let shutdown = Shutdown::default();
+        let ready = Box::pin(server::start_with(&settings, shutdown.clone(), setup)).await.unwrap();
+        let mut stage = Self { ready, shutdown, start: Instant::now() };
+        stage.create("/api/v1/namespaces", "lag").await;
+        stage.start = Instant::now();
+        stage
+    }
+
+    async fn send(&self, user: &str, method: &str, path: &str, body: &Value) -> (u16, Body) {
+        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let media_type = match method {
+            "PATCH" => "application/apply-patch+yaml",
+            _ => "application/json",
+        };
+        let request = Request::builder().method(method).uri(path);
+        let request = request.header("authorization", format!("Bearer {user}"));
+        let request = request.header("content-type", media_type).body(Arriving::whole(body.into()));
+        let connection = Arc::new(ConnectionInfo::new((Ipv4Addr::LOCALHOST, 0).into(), None));
+        let service = Service(Arc::clone(&self.ready.server));
+        let response = Box::pin(service.serve(request.unwrap(), connection)).await;
+        (response.status().as_u16(), response.into_body())
+    }
+
+    async fn call(&self, method: &str, path: &str, body: &Value) -> String {
+        let (code, body) = self.send("admin", method, path, body).await;
+        let text = String::from_utf8(body.collect().await.unwrap().to_bytes().into()).unwrap();
+        assert!(code < 300, "{method} {path}: {text}");
+        text
+    }
+
+    /// Returns the resourceVersion.
+    async fn create(&self, path: &str, name: &str) -> String {
+        let mut object = json!({ "metadata": { "name": name } });
+        if path == WIDGETS {
+            (object["apiVersion"], object["kind"]) = (json!("example.com/v1"), json!("Widget"));
+        }
+        version_of(&serde_json::from_str(&self.call("POST", path, &object).await).unwrap())
+    }
+
+    async fn define_widgets(&mut self) {
+        let schema = json!({ "openAPIV3Schema": { "type": "object" } });
+        let spec = json!({ "group": "example.com", "scope": "Cluster",
+            "names": { "plural": "widgets", "kind": "Widget", "shortNames": ["wd"] },
+            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }] });
+        let crd = json!({ "metadata": { "name": "widgets.example.com" }, "spec": spec });
+        self.call("POST", CRDS, &crd).await;
+        sleep(Duration::from_secs(5)).await;
+        self.start = Instant::now();
+    }
+
+    async fn at(&self, time: u32) {
+        sleep_until(self.start + Duration::from_millis(100) * time).await;
+    }
+
+    async fn watch(&self, user: &str, path: &str, query: &str) -> JoinHandle<Watched> {
+        let (code, mut body) =
+            self.send(user, "GET", &format!("{path}?watch=1&{query}"), &Value::Null).await;
+        assert_eq!(code, 200);
+        let start = self.start;
+        tokio::spawn(async move {
+            let mut watched = Watched { events: Vec::new(), version: String::new() };
+            loop {
+                let frame = body.frame().await;
+                let time = start.elapsed().as_millis() / 100;
+                let Some(Ok(frame)) = frame else {
+                    let end = if frame.is_some() { "reset" } else { "end" };
+                    watched.events.push(format!("{time} {end}"));
+                    return watched;
+                };
+                let bytes = frame.into_data().unwrap();
+                for event in serde_json::Deserializer::from_slice(&bytes).into_iter::<Value>() {
+                    let event = event.unwrap();
+                    let name = event["object"]["metadata"]["name"].as_str().unwrap_or("-");
+                    watched
+                        .events
+                        .push(format!("{time} {} {name}", event["type"].as_str().unwrap()));
+                    watched.version = version_of(&event["object"]);
+                }
+            }
+        })
+    }
+}
+
+fn version_of(object: &Value) -> String {
+    object["metadata"]["resourceVersion"].as_str().unwrap().to_owned()
+}
+
+#[tokio::test(start_paused = true)]
+async fn changes_lag_from_their_commit_but_the_initial_state_and_reads_do_not() {
+    let stage = Stage::new("--watch-lag=1s --write-response-pause=1ms").await;
+    stage.create(CONFIG_MAPS, "a").await;
+    let streaming =
+        "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1";
+    let list = stage.watch("admin", CONFIG_MAPS, &format!("{streaming}&timeoutSeconds=2")).await;
+    let plain = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    stage.at(2).await;
+    stage.create(CONFIG_MAPS, "b").await;
+    assert!(
+        stage
+            .call("GET", &format!("{CONFIG_MAPS}?resourceVersion=0"), &Value::Null)
+            .await
+            .contains("\"b\"")
+    );
+    stage.at(3).await;
+    stage.call("DELETE", &format!("{CONFIG_MAPS}/a"), &Value::Null).await;
+    let changes = ["12 ADDED b", "13 DELETED a", "20 end"];
+    assert_eq!(plain.await.unwrap().events, [&["0 ADDED a"][..], &changes].concat());
+    assert_eq!(list.await.unwrap().events, [&["0 ADDED a", "0 BOOKMARK -"][..], &changes].concat());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_that_overflows_a_watchers_buffer_arrives_together_and_in_order() {
+    let stage = Stage::new("--watch-lag=configmaps=10s").await;
+    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=20").await;
+    let mut expected = Vec::new();
+    for number in 0..WATCHER_EVENTS_MAX * 2 {
+        stage.create(CONFIG_MAPS, &format!("n{number}")).await;
+        expected.push(format!("100 ADDED n{number}"));
+    }
+    expected.push("200 end".to_owned());
+    assert_eq!(watch.await.unwrap().events, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn past_the_bound_the_oldest_changes_go_out_early() {
+    const BYTES: usize = 1_000_000;
+    let stage = Stage::new("--watch-lag=1s").await;
+    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    let fitting = usize::try_from(HISTORY_BYTES_MAX).unwrap() / BYTES;
+    let mut expected = Vec::new();
+    for number in 0..fitting + 2 {
+        let name = format!("n{number}");
+        let large = json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(BYTES) } });
+        stage.call("POST", CONFIG_MAPS, &large).await;
+        expected.push(format!("{} ADDED {name}", if number < 2 { 0 } else { 10 }));
+    }
+    expected.push("20 end".to_owned());
+    assert_eq!(watch.await.unwrap().events, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_watch_from_an_old_version_gets_each_change_when_it_is_due_and_holds_no_seat() {
+    let stage = Stage::new("--watch-lag=1s").await;
+    let version = stage.create(CONFIG_MAPS, "known").await;
+    for (time, name) in [(0, "long-due"), (200, "due"), (208, "held")] {
+        stage.at(time).await;
+        stage.create(CONFIG_MAPS, name).await;
+    }
+    stage.at(212).await;
+    let query = format!("resourceVersion={version}&timeoutSeconds=1");
+    let watch = stage.watch("user", CONFIG_MAPS, &query).await;
+    stage.at(213).await;
+    let metrics = stage.call("GET", "/metrics", &Value::Null).await;
+    let seats = metrics.lines().find(|line| {
+        line.starts_with("apiserver_flowcontrol_current_executing_seats{")
+            && line.contains("global-default")
+    });
+    assert!(seats.unwrap().ends_with(" 0"), "{seats:?}");
+    let expected = ["212 ADDED long-due", "212 ADDED due", "218 ADDED held", "222 end"];
+    assert_eq!(watch.await.unwrap().events, expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_last_bookmark_overtakes_nothing_so_a_client_resumes_after_each_timeout() {
+    let stage = Stage::new("--watch-lag=8s").await;
+    let mut version = stage.create(CONFIG_MAPS, "known").await;
+    stage.create("/api/v1/namespaces/lag/secrets", "unrelated").await;
+    let (mut events, mut held) = (Vec::new(), 0);
+    for round in 0..3 {
+        let query = format!("resourceVersion={version}&allowWatchBookmarks=1&timeoutSeconds=3");
+        let watch = stage.watch("admin", CONFIG_MAPS, &query).await;
+        if round == 0 {
+            stage.at(5).await;
+            held = stage.create(CONFIG_MAPS, "a").await.parse().unwrap();
+        }
+        let watched = watch.await.unwrap();
+        assert_eq!(watched.version.parse(), Ok(held - u64::from(round < 2)));
+        version = watched.version;
+        events.push(watched.events.join(", "));
+    }
+    let last = "70 BOOKMARK -, 85 ADDED a, 90 end";
+    assert_eq!(events, ["10 BOOKMARK -, 30 end", "40 BOOKMARK -, 60 end", last]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_client_resumes_after_a_reset_and_faults_do_not_lag() {
+    let stage = Stage::new("--watch-lag=builtin=1s --enable-rehearsal").await;
+    let faults = stage.watch("admin", FAULTS, "timeoutSeconds=1").await;
+    let rules = json!([{ "subjects": [{ "kind": "User", "user": { "name": "user" } }], "resourceRules":
+        [{ "verbs": ["watch"], "apiGroups": [""], "resources": ["*"], "namespaces": ["*"] }] }]);
+    let spec = json!({ "rules": rules, "watch": { "afterEvents": 1, "end": "Reset" } });
+    stage.call("POST", FAULTS, &json!({ "metadata": { "name": "f" }, "spec": spec })).await;
+    let first = stage.watch("user", CONFIG_MAPS, "").await;
+    stage.create(CONFIG_MAPS, "a").await;
+    stage.at(5).await;
+    stage.create(CONFIG_MAPS, "b").await;
+    let first = first.await.unwrap();
+    assert_eq!(first.events, ["10 ADDED a", "10 reset"]);
+    let query = format!("resourceVersion={}&timeoutSeconds=1", first.version);
+    let second = stage.watch("admin", CONFIG_MAPS, &query).await;
+    assert_eq!(second.await.unwrap().events, ["15 ADDED b", "20 end"]);
+    assert_eq!(faults.await.unwrap().events[0], "0 ADDED f");
+}
+
+#[tokio::test(start_paused = true)]
+async fn builtin_leaves_custom_resources_out() {
+    let mut stage = Stage::new("--watch-lag=builtin=1s").await;
+    stage.define_widgets().await;
+    let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    stage.create(WIDGETS, "a").await;
+    assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "20 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_deletions_of_a_crds_objects_arrive_before_its_watches_end() {
+    let mut stage = Stage::new("--watch-lag=Widget.example.com=9s").await;
+    stage.define_widgets().await;
+    stage.create(WIDGETS, "a").await;
+    let watch = stage.watch("admin", WIDGETS, "").await;
+    stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+    stage.at(80).await;
+    assert_eq!(stage.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
+    assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "90 DELETED a", "90 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_name_that_was_never_served_gets_a_warning() {
+    let mut stage = Stage::new("--watch-lag=wd=1s,Pod=1s,podz=1s,widgets.example.org=0").await;
+    stage.define_widgets().await;
+    stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+    stage.at(50).await;
+    assert_eq!(stage.send("admin", "GET", WIDGETS, &Value::Null).await.0, 404);
+    let expected = ["podz", "widgets.example.org"].map(|name| {
+        format!("--watch-lag had no effect on \"{name}\": no such resource was ever served")
+    });
+    assert_eq!(stage.ready.server.watch_lag.as_ref().unwrap().warnings(), expected);
+}
+
+#[tokio::test(start_paused = true)]
+async fn neither_controllers_nor_authorization_nor_a_shutdown_wait_for_the_lag() {
+    // The user's first request needs the binding that the start has just made.
+    let stage = Stage::new("--watch-lag=10s").await;
+    let watch = stage.watch("user", CONFIG_MAPS, "").await;
+    stage.create(CONFIG_MAPS, "a").await;
+    stage.call("DELETE", "/api/v1/namespaces/lag", &Value::Null).await;
+    stage.at(90).await;
+    assert_eq!(stage.send("admin", "GET", "/api/v1/namespaces/lag", &Value::Null).await.0, 404);
+    stage.shutdown.refusing.cancel();
+    assert_eq!(watch.await.unwrap().events, ["90 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_log_of_creates_has_each_stored_object_once_however_it_was_created() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "another server's\n").unwrap();
+    let stage = Stage::new(&format!("--log-creates={}", file.path().display())).await;
+    let named = |name| json!({ "metadata": { "name": name } });
+    let applied = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "a" } });
+    let apply = "/api/v1/namespaces/lag/secrets/a?fieldManager=test";
+    let lease = "/apis/coordination.k8s.io/v1/namespaces/lag/leases/a";
+    for (method, path, body, code) in [
+        ("POST", CONFIG_MAPS, named("a"), 201),
+        ("POST", CONFIG_MAPS, named("a"), 409),
+        ("POST", &format!("{CONFIG_MAPS}?dryRun=All"), named("b"), 201),
+        ("PUT", &format!("{CONFIG_MAPS}/a"), named("a"), 200),
+        ("PATCH", &format!("{apply}&dryRun=All"), applied.clone(), 201),
+        ("PATCH", apply, applied.clone(), 201),
+        ("PATCH", apply, applied, 200),
+        ("PUT", lease, named("a"), 201),
+        ("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", json!({}), 201),
+    ] {
+        assert_eq!(stage.send("admin", method, path, &body).await.0, code, "{method} {path}");
+    }
+    let expected =
+        "another server's\nnamespaces\nconfigmaps\nsecrets\nleases.coordination.k8s.io\n";
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), expected);
+}
