@@ -26,6 +26,11 @@ pub use codec;
 pub use https::webhook;
 pub use registry::{catalog, objects, resources};
 
+/// Now `start`.
+pub mod server {
+    pub use crate::start::*;
+}
+
 /// Now `connections`.
 pub mod transport {
     pub use crate::connections::*;

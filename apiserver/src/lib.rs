@@ -15,7 +15,7 @@
 //! With the feature `kube` it hands out kube-rs clients, of the administrator or of any user:
 //!
 //! ```ignore
-#![doc = include_str!("test_server/example.rs")]
+#![doc = include_str!("start/test_server/example.rs")]
 //! ```
 //!
 //! The public modules are the parts of the server. To follow a request, start at `serving::filters`.
@@ -26,22 +26,19 @@ mod command_line;
 pub mod commands;
 mod compat;
 mod connections;
-mod controller_manager;
 mod data;
 pub mod envtest;
 mod identity;
-mod load;
 mod remote;
-pub mod server;
 mod serving;
 mod settings;
+mod start;
 mod system;
 mod telemetry;
-mod test_server;
 mod view;
 
 #[doc(hidden)]
 pub use compat::*;
-pub use load::{Location, ManifestError, ManifestFault};
 pub use settings::config::ManifestSource;
-pub use test_server::{Error, TestServer, TestServerBuilder};
+pub use start::load::{Location, ManifestError, ManifestFault};
+pub use start::test_server::{Error, TestServer, TestServerBuilder};

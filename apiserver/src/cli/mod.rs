@@ -20,9 +20,9 @@ use crate::connections::Shutdown;
 use crate::connections::signals::shutdown_on_signal;
 use crate::envtest::console::Console;
 use crate::envtest::{Etcd, Parent, Persona};
-use crate::server::{self, Ready};
 use crate::settings::config::{Settings, VERSION};
 use crate::settings::flags::variable;
+use crate::start::{self, Ready};
 use crate::system::exit::Exit;
 
 /// Worker threads for the controllers and the watch cache. Connections use other threads.
@@ -180,7 +180,7 @@ fn serve(
     let mut builder = Builder::new_multi_thread();
     builder.worker_threads(OWN_THREADS);
     until_stopped(builder, parent, async |shutdown| {
-        let ready = server::start_program(settings, shutdown, Arc::new(SystemClock)).await?;
+        let ready = start::start_program(settings, shutdown, Arc::new(SystemClock)).await?;
         tokio::spawn(return_free_memory());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));

@@ -12,8 +12,8 @@ use signal_hook::iterator::exfiltrator::WithOrigin;
 use super::run_environment::Environment;
 use crate::command_line::Run;
 use crate::identity::pki;
+use crate::start::test_server::{self, TestServer};
 use crate::system::os;
-use crate::test_server::{self, TestServer};
 
 const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 

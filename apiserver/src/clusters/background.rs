@@ -15,9 +15,9 @@ use super::kubeconfig::{Entries, Files, Unique};
 use super::state::{Cluster, LOGS, Record};
 use super::{kind, lifecycle};
 use crate::identity::pki::PendingRsaKey;
-use crate::server::Ready;
 use crate::settings::config::Settings;
 use crate::settings::flags::{self, variable};
+use crate::start::Ready;
 use crate::system::os;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

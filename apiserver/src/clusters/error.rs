@@ -32,7 +32,7 @@ pub(crate) enum Error {
     #[error("the nodes and the pods of kube-system did not become ready")]
     NotReady,
     #[error("cannot create the objects of kube-system: {0}")]
-    System(crate::load::ManifestFault),
+    System(crate::start::load::ManifestFault),
     #[error(transparent)]
     Kubeconfig(#[from] kubeconfig::Error),
     #[error("kubeconfig {0} is in the cluster's own directory: name another with --kubeconfig")]

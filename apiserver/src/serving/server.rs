@@ -1,4 +1,4 @@
-//! [`Server`]: the state that all requests share. [`crate::server`] builds it.
+//! [`Server`]: the state that all requests share. [`crate::start`] builds it.
 
 use std::sync::Arc;
 use std::time::Duration;

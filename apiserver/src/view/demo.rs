@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use super::Error;
 use super::upstream::Upstream;
-use crate::test_server::TestServer;
+use crate::start::test_server::TestServer;
 
 /// What the clients list. A Fault makes it slow.
 pub(super) const PATH: &str = "/api/v1/pods";

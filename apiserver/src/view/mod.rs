@@ -31,7 +31,7 @@ pub(crate) enum Error {
     #[error("the system has no random numbers for a token")]
     Token,
     #[error(transparent)]
-    Server(#[from] crate::test_server::Error),
+    Server(#[from] crate::start::test_server::Error),
     #[error(transparent)]
     Kubeconfig(#[from] crate::identity::pki::Error),
 }

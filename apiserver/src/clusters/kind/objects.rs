@@ -12,8 +12,8 @@ use super::config::CONTROL_PLANE;
 use crate::clusters::error::Error;
 use crate::clusters::topology::{Node, Role, Taint, Topology};
 use crate::identity::pki::{Identity, PendingRsaKey, Subject};
-use crate::server::Ready;
 use crate::settings::config::ManifestSource;
+use crate::start::Ready;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";

@@ -14,8 +14,8 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
-use crate::server::{self, Ready, Setup};
 use crate::serving::filters::Service;
+use crate::start::{self, Ready, Setup};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -49,7 +49,7 @@ impl Stage {
         let setup =
             Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
         let shutdown = Shutdown::default();
-        let ready = Box::pin(server::start_with(&settings, shutdown.clone(), setup)).await.unwrap();
+        let ready = Box::pin(start::start_with(&settings, shutdown.clone(), setup)).await.unwrap();
         let mut stage = Self { ready, shutdown, start: Instant::now() };
         stage.create("/api/v1/namespaces", "lag").await;
         stage.start = Instant::now();

@@ -6,7 +6,7 @@ use kube::api::{ListParams, PostParams};
 use tokio::net::TcpListener;
 
 // The example of the crate's front page.
-include!("../../../../apiserver/src/test_server/example.rs");
+include!("../../../../apiserver/src/start/test_server/example.rs");
 
 /// A priority level that serves one request at a time, for the group `jailed`.
 const JAIL: &str = "

@@ -1,5 +1,8 @@
 //! The composition root: the only place that builds everything.
 
+pub(crate) mod controller_manager;
+pub(crate) mod load;
+pub(crate) mod test_server;
 mod trial;
 
 use std::net::SocketAddr;
@@ -15,16 +18,16 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use validation::flowcontrol::Gates;
 
+use self::controller_manager::ControllerManager;
+use self::load::{Loader, ManifestError, Plan};
 use crate::connections::secure_serving;
 use crate::connections::{ConnectionInfo, Listener, Shutdown, Workers};
-use crate::controller_manager::ControllerManager;
 use crate::data::encryption::{Encryption, Unreadable};
 use crate::data::migration;
 use crate::data::store;
 use crate::data::store::Store;
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, ClusterKeys, Kubeconfig, Pki};
-use crate::load::{Loader, ManifestError, Plan};
 use crate::serving::draining::Draining;
 use crate::serving::filters::Service;
 use crate::serving::flow_control::FlowControl;

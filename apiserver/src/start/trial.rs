@@ -17,11 +17,11 @@ use tracing::subscriber::{NoSubscriber, set_default};
 use super::{Logs, Parts, StartError, build, populate};
 use crate::connections::Shutdown;
 use crate::connections::secure_serving;
-use crate::controller_manager::ControllerManager;
 use crate::identity::access::TokenKeys;
 use crate::identity::pki::Pki;
-use crate::load::Plan;
 use crate::settings::config::{Config, Settings};
+use crate::start::controller_manager::ControllerManager;
+use crate::start::load::Plan;
 use crate::telemetry::metrics::Counting;
 
 /// As much as a main thread has: the start needs it in a debug build.

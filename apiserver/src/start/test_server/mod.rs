@@ -15,9 +15,9 @@ use thread::ServerThread;
 use users::Users;
 
 use crate::identity::pki::{Identity, Kubeconfig};
-use crate::load::ManifestError;
-use crate::server::StartError;
 use crate::settings::config::Settings;
+use crate::start::StartError;
+use crate::start::load::ManifestError;
 
 /// Why a [`TestServer`] did not start, or gave no client.
 #[derive(Debug, thiserror::Error)]

@@ -11,8 +11,8 @@ use super::Error;
 use super::users::Users;
 use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
-use crate::server::{self, Setup};
 use crate::settings::config::Settings;
+use crate::start::{self, Setup};
 
 /// Few, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
@@ -61,7 +61,7 @@ async fn serve(
         workers: Workers::default(),
         tokens: Some(Box::new(users)),
     };
-    let starting = Box::pin(server::start_with(settings, Shutdown::default(), setup));
+    let starting = Box::pin(start::start_with(settings, Shutdown::default(), setup));
     match stop.run_until_cancelled(starting).await {
         Some(Ok(ready)) => {
             report(Ok(ready.kubeconfig.clone()));
