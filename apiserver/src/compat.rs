@@ -9,6 +9,8 @@ use crate::telemetry::metrics::Counting;
 pub use crate::identity::access;
 pub use crate::identity::jwt as authentication;
 pub use crate::identity::pki;
+pub use crate::program::commands;
+pub use crate::program::envtest;
 pub use crate::serving::draining;
 pub use crate::serving::filters;
 pub use crate::serving::flow_control;
@@ -25,6 +27,11 @@ pub use admission::dynamic;
 pub use codec;
 pub use https::webhook;
 pub use registry::{catalog, objects, resources};
+
+/// Now `program`.
+pub mod cli {
+    pub use crate::program::*;
+}
 
 /// Now `start`.
 pub mod server {
@@ -53,7 +60,7 @@ pub mod options {
     pub use controllers::{Controller, Controllers};
     pub use registry::RuntimeConfig;
 
-    pub use crate::command_line::{Command, parse};
+    pub use crate::program::command_line::{Command, parse};
     pub use crate::settings::config::{
         AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
         FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,

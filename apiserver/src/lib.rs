@@ -20,22 +20,16 @@
 //!
 //! The public modules are the parts of the server. To follow a request, start at `serving::filters`.
 
-pub mod cli;
-mod clusters;
-mod command_line;
-pub mod commands;
 mod compat;
 mod connections;
 mod data;
-pub mod envtest;
 mod identity;
-mod remote;
+mod program;
 mod serving;
 mod settings;
 mod start;
 mod system;
 mod telemetry;
-mod view;
 
 #[doc(hidden)]
 pub use compat::*;

@@ -17,13 +17,7 @@ const MODULES: &[&str] = &[
     "connections",
     "serving",
     "start",
-    "remote",
-    "envtest",
-    "commands",
-    "command_line",
-    "clusters",
-    "view",
-    "cli",
+    "program",
     "compat",
 ];
 

@@ -114,7 +114,7 @@ mod tests {
     use std::fs;
 
     use super::*;
-    use crate::command_line::{Command, parse};
+    use crate::program::command_line::{Command, parse};
 
     #[test]
     fn a_broken_serving_certificate_does_not_keep_a_removed_ca() {

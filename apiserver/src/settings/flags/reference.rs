@@ -8,8 +8,8 @@ use clap::{Arg, Command};
 use super::flag::{self, Flag};
 use super::spelling::FORMER_NAMES;
 use super::{parse_temporary, table, upstream};
-use crate::command_line::parser;
-use crate::commands::setup_envtest;
+use crate::program::command_line::parser;
+use crate::program::commands::setup_envtest;
 
 const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib flags::reference";
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use storage::BackendKind;
 
 use super::*;
-use crate::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
+use crate::program::command_line::{Command, Invocation, RUN_USAGE, invocation, parse, parser};
 use crate::settings::config::*;
 use crate::system::exit::Exit;
 

@@ -58,7 +58,7 @@ fn parse(value: &OsStr) -> Result<ArgMatches, String> {
 
 #[cfg(test)]
 mod tests {
-    use crate::command_line::{Invocation, invocation};
+    use crate::program::command_line::{Invocation, invocation};
     use crate::system::exit::Exit;
 
     fn read(command_line: &str, variable: &str) -> Result<Invocation, Exit> {

@@ -1,0 +1,268 @@
+//! kind's configuration file, as nodes and flags of the server.
+//!
+//! As in kind, each node gets a kubeadm configuration (`generated`), to which the cluster's and
+//! then the node's `patches` apply. [`plan`] reads the result where kubeadm would.
+
+mod error;
+mod file;
+mod flags;
+mod generated;
+mod kubeadm;
+mod mounts;
+mod network;
+mod nodes;
+mod patches;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+use std::path::Path;
+
+use api::json::Fields as _;
+use features::Release;
+use tempfile::TempDir;
+use validation::format::{Unit, dns_subdomain};
+
+pub(crate) use self::error::ConfigError;
+pub(super) use self::file::Config;
+use self::file::NodeConfig;
+use self::generated::Generator;
+use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
+use self::mounts::Mounts;
+use self::patches::Patches;
+use crate::program::clusters::topology::{Node, Role, Taint, Topology};
+use crate::settings::flags::variable;
+
+pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+
+/// How to start a cluster.
+pub(super) struct Plan {
+    pub(super) topology: Topology,
+    pub(super) flags: Vec<String>,
+    /// Files that the flags name, and that the server reads only as it starts.
+    pub(super) copies: Vec<TempDir>,
+}
+
+#[derive(Default)]
+pub(super) struct Warnings(pub(super) BTreeSet<String>);
+
+impl Warnings {
+    fn add(&mut self, warning: String) {
+        self.0.insert(warning);
+    }
+
+    fn without_effect(&mut self, setting: &str) {
+        self.add(format!("{setting} has no effect in a simulated cluster"));
+    }
+}
+
+/// A node with its patched kubeadm configuration.
+struct Configured<'a> {
+    name: String,
+    config: &'a NodeConfig,
+    documents: BTreeMap<String, Document>,
+}
+
+impl Configured<'_> {
+    fn take(&mut self, kind: &str) -> Document {
+        self.documents.remove(kind).unwrap_or_default()
+    }
+}
+
+/// `image` is the value of `--image`.
+pub(super) fn plan(
+    mut config: Config,
+    name: &str,
+    image: Option<&str>,
+    warnings: &mut Warnings,
+) -> Result<Plan, ConfigError> {
+    if config.nodes.is_empty() {
+        config.nodes.push(NodeConfig::default());
+    }
+    config.networking.complete()?;
+    config.warn(warnings);
+    let release = match variable::values("emulated-version") {
+        None => config.release(image)?,
+        // The server reports a wrong value.
+        Some(values) => Release::from_flag(values.iter().map(String::as_str)).unwrap_or_default(),
+    };
+    let generator =
+        Generator { config: &config, cluster: name, release: release.unwrap_or_default() };
+    let mut configured = configure(&generator, warnings)?;
+
+    // The first control plane node runs `kubeadm init`. The others join, and get all but their
+    // JoinConfiguration from the cluster.
+    let first = configured.iter().position(|node| node.config.role == Role::ControlPlane);
+    let first = first.ok_or(ConfigError::NoControlPlane)?;
+    let [mut cluster, mut init, mut kubelet, proxy] =
+        [CLUSTER, INIT, KUBELET, PROXY].map(|kind| configured[first].take(kind));
+    let keys = or(cluster.text("certificatesDir")?, "/etc/kubernetes/pki");
+    let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
+    let mut mounts = Mounts::new(&config.nodes[first].extra_mounts, volumes, Path::new(&keys));
+    check_access(&mut init, &mut mounts, warnings)?;
+
+    let skipped = skipped_phases(&mut init)?;
+    let skips = |addon: &str| skipped.iter().any(|phase| phase == "addon" || phase == addon);
+    let mut topology = Topology {
+        nodes: read_nodes(configured, first, &mut init, &mut kubelet, warnings)?,
+        has_kindnet: !config.networking.disable_default_cni,
+        has_kube_proxy: !(cluster.flag("proxy.disabled")? || skips("addon/kube-proxy"))
+            && config.networking.kube_proxy_mode != "none",
+        skips_dns: cluster.flag("dns.disabled")? || skips("addon/coredns"),
+        dns_domain: or(cluster.text("networking.dnsDomain")?, "cluster.local"),
+        server_names: Vec::new(),
+    };
+    let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
+    let service_ranges = network::ranges("service subnet", &services)?;
+    nodes::assign_ranges(&mut topology.nodes, &mut cluster, &service_ranges)?;
+    topology.server_names =
+        server_names(&mut cluster, &topology.nodes[first], &topology.dns_domain)?;
+
+    let node_names: Vec<_> = topology.nodes.iter().map(Node::object_name).collect();
+    // Like 0, -1 asks for any free port.
+    let port = Some(config.networking.api_server_port).filter(|port| *port != -1).unwrap_or(0);
+    let mut flags = vec![
+        format!("--simulate-node-names={}", node_names.join(",")),
+        format!("--bind-address={}", config.networking.api_server_address),
+        format!("--secure-port={port}"),
+    ];
+    let issuer = format!("https://kubernetes.default.svc.{}", topology.dns_domain);
+    let version = generator.release.to_string();
+    // What kubeadm sets differently from this server's defaults.
+    let usual = [
+        ("authorization-mode", "Node,RBAC"),
+        ("enable-admission-plugins", "NodeRestriction"),
+        ("enable-bootstrap-token-auth", "true"),
+        ("service-account-issuer", &issuer),
+        ("service-cluster-ip-range", &services),
+        ("emulated-version", &version),
+    ];
+    let extra = cluster.flags("apiServer.extraArgs", |_| true)?;
+    flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), &mut mounts, warnings)?);
+
+    [cluster, init, kubelet, proxy].iter().for_each(|document| document.warn(warnings));
+    if mounts.used() < config.nodes.iter().map(|node| node.extra_mounts.len()).sum() {
+        warnings.without_effect("an item of extraMounts that the API server does not use");
+    }
+    Ok(Plan { topology, flags, copies: mounts.copies })
+}
+
+fn configure<'a>(
+    generator: &Generator<'a>,
+    warnings: &mut Warnings,
+) -> Result<Vec<Configured<'a>>, ConfigError> {
+    let Generator { config, cluster, .. } = *generator;
+    let common = Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches)?;
+    let (mut planes, mut workers, mut configured) = (0, 0, Vec::new());
+    for node in &config.nodes {
+        let (role, count) = match node.role {
+            Role::ControlPlane => ("control-plane", &mut planes),
+            Role::Worker => ("worker", &mut workers),
+        };
+        *count += 1;
+        let number = if *count > 1 { count.to_string() } else { String::new() };
+        let name = format!("{cluster}-{role}{number}");
+        let generated = generator.documents(&name, node);
+        let mut patched = generated.clone();
+        common.apply(&mut patched, warnings)?;
+        let own = Patches::parse(&node.kubeadm_config_patches, &node.kubeadm_json_patches)?;
+        own.apply(&mut patched, warnings)?;
+        let is_first = node.role == Role::ControlPlane && planes == 1;
+        for kind in own.kinds().filter(|kind| (*kind == JOIN) == is_first) {
+            warnings.add(format!("as in kind, {name} does not read its patch of {kind}"));
+        }
+        let documents = generated.into_iter().zip(patched).map(|(generated, patched)| {
+            (generated.text("kind").to_owned(), Document { generated, patched })
+        });
+        configured.push(Configured { name, config: node, documents: documents.collect() });
+    }
+    Ok(configured)
+}
+
+fn read_nodes(
+    configured: Vec<Configured<'_>>,
+    first: usize,
+    init: &mut Document,
+    kubelet: &mut Document,
+    warnings: &mut Warnings,
+) -> Result<Vec<Node>, ConfigError> {
+    let taints: Vec<Taint> = kubelet.take("registerWithTaints", nodes::TAINTS)?;
+    let mut nodes = Vec::new();
+    for (at, mut node) in configured.into_iter().enumerate() {
+        let mut join = node.take(JOIN);
+        let document = if at == first { &mut *init } else { &mut join };
+        nodes.push(nodes::read(node.name, node.config.role, document, &taints)?);
+        if at != first {
+            join.warn(warnings);
+        }
+    }
+    if let [alone] = &mut nodes[..] {
+        alone.taints.retain(|taint| taint.key != CONTROL_PLANE);
+    }
+    Ok(nodes)
+}
+
+/// Refuses what has a say in who gets in, and is not carried out.
+fn check_access(
+    init: &mut Document,
+    mounts: &mut Mounts<'_>,
+    warnings: &mut Warnings,
+) -> Result<(), ConfigError> {
+    if init.is_changed("bootstrapTokens") {
+        return Err(ConfigError::Unsupported("sets bootstrapTokens".to_owned()));
+    }
+    let directory = init.text("patches.directory")?;
+    if directory.is_empty() {
+        return Ok(());
+    }
+    let files = mounts.list(Path::new(&directory));
+    let files = files.map_err(|error| ConfigError::File("patches.directory".to_owned(), error))?;
+    if let Some(file) = files.iter().find(|file| file.starts_with("kube-apiserver")) {
+        return Err(ConfigError::Unsupported(format!("changes the API server's pod by {file}")));
+    }
+    warnings.without_effect("InitConfiguration.patches.directory");
+    Ok(())
+}
+
+fn skipped_phases(init: &mut Document) -> Result<Vec<String>, ConfigError> {
+    let phases = init.texts("skipPhases")?;
+    let may_be_skipped = |phase: &str| {
+        matches!(
+            phase.split('/').next(),
+            Some("addon" | "preflight" | "show-join-command" | "upload-certs")
+        )
+    };
+    match phases.iter().find(|phase| !may_be_skipped(phase)) {
+        Some(phase) => Err(ConfigError::Unsupported(format!("has {phase:?} in skipPhases"))),
+        None => Ok(phases),
+    }
+}
+
+fn server_names(
+    cluster: &mut Document,
+    first: &Node,
+    domain: &str,
+) -> Result<Vec<String>, ConfigError> {
+    let is_name = |name: &str| dns_subdomain(name, Unit::Bytes).is_empty();
+    if !is_name(domain) {
+        return Err(ConfigError::Invalid("dnsDomain", format!("{domain:?}")));
+    }
+    let is_valid = |name: &str| {
+        name.parse::<IpAddr>().is_ok() || is_name(name.strip_prefix("*.").unwrap_or(name))
+    };
+    let mut names = cluster.texts("apiServer.certSANs")?;
+    if let Some(name) = names.iter().find(|name| !is_valid(name)) {
+        let why = format!("{name:?} is no IP address, DNS name or wildcard");
+        return Err(ConfigError::Invalid("certSANs", why));
+    }
+    let endpoint = cluster.text("controlPlaneEndpoint")?;
+    let without_port = endpoint.rsplit_once(':').map_or(&*endpoint, |(host, _)| host);
+    let host = if is_valid(&endpoint) { &endpoint } else { without_port.trim_matches(['[', ']']) };
+    let service = format!("kubernetes.default.svc.{domain}");
+    let usual = [first.object_name(), host, &service].into_iter().filter(|name| is_valid(name));
+    names.extend(usual.map(str::to_owned));
+    Ok(names)
+}
+
+fn or(text: String, default: &str) -> String {
+    if text.is_empty() { default.to_owned() } else { text }
+}

@@ -1,0 +1,64 @@
+//! Named clusters that keep running between commands: `apiserver cluster`, and the name `kind`.
+//!
+//! `state` is a cluster's directory with its locks. `lifecycle` creates and deletes clusters,
+//! `background` is the server's side of that, and `kubeconfig` changes the user's file.
+
+pub(crate) mod background;
+mod disk;
+mod error;
+pub(crate) mod kind;
+mod kubeconfig;
+mod lifecycle;
+mod notes;
+mod state;
+mod topology;
+mod wait;
+
+pub(crate) use self::error::Error;
+use self::kubeconfig::Files;
+pub(crate) use self::lifecycle::SERVER_NAME;
+use self::state::{Cluster, Status};
+use crate::program::command_line::cluster::ClusterCommand;
+
+/// Runs a command of `apiserver cluster`, and returns its standard output.
+pub(crate) fn run(command: &ClusterCommand) -> Result<String, Error> {
+    match command {
+        ClusterCommand::Create { name, kubeconfig, flags } => {
+            let files = Files::find(kubeconfig.as_deref())?;
+            lifecycle::create(&Cluster::named(name)?, None, flags, &files, &notes::print)?;
+        }
+        ClusterCommand::List => return list(),
+        ClusterCommand::Kubeconfig { name } => {
+            return Ok(Cluster::named(name)?.running()?.1.to_yaml());
+        }
+        ClusterCommand::Delete { name, kubeconfig } => {
+            let files = Files::find(kubeconfig.as_deref())?;
+            match lifecycle::delete(&Cluster::named(name)?, |_| true, &files, &notes::print)? {
+                Some(_) => notes::print(&format!("Deleted cluster {name:?}")),
+                None => notes::print(&format!("There is no cluster {name:?}")),
+            }
+        }
+    }
+    Ok(String::new())
+}
+
+fn list() -> Result<String, Error> {
+    let mut rows = vec![["NAME", "STATUS", "CONTEXT", "SERVER", "PID"].map(str::to_owned)];
+    for cluster in Cluster::all()? {
+        let Some(record) = cluster.record()? else { continue };
+        let (status, process) = match cluster.status(&record)? {
+            Status::Stopped => ("stopped", None),
+            Status::Starting(process) => ("starting", process),
+            Status::Running(process) => ("running", process),
+        };
+        let server = cluster.entries()?.map_or("-".to_owned(), |it| it.server().to_owned());
+        let process = process.map_or("-".to_owned(), |id| id.to_string());
+        rows.push([cluster.name, status.to_owned(), record.context, server, process]);
+    }
+    let width = |column: usize| rows.iter().map(|row| row[column].len() + 3).max().unwrap_or(0);
+    let lines = rows.iter().map(|row| {
+        let cells = row.iter().enumerate().map(|(at, cell)| format!("{cell:0$}", width(at)));
+        format!("{}\n", cells.collect::<String>().trim_end())
+    });
+    Ok(lines.collect())
+}

@@ -1,0 +1,163 @@
+//! Reads the whole command line: a command, or the flags of a server.
+
+pub(crate) mod cluster;
+pub(crate) mod parser;
+
+use std::ffi::{OsStr, OsString};
+use std::path::PathBuf;
+
+use clap::ArgMatches;
+use clap::error::ErrorKind;
+use clap::parser::ValueSource;
+use features::Release;
+
+use self::cluster::ClusterCommand;
+use crate::program::commands::apf::{self, Apf};
+use crate::program::commands::{Subcommand, kind_assets};
+use crate::program::envtest::{Etcd, Persona};
+use crate::settings::config::{Config, Settings, VERSION};
+use crate::settings::flags::{self, Mode, variable};
+use crate::system::exit::Exit;
+
+/// What the program was asked to do.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Command {
+    /// To serve.
+    Serve(Box<Config>),
+    /// Something else.
+    Run(Subcommand),
+    /// To stand in for etcd.
+    StandIn(Etcd),
+}
+
+/// `apiserver run`: a temporary server, and the command to run against it.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Run {
+    pub(crate) settings: Box<Settings>,
+    pub(crate) program: OsString,
+    pub(crate) arguments: Vec<OsString>,
+    /// The current context of its kubeconfig.
+    pub(crate) context: Option<String>,
+}
+
+/// A whole command line. Newer commands are no variants of [`Command`], which released programs
+/// match in full.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) enum Invocation {
+    Serve(Box<Settings>),
+    Command(Command),
+    Run(Run),
+    Apf(Apf),
+    Cluster(ClusterCommand),
+    KindAssets(PathBuf),
+}
+
+/// Reads the command line; the first argument is the program's name, which decides how it runs.
+///
+/// # Errors
+///
+/// [`Exit`] where there is nothing to do but to say something, and for what only
+/// [`crate::program::main`] carries out: `run`, `apf`, `cluster` and `kind-assets`.
+pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
+    let name = match invocation(arguments.into_iter().collect(), None)? {
+        Invocation::Serve(settings) => {
+            let config = flags::into_config(*settings);
+            return Ok(Command::Serve(Box::new(config)));
+        }
+        Invocation::Command(command) => return Ok(command),
+        Invocation::Run(_) => parser::RUN,
+        Invocation::Apf(_) => apf::NAME,
+        Invocation::Cluster(_) => cluster::NAME,
+        Invocation::KindAssets(_) => kind_assets::NAME,
+    };
+    Err(Exit::failure([format!("this program has no command {name:?}")]))
+}
+
+/// `added` is the value of `APISERVER_FLAGS`.
+pub(crate) fn invocation(
+    arguments: Vec<OsString>,
+    added: Option<&OsStr>,
+) -> Result<Invocation, Exit> {
+    let persona = arguments.first().map_or(Persona::Own, |program| Persona::of(program));
+    if persona == Persona::Etcd {
+        return Etcd::parse(arguments.into_iter().skip(1))
+            .map(Command::StandIn)
+            .map(Invocation::Command);
+    }
+    let mut arguments = flags::canonical(arguments);
+    if persona == Persona::KubeApiserver {
+        crate::program::envtest::release::add_flag(&mut arguments)?;
+    }
+    let is_run = arguments.get(1).is_some_and(|argument| argument == parser::RUN);
+    let matches = parser::program().try_get_matches_from(arguments).map_err(|error| {
+        let mut exit = Exit::from_parser(&error);
+        if let (true, ErrorKind::UnknownArgument, Exit::Failure(text)) =
+            (is_run, error.kind(), &mut exit)
+        {
+            text.push_str(RUN_USAGE);
+        }
+        exit
+    })?;
+    if let Some(subcommand) = Subcommand::from_matches(&matches)? {
+        return Ok(Invocation::Command(Command::Run(subcommand)));
+    }
+    match matches.subcommand() {
+        Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Invocation::Run),
+        Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
+        Some((cluster::NAME, of_cluster)) => {
+            check_no_flags(&matches, "cluster create")?;
+            cluster::read(of_cluster).map(Invocation::Cluster)
+        }
+        Some((kind_assets::NAME, matches)) => {
+            kind_assets::read(matches).map(Invocation::KindAssets)
+        }
+        Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
+            Some(shell) => Exit::Success(parser::completion_script(*shell)),
+            None => {
+                Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
+            }
+        }),
+        Some((parser::VERSION, _)) => Err(version()),
+        _ if matches.get_flag(parser::VERSION) => Err(version()),
+        _ => {
+            let settings = variable::interpret(&matches, added, Mode::Program(persona))
+                .map_err(Exit::failure)?;
+            Ok(Invocation::Serve(Box::new(settings)))
+        }
+    }
+}
+
+pub(crate) const RUN_USAGE: &str =
+    "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
+
+fn version() -> Exit {
+    Exit::Success(format!(
+        "apiserver {VERSION} (Kubernetes {})\n",
+        Release::default().git_version()
+    ))
+}
+
+/// Flags before a command that starts a server would be lost.
+fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
+    let is_given =
+        |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);
+    if let Some(flag) = before.ids().find(is_given) {
+        return Err(Exit::failure([format!("--{flag} must stand behind {command:?}")]));
+    }
+    Ok(())
+}
+
+fn run(before: &ArgMatches, matches: &ArgMatches, added: Option<&OsStr>) -> Result<Run, Exit> {
+    check_no_flags(before, parser::RUN)?;
+    let mut command = matches.get_many::<OsString>("command").into_iter().flatten().cloned();
+    let program = command
+        .next()
+        .ok_or_else(|| Exit::Failure(format!("Error: no command to run\n{RUN_USAGE}")))?;
+    let settings = variable::interpret(matches, added, Mode::Temporary).map_err(Exit::failure)?;
+    Ok(Run {
+        settings: Box::new(settings),
+        program,
+        arguments: command.collect(),
+        context: matches.get_one("context").cloned(),
+    })
+}

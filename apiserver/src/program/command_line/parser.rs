@@ -1,0 +1,78 @@
+//! The clap parser of the whole command line: the server's flags and all commands.
+
+use std::ffi::OsString;
+
+use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
+use clap_complete::Shell;
+
+use crate::program::commands::{self, with_help};
+use crate::settings::flags::{self, OUTPUT, temporary_default};
+
+pub(super) const RUN: &str = "run";
+pub(super) const COMPLETIONS: &str = "completions";
+pub(super) const VERSION: &str = "version";
+
+/// The parser of the program.
+pub(crate) fn program() -> Command {
+    let version = Arg::new(VERSION).long(VERSION).action(ArgAction::SetTrue).help_heading(OUTPUT);
+    flags::parser()
+        .about("A small Kubernetes API server that enforces API Priority and Fairness")
+        .override_usage("apiserver [flags] | apiserver <command>")
+        .subcommand(run())
+        .subcommand(super::cluster::parser())
+        .subcommand(commands::kind_assets::parser())
+        .subcommand(commands::apf::parser())
+        .subcommands(commands::parsers())
+        .subcommand(completions())
+        .subcommand(with_help(Command::new(VERSION).about("Print the version")))
+        .arg(help())
+        .arg(version.help("Print the version and exit").hide_short_help(true))
+        .after_help(flags::summary(|_| None))
+        .after_long_help("")
+}
+
+pub(super) fn help() -> Arg {
+    commands::help().help_heading(OUTPUT).hide_short_help(true)
+}
+
+fn run() -> Command {
+    Command::new(RUN)
+        .about("Run a command against a temporary server")
+        .long_about(
+            "Start a server in memory on a free port, run COMMAND with KUBECONFIG set, and exit \
+             with its exit code. Signals are forwarded to COMMAND. Nothing is left on disk.",
+        )
+        .override_usage("apiserver run [--load PATH]... [flags] -- COMMAND [ARGUMENT]...")
+        // Deferred, or every start would build all flags twice.
+        .defer(|run| {
+            let command = Arg::new("command")
+                .value_name("COMMAND")
+                .value_parser(value_parser!(OsString))
+                .value_hint(ValueHint::Other)
+                .num_args(1..)
+                .last(true)
+                .help("The command and its arguments");
+            let context = Arg::new("context").long("context").value_name("NAME").help(
+                "The current context of the kubeconfig, and so the user that COMMAND is [admin]",
+            );
+            run.arg(context)
+                .args(flags::arguments(temporary_default))
+                .arg(help())
+                .arg(command)
+                .after_help(flags::summary(temporary_default))
+                .after_long_help("")
+        })
+}
+
+fn completions() -> Command {
+    let shell =
+        Arg::new("shell").value_name("SHELL").value_parser(value_parser!(Shell)).help("The shell");
+    with_help(Command::new(COMPLETIONS).about("Print a completion script for a shell").arg(shell))
+}
+
+/// The completion script for a shell.
+pub(super) fn completion_script(shell: Shell) -> String {
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut program(), "apiserver", &mut script);
+    String::from_utf8_lossy(&script).into_owned()
+}

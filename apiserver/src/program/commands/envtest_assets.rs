@@ -1,0 +1,187 @@
+//! `apiserver envtest-assets`: makes a folder for `KUBEBUILDER_ASSETS`.
+
+use std::fs;
+use std::io;
+use std::os::unix::fs::symlink;
+use std::path::{Path, PathBuf};
+
+use clap::{Arg, ArgAction, ArgMatches, Command};
+use features::Release;
+
+use super::Findings;
+use crate::program::envtest::{Persona, release};
+use crate::system::exit::Exit;
+use crate::system::shell;
+
+pub(super) const NAME: &str = "envtest-assets";
+const KUBECTL: &str = "kubectl";
+/// A phrase of the help text, which identifies the executable of any release.
+const SIGNATURE: &str = "A small Kubernetes API server";
+
+/// The arguments of `apiserver envtest-assets`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Arguments {
+    folder: PathBuf,
+    copy: bool,
+    release: Option<Release>,
+}
+
+pub(super) fn parser() -> Command {
+    let release = Arg::new("emulated-version").long("emulated-version").value_name("VERSION");
+    Command::new(NAME)
+        .about("Create a directory for envtest's KUBEBUILDER_ASSETS")
+        .long_about(
+            "Create a directory for KUBEBUILDER_ASSETS, from which envtest starts this server",
+        )
+        .arg(Arg::new("folder").value_name("DIR").help("The directory; created if it is missing"))
+        .arg(
+            release
+                .value_parser(Release::containing)
+                .help("The Kubernetes release to serve, such as 1.34 or v1.34.x; 1.37 by default"),
+        )
+        .arg(
+            Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(
+                "Copy the program instead of linking to it, for a directory that will be moved",
+            ),
+        )
+}
+
+impl Arguments {
+    pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
+        let folder = matches.get_one::<String>("folder").map(PathBuf::from);
+        let missing = || Exit::failure(["which folder? name one".to_owned()]);
+        Ok(Self {
+            folder: folder.ok_or_else(missing)?,
+            copy: matches.get_flag("copy"),
+            release: matches.get_one("emulated-version").copied(),
+        })
+    }
+}
+
+pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
+    let folder = install(&arguments.folder, arguments.copy, arguments.release)?;
+    let note = match folder.join(KUBECTL).exists() {
+        true => "",
+        false => "# There is no kubectl on PATH: tests that need one will say so.\n",
+    };
+    let text = format!("{note}export KUBEBUILDER_ASSETS={}\n", shell::quoted(&folder));
+    Ok(Findings { text, ok: true })
+}
+
+/// Fills a folder, and returns its absolute path.
+pub(super) fn install(
+    folder: &Path,
+    copy: bool,
+    release: Option<Release>,
+) -> Result<PathBuf, Exit> {
+    let folder = install_as(&Persona::NAMES.map(|(name, _)| name), folder, copy)?;
+    let file = folder.join(release::FILE);
+    release::write(&file, release).map_err(failed(&file))?;
+    let kubectl = folder.join(KUBECTL);
+    if let Some(found) = shell::on_path(KUBECTL.as_ref()).filter(|_| !kubectl.exists()) {
+        put(&found, &kubectl, false).map_err(failed(&kubectl))?;
+    }
+    let setup = folder.join(super::setup_envtest::NAME);
+    if !setup.exists() {
+        put(Path::new("kube-apiserver"), &setup, false).map_err(failed(&setup))?;
+    }
+    Ok(folder)
+}
+
+/// Puts this program into a folder under each name, and returns the folder's absolute path.
+pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<PathBuf, Exit> {
+    fs::create_dir_all(folder).map_err(failed(folder))?;
+    let folder = fs::canonicalize(folder).map_err(failed(folder))?;
+    let own = std::env::current_exe().and_then(fs::canonicalize);
+    let own = own.map_err(failed(Path::new("this program")))?;
+    let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
+    for asset in &assets {
+        if is_another_program(asset, &own).map_err(failed(asset))? {
+            let why = "is another program and is not replaced: remove it, or name another folder";
+            return Err(Exit::failure([format!("{} {why}", asset.display())]));
+        }
+    }
+    for asset in assets.iter().filter(|asset| **asset != own) {
+        put(&own, asset, copy).map_err(failed(asset))?;
+    }
+    Ok(folder)
+}
+
+fn failed(path: &Path) -> impl Fn(io::Error) -> Exit {
+    move |why| Exit::failure([format!("{}: {why}", path.display())])
+}
+
+/// Whether `asset` exists and is a different program, such as a real kube-apiserver.
+fn is_another_program(asset: &Path, own: &Path) -> io::Result<bool> {
+    if !asset.exists() || fs::canonicalize(asset)? == own {
+        return Ok(false);
+    }
+    let signature = regex::bytes::Regex::new(SIGNATURE).map_err(io::Error::other)?;
+    Ok(!signature.is_match(&fs::read(asset)?))
+}
+
+/// Copies or links `program` to `asset` atomically, so that a concurrent start finds either the old
+/// or the new program.
+fn put(program: &Path, asset: &Path, copy: bool) -> io::Result<()> {
+    let draft = asset.with_extension(format!("{}.draft", std::process::id()));
+    if copy {
+        fs::copy(program, &draft)?;
+    } else {
+        symlink(program, &draft)?;
+    }
+    fs::rename(&draft, asset).inspect_err(|_| drop(fs::remove_file(&draft)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_folder_holds_the_program_under_both_names() {
+        let outer = tempfile::tempdir().unwrap();
+        let folder = outer.path().join("a b");
+        let arguments = Arguments { folder: folder.clone(), copy: false, release: None };
+        // The second run updates an existing folder.
+        run(&arguments).unwrap();
+        let findings = run(&arguments).unwrap();
+        let own = fs::canonicalize(std::env::current_exe().unwrap()).unwrap();
+        for name in ["kube-apiserver", "etcd"] {
+            assert_eq!(fs::canonicalize(folder.join(name)).unwrap(), own);
+        }
+        let last = findings.text.lines().last().unwrap();
+        assert!(last.starts_with("export KUBEBUILDER_ASSETS='/"), "{last}");
+        let left = fs::read_dir(&folder).unwrap().count();
+        assert!(left <= 4, "{left}");
+    }
+
+    #[test]
+    fn other_programs_in_the_folder_stay_and_an_older_copy_is_replaced() {
+        let folder = tempfile::tempdir().unwrap();
+        let arguments = Arguments { folder: folder.path().to_owned(), copy: false, release: None };
+        let [server, etcd, kubectl] =
+            ["kube-apiserver", "etcd", KUBECTL].map(|it| folder.path().join(it));
+        fs::write(&kubectl, "the real kubectl").unwrap();
+        fs::write(&etcd, "the real etcd").unwrap();
+        let Err(Exit::Failure(error)) = run(&arguments) else { panic!("etcd was replaced") };
+        assert!(error.contains("etcd is another program and is not replaced"), "{error}");
+        assert_eq!(
+            (fs::read_to_string(&etcd).unwrap().as_str(), server.exists()),
+            ("the real etcd", false)
+        );
+
+        fs::write(&etcd, format!("\0{SIGNATURE} of an older release")).unwrap();
+        run(&arguments).unwrap();
+        assert!(etcd.is_symlink());
+        assert_eq!(fs::read_to_string(&kubectl).unwrap(), "the real kubectl");
+    }
+
+    #[test]
+    fn a_copy_is_independent_of_the_original() {
+        let outer = tempfile::tempdir().unwrap();
+        let (program, asset) = (outer.path().join("p"), outer.path().join("a"));
+        fs::write(&program, "x").unwrap();
+        put(&program, &asset, true).unwrap();
+        fs::remove_file(&program).unwrap();
+        assert_eq!(fs::read_to_string(&asset).unwrap(), "x");
+    }
+}
