@@ -1,5 +1,5 @@
-//! Dependencies point one way: between the crates of the workspace, and between the top-level
-//! modules of `apiserver`. Each may use only those of a lower layer; test code is not checked.
+//! Dependencies point one way: between the crates of the workspace, and between the folders of
+//! `apiserver`. Each may use only those of a lower layer; test code is not checked.
 
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
@@ -7,19 +7,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The modules of `apiserver`, lowest layer first.
-const MODULES: &[&str] = &[
-    "system",
-    "settings",
-    "telemetry",
-    "identity",
-    "data",
-    "connections",
-    "serving",
-    "start",
-    "program",
-    "compat",
-];
+/// The folders of `apiserver`, lowest first.
+const FOLDERS: &str = "system settings telemetry identity data connections serving start program";
 
 /// The crates of the workspace, lowest layer first.
 const CRATES: &[&str] = &[
@@ -125,15 +114,15 @@ fn item_length(tokens: &[&str]) -> usize {
 /// What one source file refers to outside its tests.
 #[derive(Default)]
 struct Source {
-    /// The names that it takes from the crate root.
+    /// The names that it takes from the module whose children are compared.
     uses: BTreeSet<String>,
     /// The modules that it declares in other files.
     children: Vec<String>,
 }
 
 impl Source {
-    /// `depth` is 1 for a top-level module.
-    fn read(&mut self, mut tokens: &[&str], depth: usize) {
+    /// `root` is the path of that module with a last `::`, and `depth` is 1 for its children.
+    fn read(&mut self, mut tokens: &[&str], root: &[&str], depth: usize) {
         while !tokens.is_empty() {
             let supers = tokens.chunks(2).take_while(|pair| *pair == ["super", "::"]).count();
             let length = match tokens {
@@ -144,12 +133,12 @@ impl Source {
                 }
                 ["mod", _, "{", ..] => {
                     let length = item_length(tokens);
-                    self.read(&tokens[3..length], depth + 1);
+                    self.read(&tokens[3..length], root, depth + 1);
                     length
                 }
-                ["crate", "::", path @ ..] => {
-                    self.take_from_root(path);
-                    2
+                _ if tokens.starts_with(root) => {
+                    self.take_from_root(&tokens[root.len()..]);
+                    root.len()
                 }
                 _ if supers > 0 && supers == depth => {
                     self.take_from_root(&tokens[2 * supers..]);
@@ -176,18 +165,40 @@ impl Source {
     }
 }
 
-fn source(text: &str, depth: usize) -> Source {
+fn source(text: &str, root: &str, depth: usize) -> Source {
     let mut source = Source::default();
-    source.read(&tokens(text), depth);
+    source.read(&tokens(text), &tokens(&format!("{root}::")), depth);
     source
 }
 
-/// The names that the module at `path` and its descendants take from the crate root.
-fn uses(path: &Path, depth: usize) -> BTreeSet<String> {
-    let text = fs::read_to_string(path.with_extension("rs"));
-    let text = text.or_else(|_| fs::read_to_string(path.join("mod.rs"))).unwrap();
-    let Source { uses: own, children } = source(&text, depth);
-    children.iter().flat_map(|child| uses(&path.join(child), depth + 1)).chain(own).collect()
+fn module(path: &Path, root: &str, depth: usize) -> Source {
+    let files = [path.with_extension("rs"), path.join("mod.rs"), path.join("lib.rs")];
+    source(&files.iter().find_map(|file| fs::read_to_string(file).ok()).unwrap(), root, depth)
+}
+
+/// The names that the module at `path` and its descendants take from `root`.
+fn uses(path: &Path, root: &str, depth: usize) -> BTreeSet<String> {
+    let Source { uses: own, children } = module(path, root, depth);
+    children.iter().flat_map(|child| uses(&path.join(child), root, depth + 1)).chain(own).collect()
+}
+
+/// The children of a module, and what they take from it.
+fn children(root: &str) -> (BTreeSet<String>, Arrows) {
+    let path = home().join(root.replacen("crate", "src", 1).replace("::", "/"));
+    let names = BTreeSet::from_iter(module(&path, root, 0).children);
+    let used = |from: &String| uses(&path.join(from), root, 1);
+    let arrows = names.iter().flat_map(|from| used(from).into_iter().map(|to| (from.clone(), to)));
+    (names.clone(), arrows.collect())
+}
+
+/// The arrows that are part of a circle, or lead to one.
+fn circles(mut arrows: Arrows) -> Arrows {
+    let continues = |arrows: &Arrows, to: &String| arrows.iter().any(|(from, _)| from == to);
+    arrows.retain(|(from, to)| from != to);
+    while let Some(last) = arrows.iter().find(|(_, to)| !continues(&arrows, to)).cloned() {
+        arrows.remove(&last);
+    }
+    arrows
 }
 
 /// A manifest's package name and its dependencies, without those for development.
@@ -238,17 +249,21 @@ fn home() -> PathBuf {
 }
 
 #[test]
-fn modules_use_only_lower_layers() {
-    let root = home().join("src");
-    let names = source(&fs::read_to_string(root.join("lib.rs")).unwrap(), 0).children;
-    let names = BTreeSet::from_iter(names);
-    let arrows = names
-        .iter()
-        .flat_map(|from| uses(&root.join(from), 1).into_iter().map(|to| (from.clone(), to)));
-    let arrows: Arrows = arrows.collect();
+fn folders_use_only_lower_ones() {
+    let (names, arrows) = children("crate");
     assert!(arrows.contains(&("serving".to_owned(), "identity".to_owned())), "{arrows:?}");
-    let found = violations(MODULES, &names, &arrows);
-    assert!(found.is_empty(), "{found:#?}");
+    let layers: Vec<_> = FOLDERS.split(' ').chain(["compat"]).collect();
+    assert_eq!(violations(&layers, &names, &arrows), [""; 0]);
+}
+
+#[test]
+fn the_modules_of_a_folder_form_no_circle() {
+    let (_, mut arrows) = children("crate::serving");
+    assert!(arrows.insert(("request".to_owned(), "filters".to_owned())));
+    assert!(circles(arrows).contains(&("filters".to_owned(), "request".to_owned())));
+    for folder in FOLDERS.split(' ').chain(["program::clusters"]) {
+        assert_eq!(circles(children(&format!("crate::{folder}")).1), Arrows::new(), "{folder}");
+    }
 }
 
 #[test]
@@ -273,7 +288,7 @@ fn every_form_of_import_is_found_and_tests_are_ignored() {
         mod tests;
         mod child;
     "##;
-    let Source { uses, children } = source(text, 1);
+    let Source { uses, children } = source(text, "crate", 1);
     assert_eq!(Vec::from_iter(uses), ["grouped", "inline", "plain", "second", "sibling", "uncle"]);
     assert_eq!(children, ["child"]);
 }
