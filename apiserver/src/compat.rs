@@ -1,60 +1,46 @@
-//! Module paths of release 0.1.0 whose contents have moved, and released functions that
-//! `clippy.toml` bans. Code in this crate does not use them.
+//! Module paths of earlier releases, and released functions that `clippy.toml` bans. Code in this
+//! crate does not use them, and `cargo doc` hides them.
+
+#![expect(missing_docs, reason = "the modules only re-export")]
 
 use features::{Features, Release};
 
 use crate::settings::config::FeatureGates;
 use crate::telemetry::metrics::Counting;
 
-pub use crate::identity::access;
-pub use crate::identity::jwt as authentication;
-pub use crate::identity::pki;
-pub use crate::program::commands;
-pub use crate::program::envtest;
-pub use crate::serving::draining;
-pub use crate::serving::filters;
-pub use crate::serving::flow_control;
-pub use crate::serving::nonresource;
-pub use crate::serving::request;
-pub use crate::serving::response;
-pub use crate::serving::selector;
+pub use crate::identity::{access, jwt as authentication, pki};
+pub use crate::program::{commands, envtest};
+pub use crate::serving::{
+    draining, filters, flow_control, nonresource, request, response, selector,
+};
 pub use crate::settings::config;
-pub use crate::telemetry::audit;
-pub use crate::telemetry::logging;
-pub use crate::telemetry::metrics;
-pub use crate::telemetry::object_counts;
+pub use crate::telemetry::{audit, logging, metrics, object_counts};
 pub use admission::dynamic;
 pub use codec;
 pub use https::webhook;
 pub use registry::{catalog, objects, resources};
 
-/// Now `program`.
 pub mod cli {
     pub use crate::program::*;
 }
 
-/// Now `start`.
 pub mod server {
     pub use crate::start::*;
 }
 
-/// Now `connections`.
 pub mod transport {
     pub use crate::connections::*;
 }
 
-/// Now [`crate::connections`].
 pub mod connection {
     pub use crate::connections::*;
     pub use crate::settings::config::{Bounds, CipherSuites, MinVersion, Protocol};
 }
 
-/// Now in `os`.
 pub mod descriptors {
     pub use crate::system::os::raise_limit;
 }
 
-/// Now `flags` and `command_line`.
 pub mod options {
     pub use admission::AdmissionPlugins;
     pub use controllers::{Controller, Controllers};
@@ -69,13 +55,11 @@ pub mod options {
     pub use crate::system::exit::Exit;
 }
 
-/// Now [`crate::serving::response`].
 pub mod reply {
     pub use crate::connections::classified_headers::ClassifiedHeaders;
     pub use crate::serving::response::*;
 }
 
-/// Now [`crate::serving::filters`].
 pub mod serve {
     pub use crate::serving::filters::Service;
 }

@@ -9,8 +9,16 @@
 //! # Ok(()) }
 //! ```
 //!
-//! The server is in memory on a free port, writes no file, and stops when it is dropped.
-//! [`TestServer::builder`] takes manifests, feature gates, controllers and flags.
+//! A [`TestServer`] is in memory on a free port, writes no file, and stops when it is dropped.
+//!
+//! | to | use |
+//! | --- | --- |
+//! | connect a client | [`TestServer::kubeconfig`], or [`TestServer::kubeconfig_as`] for a user whom RBAC and APF limit |
+//! | install CRDs and other objects first | [`TestServerBuilder::manifests`] |
+//! | serve your cluster's release | [`TestServerBuilder::kubernetes_version`], [`TestServerBuilder::feature_gate`] |
+//! | let workloads roll out | [`TestServerBuilder::simulate_nodes`] |
+//! | make requests fail, or watches lag | [`TestServerBuilder::enable_rehearsal`]; [`TestServerBuilder::flag`] with `--watch-lag=300ms` |
+//! | start it from a test that is not async | [`TestServerBuilder::start_blocking`] |
 //!
 //! With the feature `kube` it hands out kube-rs clients, of the administrator or of any user:
 //!
@@ -18,7 +26,8 @@
 #![doc = include_str!("start/test_server/example.rs")]
 //! ```
 //!
-//! The public modules are the parts of the server. To follow a request, start at `serving::filters`.
+//! The inner modules that earlier releases made public keep working, and are hidden here. To run the
+//! whole program from your own `main`, call `apiserver::cli::main()`.
 
 mod compat;
 mod connections;
