@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::{AuditWebhookFlags, Config, Lags};
 
 /// The released [`Config`], which can gain no field, and every setting added since.
-/// The defaults are in the flag tables of `options`.
+/// The defaults are in the flag tables of `settings::flags`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Settings {
     pub(crate) config: Config,
