@@ -108,7 +108,7 @@ impl fmt::Display for Location {
 }
 
 /// One object of a manifest. It has an `apiVersion` and a `kind`.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Manifest {
     location: Location,
     object: Value,

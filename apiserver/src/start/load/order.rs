@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use api::json::Fields as _;
+use registry::objects::metadata;
+use serde_json::Value;
 
 use super::{Manifest, ManifestError, ManifestSource, read};
 
@@ -64,14 +66,27 @@ pub(crate) struct Plan {
 
 impl Plan {
     pub(crate) fn read(sources: &[ManifestSource]) -> Result<Self, ManifestError> {
-        let mut manifests = read::all(sources)?;
+        let manifests = read::all(sources)?;
         let aggregated = aggregated_versions(&manifests);
-        manifests.sort_by_cached_key(|manifest| match rank(manifest) {
-            Rank::Other if has_aggregated_owner(manifest, &aggregated) => Rank::Dependent,
-            rank => rank,
-        });
-        let (foundations, objects) =
-            manifests.into_iter().partition(|it| rank(it) == Rank::Foundation);
+        let mut ranked = Vec::new();
+        for manifest in manifests {
+            let rank = rank(&manifest);
+            if rank > Rank::Dependent || !has_aggregated_owner(&manifest, &aggregated) {
+                ranked.push((rank, manifest));
+                continue;
+            }
+            // Other objects may need it, so it keeps its place and gets its owners later.
+            if rank != Rank::Other && !manifest.name().is_empty() {
+                let mut unowned = manifest.clone();
+                metadata::set(&mut unowned.object, "ownerReferences", Value::Null);
+                ranked.push((rank, unowned));
+            }
+            ranked.push((Rank::Dependent, manifest));
+        }
+        ranked.sort_by_key(|(rank, _)| *rank);
+        let count = ranked.partition_point(|(rank, _)| *rank == Rank::Foundation);
+        let mut foundations = Vec::from_iter(ranked.into_iter().map(|(_, manifest)| manifest));
+        let objects = foundations.split_off(count);
         Ok(Self { foundations, objects })
     }
 }
