@@ -264,7 +264,8 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     wait_for_code(&mut admin, ROOT, 200).await;
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     assert_eq!(admin.call("POST", crds, &crd).await.0, 201);
-    wait_for_code(&mut admin, "/apis/a.example.com/v2/as", 200).await;
+    // The order of the versions depends on the priority in this APIService.
+    wait_for_code(&mut admin, &API_SERVICE.replace("v1.a.", "v2.a."), 200).await;
     let objects = format!("{ROOT}/as");
     for path in [ROOT, &objects] {
         assert_eq!(admin.get(path).await.1["kind"], "Remote", "{path}");
