@@ -19,6 +19,16 @@ async fn start(directory: &tempfile::TempDir) -> (TestServer, Client) {
     (server, admin)
 }
 
+/// Makes the value of a key unreadable in the data directory of a stopped server.
+pub(crate) fn damage(directory: &tempfile::TempDir, end_of_key: &str) {
+    let objects = directory.path().join("objects");
+    let mut contents = tools::read(&objects).unwrap();
+    let entry = contents.entries.iter_mut().find(|it| it.key.as_str().ends_with(end_of_key));
+    entry.unwrap().value = "damaged".into();
+    std::fs::remove_dir_all(&objects).unwrap();
+    tools::import(&objects, &contents).unwrap();
+}
+
 fn crd(plural: &str, categories: usize, description: &str) -> Value {
     let categories: Vec<_> = (0..categories).map(|number| format!("c{number:062}")).collect();
     let schema = json!({"openAPIV3Schema": {"type": "object", "description": description}});
@@ -160,12 +170,7 @@ async fn an_owner_that_cannot_be_read_keeps_its_dependents() {
     let dependent = owned("dependent", "owner", &owner["metadata"]["uid"]);
     assert_eq!(admin.call("POST", CONFIG_MAPS, &dependent).await.0, 201);
     drop(server);
-    let objects = directory.path().join("objects");
-    let mut contents = tools::read(&objects).unwrap();
-    let owner = contents.entries.iter_mut().find(|it| it.key.as_str().ends_with("/default/owner"));
-    owner.unwrap().value = "damaged".into();
-    std::fs::remove_dir_all(&objects).unwrap();
-    tools::import(&objects, &contents).unwrap();
+    damage(&directory, "/default/owner");
 
     let (_server, mut admin) = start(&directory).await;
     // Each round lets the collector finish what it began before.

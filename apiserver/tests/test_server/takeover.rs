@@ -8,9 +8,11 @@ use serde_json::{Value, json};
 
 use crate::client::Client;
 use crate::delegation::{ROOT, aggregating};
+use crate::isolation::damage;
 use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_until_gone};
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const ADMISSION: &str = "admissionregistration.k8s.io/v1";
 
 fn with_crd(versions: &[&str]) -> TestServerBuilder {
@@ -39,10 +41,20 @@ fn owned(name: &str, owners: &[Value]) -> Value {
 
 /// Waits until the collector has judged the objects that exist.
 async fn collect(admin: &mut Client) {
+    let missing = [json!({"apiVersion": "v1", "kind": "ConfigMap", "name": "missing", "uid": "1"})];
     for _ in 0..3 {
-        assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("garbage", &[owner("v2")])).await.0, 201);
+        assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("garbage", &missing)).await.0, 201);
         wait_until_gone(admin, &format!("{CONFIG_MAPS}/garbage")).await;
     }
+}
+
+/// Has the collector look again before its interval is over.
+async fn change_crds(admin: &mut Client) {
+    let mut other = crd(&["v1"]);
+    other["metadata"]["name"] = json!("as.b.example.com");
+    other["spec"]["group"] = json!("b.example.com");
+    assert_eq!(admin.call("POST", CRDS, &other).await.0, 201);
+    wait_for_code(admin, "/apis/b.example.com/v1/as", 200).await;
 }
 
 async fn wait_for(admin: &mut Client, path: &str, pointer: &str, expected: &Value) {
@@ -65,6 +77,8 @@ async fn dependents_of_an_aggregated_owner_stay_until_the_version_is_given_back(
     let server = first.start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("created", &[owner("v1")])).await.0, 201);
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("other", &[owner("v2")])).await.0, 201);
+    wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/other")).await;
     collect(&mut admin).await;
     drop((server, mock));
 
@@ -77,14 +91,69 @@ async fn dependents_of_an_aggregated_owner_stay_until_the_version_is_given_back(
     }
 
     admin.call("DELETE", &format!("{API_SERVICES}/v1.a.example.com"), &Value::Null).await;
-    // A change of the CRDs has the collector look again before its interval is over.
-    let mut other = crd(&["v1"]);
-    other["metadata"]["name"] = json!("as.b.example.com");
-    other["spec"]["group"] = json!("b.example.com");
-    admin.call("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &other).await;
+    change_crds(&mut admin).await;
     for path in &paths {
         wait_until_gone(&mut admin, path).await;
     }
+}
+
+#[tokio::test]
+async fn an_owner_that_moved_with_its_uid_is_not_deleted_with_the_crd() {
+    let mock = remote().await;
+    let builder = with_crd(&["v1", "v2"])
+        .manifest_text("{apiVersion: a.example.com/v1, kind: A, metadata: {name: a}}");
+    let server = aggregating(builder, &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let (_, local) = admin.get("/apis/a.example.com/v2/namespaces/default/as/a").await;
+    let mut moved = owner("v1");
+    moved["uid"] = local["metadata"]["uid"].clone();
+    assert_eq!(admin.call("POST", CONFIG_MAPS, &owned("kept", &[moved])).await.0, 201);
+    for path in [format!("{CRDS}/as.a.example.com"), format!("{API_SERVICES}/v1.a.example.com")] {
+        admin.call("DELETE", &path, &Value::Null).await;
+        wait_until_gone(&mut admin, &path).await;
+        collect(&mut admin).await;
+    }
+    change_crds(&mut admin).await;
+    collect(&mut admin).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kept")).await.0, 200);
+}
+
+#[tokio::test]
+async fn loaded_dependents_stay_although_they_come_before_the_api_service() {
+    let mock = remote().await;
+    let early = |kind: &str| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "b", "ownerReferences": [owner("v1")]}});
+    let mut crd = crd(&["v1", "v2"]);
+    crd["spec"]["scope"] = json!("Cluster");
+    let builder = TestServer::builder()
+        .manifest_text(crd.to_string())
+        .manifest_text(early("Namespace").to_string())
+        .manifest_text(early("ServiceAccount").to_string())
+        .manifest_text(
+            "{apiVersion: v1, kind: Secret, metadata: {name: a, namespace: b}}\n---\n".repeat(20),
+        );
+    let server = aggregating(builder, &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    collect(&mut admin).await;
+    for path in ["b", "default/serviceaccounts/b"] {
+        let (_, object) = admin.get(&format!("{NAMESPACES}/{path}")).await;
+        assert_eq!(object["metadata"]["ownerReferences"], json!([owner("v1")]), "{path}");
+        assert_eq!(object["metadata"]["deletionTimestamp"], Value::Null, "{path}");
+    }
+}
+
+#[tokio::test]
+async fn dependents_stay_if_the_api_service_is_damaged() {
+    let (mock, directory) = (remote().await, tempfile::tempdir().unwrap());
+    let builder = with_crd(&["v1", "v2"]).flags(["--storage-backend=sled", "--data-dir"]);
+    let builder = builder.flag(directory.path());
+    let first = aggregating(builder.clone(), &mock);
+    drop(first.manifest_text(owned("kept", &[owner("v1")]).to_string()).start().await.unwrap());
+    damage(&directory, "/v1.a.example.com");
+
+    let server = builder.start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    collect(&mut admin).await;
+    assert_eq!(admin.get(&format!("{CONFIG_MAPS}/kept")).await.0, 200);
 }
 
 #[tokio::test]
@@ -160,6 +229,26 @@ async fn a_parameter_that_cannot_be_converted_is_a_failure_of_the_binding() {
         let message = rejection(with_policy(builder.clone(), kind, "v2", "Fail")).await;
         assert!(message.contains("failed to read params: conversion webhook"), "{message}");
         assert_eq!(rejection(with_policy(builder.clone(), kind, "v1", "Fail")).await, "");
+    }
+}
+
+#[tokio::test]
+async fn a_damaged_parameter_is_a_failure_of_the_binding() {
+    let directory = tempfile::tempdir().unwrap();
+    let builder = with_crd(&["v1"]).flags(["--storage-backend=sled", "--data-dir"]);
+    let builder = builder.flag(directory.path());
+    let parameter = "{apiVersion: a.example.com/v1, kind: A, metadata: {name: a, labels: {a: b}}}";
+    drop(builder.clone().manifest_text(parameter).start().await.unwrap());
+    damage(&directory, "/as/default/a");
+
+    let named = with_policy(builder, "Validating", "v1", "Fail");
+    let reference =
+        json!({"selector": {"matchLabels": {"a": "b"}}, "parameterNotFoundAction": "Allow"});
+    let binding = json!({"apiVersion": ADMISSION, "kind": "ValidatingAdmissionPolicyBinding", "metadata": {"name": "a"},
+        "spec": {"policyName": "a", "paramRef": reference, "validationActions": ["Deny"]}});
+    for builder in [named.clone(), named.manifest_text(binding.to_string())] {
+        let message = rejection(builder).await;
+        assert!(message.ends_with("/as/default/a is damaged"), "{message}");
     }
 }
 

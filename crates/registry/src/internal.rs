@@ -12,6 +12,12 @@ pub use crate::resources::custom::ca_bundle::check_servable;
 pub use crate::write::committing::Committing;
 pub use custom::internal::{RuleWork, time_rules_with};
 
+/// Whether the stored value could not be read. Such an object is cached without content.
+#[must_use]
+pub fn is_damaged(object: &Object) -> bool {
+    object.metadata.uid.is_empty()
+}
+
 /// Who serves a group version.
 pub mod serving {
     pub use crate::serving::{

@@ -12,6 +12,7 @@ use serde::de::IgnoredAny;
 use storage::cache::Freshness;
 
 use crate::catalog::{Catalog, REVIEW_GROUPS, Served};
+use crate::internal::is_damaged;
 use crate::objects::ObjectStore;
 use crate::resources::Resource;
 
@@ -27,7 +28,7 @@ pub enum Location<'a> {
     Local(&'a Arc<Resource>, &'a Arc<ObjectStore>),
     /// On the server of the APIService with this name. What a CRD's store holds says nothing about them.
     Aggregated(String),
-    /// The kind is not served.
+    /// The kind is not served, or the APIService that says by whom is damaged.
     Unserved,
 }
 
@@ -90,7 +91,12 @@ pub fn locate<'a>(served: &'a Served, api_version: &str, kind: &str) -> Location
     if let Some(name) = api_service_of(served, group, version) {
         return Location::Aggregated(name);
     }
+    let is_in_doubt = || {
+        let stored = served.stores.peek(GROUP, PLURAL, "", &format!("{version}.{group}"));
+        stored.is_some_and(|stored| is_damaged(&stored.object))
+    };
     let resource = served.resources.of_kind(api_version, kind);
+    let resource = resource.filter(|resource| resource.is_typed() || !is_in_doubt());
     let found = resource.and_then(|resource| Some((resource, served.stores.of(resource)?)));
     found.map_or(Location::Unserved, |(resource, store)| Location::Local(resource, store))
 }

@@ -63,8 +63,11 @@ async fn pass(api_services: &ResourceClient) -> Result<(), String> {
             continue;
         }
         let deletion = Deletion { registry: client, resource: &store.resource, store };
-        match deletion.delete(entry.key.as_str(), name, &DeleteOptions::default()).await {
-            Err(status) if status.code != 404 => {
+        // It may have been given to another server since it was listed.
+        let resource_version = Some(entry.modified.to_string());
+        let options = DeleteOptions { resource_version, ..DeleteOptions::default() };
+        match deletion.delete(entry.key.as_str(), name, &options).await {
+            Err(status) if !matches!(status.code, 404 | 409) => {
                 result = result.and(unless_rejected(PLURAL, name, Err(status)));
             }
             _ => {}

@@ -16,6 +16,7 @@ use super::verdict::{Candidate, OwnerState, Verdict, judge};
 use crate::Client;
 use crate::client::ResourceClient;
 use registry::Subresource;
+use registry::internal::is_damaged;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -35,7 +36,10 @@ pub(super) enum Outcome {
     /// Retry soon.
     Failed(String),
     /// An owner cannot be looked up, at least for now.
-    Undecided,
+    Undecided {
+        /// The owners whose kind an aggregated API server has.
+        aggregated: Vec<Uid>,
+    },
     /// Some owners were not found in the object's namespace.
     OwnersMissing(Box<MissingOwners>),
 }
@@ -127,7 +131,12 @@ impl Actor {
         let missing: Vec<Missing> = missing.map(|(owner, _)| owner.clone()).collect();
         match judge(candidate, &owners) {
             Verdict::Keep => {}
-            Verdict::Recheck => return Ok(Outcome::Undecided),
+            Verdict::Recheck => {
+                let aggregated = owners.into_iter().filter(|(_, it)| *it == OwnerState::Aggregated);
+                return Ok(Outcome::Undecided {
+                    aggregated: aggregated.map(|(uid, _)| uid).collect(),
+                });
+            }
             Verdict::Release(owners) => release(resource_client, uid, object_ref, &owners).await?,
             Verdict::Delete(propagation) => {
                 self.delete(resource_client, &live, propagation).await?;
@@ -162,26 +171,26 @@ impl Actor {
         }
         let key = store.resource.key(&at.namespace, &owner.name);
         let found = read(store, &key).await?;
-        if !resource.is_typed() {
-            // The version may have been taken over just now, perhaps through another replica.
-            serving::catch_up(&served).await?;
-            if matches!(locate(), Location::Aggregated(_)) {
-                return Ok(OwnerState::Aggregated);
-            }
-        }
-        let found = found.as_ref().map(|entry| &entry.object.metadata);
-        // An object whose stored value cannot be read is cached without a uid.
-        if found.is_some_and(|found| found.uid.is_empty()) {
+        if found.as_ref().is_some_and(|found| is_damaged(&found.object)) {
             return Ok(OwnerState::Unknown);
         }
-        Ok(match found.filter(|found| found.uid == owner.uid) {
+        let found = found.as_ref().map(|entry| &entry.object.metadata);
+        let state = match found.filter(|found| found.uid == owner.uid) {
             None => OwnerState::Absent,
             Some(found) => {
                 let waits = found.finalizers.iter().any(|finalizer| finalizer == FOREGROUND);
                 let terminating = found.deletion_timestamp.is_some();
                 if terminating && waits { OwnerState::Waiting } else { OwnerState::Solid }
             }
-        })
+        };
+        if state != OwnerState::Solid && !resource.is_typed() {
+            // The version may have been taken over just now, perhaps through another replica.
+            serving::catch_up(&served).await?;
+            if matches!(locate(), Location::Aggregated(_)) {
+                return Ok(OwnerState::Aggregated);
+            }
+        }
+        Ok(state)
     }
 
     /// Deletes an object unless it changed since the verdict; the job is then retried.

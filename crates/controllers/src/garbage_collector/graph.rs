@@ -133,6 +133,11 @@ impl Graph {
         }
     }
 
+    /// Drops the record of a deletion: the object may have moved to another server with its uid.
+    pub(super) fn doubt_deletion(&mut self, uid: &Uid) {
+        self.deleted.remove(uid);
+    }
+
     /// Removes an object that is deleted or no longer watched.
     pub(super) fn forget(&mut self, uid: &Uid) {
         let Some(node) = self.nodes.remove(uid) else { return };

@@ -24,6 +24,7 @@ use self::act::{Actor, Outcome};
 use self::graph::{Graph, Job, Task};
 use crate::Client;
 use crate::informer::{Informer, InformerEvent};
+use registry::internal::serving;
 
 /// The most jobs in flight.
 const CONCURRENCY: usize = 32;
@@ -48,6 +49,8 @@ struct Collector {
     running: FuturesUnordered<Running>,
     failed: BTreeSet<Task>,
     undecided: BTreeSet<Task>,
+    /// When the undecided tasks are next due.
+    recheck_at: Instant,
 }
 
 impl Collector {
@@ -60,13 +63,13 @@ impl Collector {
             running: FuturesUnordered::new(),
             failed: BTreeSet::new(),
             undecided: BTreeSet::new(),
+            recheck_at: Instant::now() + RECHECK,
         }
     }
 
     async fn run(mut self) {
         let mut ticks = tokio::time::interval(RETRY);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut looked = Instant::now();
         loop {
             self.start_jobs();
             tokio::select! {
@@ -75,8 +78,8 @@ impl Collector {
                 _ = ticks.tick() => {
                     let failed = std::mem::take(&mut self.failed);
                     failed.into_iter().for_each(|task| self.graph.requeue(task));
-                    if looked.elapsed() >= RECHECK {
-                        looked = Instant::now();
+                    if Instant::now() >= self.recheck_at {
+                        self.recheck_at = Instant::now() + RECHECK;
                         self.recheck();
                     }
                 }
@@ -127,6 +130,13 @@ impl Collector {
     }
 
     fn handle_event(&mut self, event: InformerEvent) {
+        // An APIService that is replaced is gone for a moment, and the CRD's store lacks its owners.
+        if let InformerEvent::Changed(store, change) = &event
+            && matches!(change.kind, storage::EventKind::Delete)
+            && serving::holds_api_services(store)
+        {
+            self.recheck_at = Instant::now() + RECHECK;
+        }
         events::apply(&mut self.graph, event);
     }
 
@@ -145,7 +155,10 @@ impl Collector {
                 tracing::debug!(?task, error, "the garbage collector tries again");
                 self.failed.insert(task);
             }
-            Outcome::Undecided => drop(self.undecided.insert(task)),
+            Outcome::Undecided { aggregated } => {
+                aggregated.iter().for_each(|owner| self.graph.doubt_deletion(owner));
+                self.undecided.insert(task);
+            }
             Outcome::OwnersMissing(found) => {
                 let elsewhere = |owner: &&act::Missing| {
                     let at = self.graph.namespace_of(&owner.uid);

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use super::super::request::Request;
 use registry::conversion;
+use registry::internal::is_damaged;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore};
 use registry::resources::Resource;
@@ -66,7 +67,7 @@ pub(in crate::dynamic) enum ParamError {
         /// The name of the APIService.
         api_service: String,
     },
-    /// A parameter exists, but cannot be converted.
+    /// A parameter exists, but is damaged or cannot be converted.
     #[error("failed to read params: {0}")]
     Unreadable(String),
     /// `paramRef.namespace` is set for a cluster-scoped kind.
@@ -143,6 +144,10 @@ impl ParamKind {
             }
             Selection::Selected(selector) => selected(&store, namespace, selector),
         };
+        if let Some(entry) = entries.iter().find(|entry| is_damaged(&entry.object)) {
+            let why = format!("the stored value of {} is damaged", entry.key.as_str());
+            return Err(ParamError::Unreadable(why));
+        }
         if entries.is_empty() && !reference.allows_none {
             return Err(ParamError::NotFound);
         }
@@ -167,9 +172,12 @@ impl ParamKind {
     }
 }
 
+/// The objects that match, and those whose labels cannot be read.
 fn selected(store: &ObjectStore, namespace: &str, selector: &Selector) -> Vec<ObjectEntry> {
     let mut found = store.peek_in(namespace);
-    found.retain(|entry| selector.matches(&json!(entry.object.metadata.labels)));
+    found.retain(|entry| {
+        is_damaged(&entry.object) || selector.matches(&json!(entry.object.metadata.labels))
+    });
     found.sort_by(|one, other| one.object.metadata.name.cmp(&other.object.metadata.name));
     found
 }
