@@ -10,9 +10,7 @@ use crate::telemetry::metrics::Counting;
 
 pub use crate::identity::{access, jwt as authentication, pki};
 pub use crate::program::{commands, envtest};
-pub use crate::serving::{
-    draining, filters, flow_control, nonresource, request, response, selector,
-};
+pub use crate::serving::{draining, filters, flow_control, nonresource, request, response};
 pub use crate::settings::config;
 pub use crate::telemetry::{audit, logging, metrics, object_counts};
 pub use admission::dynamic;
@@ -58,6 +56,11 @@ pub mod options {
 pub mod reply {
     pub use crate::connections::classified_headers::ClassifiedHeaders;
     pub use crate::serving::response::*;
+}
+
+pub mod selector {
+    pub use api::internal::FieldSelector;
+    pub use validation::label_selector::LabelSelector;
 }
 
 pub mod serve {

@@ -15,6 +15,7 @@ use apf::queue_wait_limit::QueueWaitLimit;
 use apf::ratios::{InFlight, Phase};
 use apf::watch_tracker::WatchRegistration;
 use api::flowcontrol::v1::{FlowSchema, PriorityLevelConfiguration};
+use api::internal::FieldSelector;
 use api::time::Clock;
 use auth::User;
 use auth::request_info::RequestInfo;
@@ -26,7 +27,6 @@ use crate::serving::request::Record;
 use crate::serving::request::Turn;
 pub use crate::serving::request::seats::Seats;
 use crate::serving::response::Failure;
-use crate::serving::selector::FieldSelector;
 use crate::settings::config::Config;
 use crate::telemetry::metrics::{Counting, Metrics};
 

@@ -8,6 +8,5 @@ pub(crate) mod health;
 pub mod nonresource;
 pub mod request;
 pub mod response;
-pub mod selector;
 pub(crate) mod server;
 pub(crate) mod watch_lag;

@@ -1,5 +1,7 @@
 //! The grammar of field selectors. Authorization and lists must read one alike, so both use this.
 
+pub(crate) mod matching;
+
 /// A requirement such as `spec.nodeName=a`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]

@@ -1,9 +1,10 @@
 //! The selectors of an access review. Invalid parts are ignored, and reported in its status.
 
+use api::internal::FieldSelector;
 use serde_json::Value;
+use validation::label_selector::LabelSelector;
 
 use super::check::{given, text};
-use crate::serving::selector::{FieldSelector, LabelSelector};
 
 /// The evaluation errors for invalid selectors.
 pub(super) fn problems(resource: &Value) -> Vec<String> {

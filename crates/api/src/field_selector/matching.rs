@@ -1,9 +1,8 @@
-//! Field selectors, beside the label selectors of the crate `validation`.
+//! Matches objects with a field selector.
 
 use std::borrow::Cow;
 
-use api::field_selector::{self, Term};
-pub use validation::label_selector::LabelSelector;
+use super::Term;
 
 /// A parsed `fieldSelector` parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -18,7 +17,7 @@ impl FieldSelector {
     ///
     /// kube-apiserver's message for an invalid selector.
     pub fn parse(selector: &str) -> Result<Self, String> {
-        let mut terms = field_selector::parse(selector)?;
+        let mut terms = super::parse(selector)?;
         // A bare operator selects everything.
         terms.retain(|term| !(term.field.is_empty() && term.value.is_empty()));
         Ok(Self { terms })
