@@ -4,8 +4,6 @@ mod audited;
 mod headers;
 
 use std::io::Write as _;
-use std::pin::Pin;
-use std::task::{Context, Poll};
 
 use api::status::{GroupResource, Status};
 use auth::authorize::Forbidden;
@@ -17,7 +15,7 @@ use http::header::{
     CONTENT_ENCODING, CONTENT_TYPE, HeaderValue, RETRY_AFTER, VARY, WARNING, X_CONTENT_TYPE_OPTIONS,
 };
 use http::{Response, StatusCode};
-use hyper::body::{Frame, SizeHint};
+use http_body_util::BodyExt as _;
 use serde_json::Value;
 
 use self::headers::{insert_audit_id, insert_classification, insert_usual};
@@ -366,32 +364,11 @@ fn gzip(body: &[u8]) -> Option<Bytes> {
 
 /// A body that holds `guard` until it has been sent or is dropped.
 pub(crate) fn with_guard<G: Send + Unpin + 'static>(body: Body, guard: G) -> Body {
-    Body::new(Guarded { body, _guard: guard })
-}
-
-struct Guarded<G> {
-    body: Body,
-    _guard: G,
-}
-
-impl<G: Unpin> hyper::body::Body for Guarded<G> {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Pin::new(&mut self.body).poll_frame(context)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
+    // Unlike `map_frame`, this passes on the body's size.
+    Body::new(body.map_err(move |error| {
+        let _held = &guard;
+        error
+    }))
 }
 
 /// Adds `Retry-After`.
