@@ -14,14 +14,13 @@ use tokio::runtime::Builder;
 use tokio::sync::{oneshot, watch};
 use tracing::subscriber::{NoSubscriber, set_default};
 
-use super::{Logs, Parts, StartError, build, populate};
-use crate::connections::Shutdown;
-use crate::connections::secure_serving;
-use crate::identity::access::TokenKeys;
+use super::StartError;
+use super::build::{Logs, Parts, build, populate};
+use super::controller_manager::ControllerManager;
+use super::load::Plan;
+use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
 use crate::settings::config::{Config, Settings};
-use crate::start::controller_manager::ControllerManager;
-use crate::start::load::Plan;
 use crate::telemetry::metrics::Counting;
 
 /// As much as a main thread has: the start needs it in a debug build.
@@ -57,6 +56,7 @@ pub(super) async fn run(
 ) -> Result<(), StartError> {
     let parts = Parts {
         resources: real.resources.clone(),
+        keys: real.keys.clone(),
         access: real.access.masters_only(),
         tokens: None,
         admission: real.admission.clone(),
@@ -99,8 +99,7 @@ async fn start(
     plan: &Plan,
 ) -> Result<(), StartError> {
     let port = parts.address.port();
-    let keys = TokenKeys::new(&settings.config, pki)?;
-    let server = Box::pin(build(settings, parts, keys, Arc::new(copy), Logs::default())).await?;
+    let server = Box::pin(build(settings, parts, Arc::new(copy), Logs::default())).await?;
     let controllers = ControllerManager::new(&server, &settings.config, pki, port, true);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await

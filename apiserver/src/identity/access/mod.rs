@@ -257,6 +257,7 @@ Some(_) if config.anonymous_auth_given => {
 }
 
 /// The keys of service account tokens.
+#[derive(Clone)]
 pub struct TokenKeys {
     pub(crate) issuer: TokenIssuer,
     /// The verification keys, starting with that of the signing key.

@@ -1,0 +1,126 @@
+//! The steps of a start that can fail for a flag, a file or a manifest. They write nothing.
+
+use std::sync::Arc;
+
+use registry::resources::Resources;
+
+use super::build::Parts;
+use super::load::Plan;
+use super::{Setup, StartError, trial};
+use crate::connections::{Listener, Shutdown, secure_serving};
+use crate::data::encryption::{Encryption, Unreadable};
+use crate::data::store::{self, Store};
+use crate::identity::access::{AccessFiles, TokenKeys};
+use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
+use crate::settings::{checks, config::Settings, files};
+use crate::telemetry::{create_log::CreateLog, metrics::Counting};
+
+/// What the writes of a start need.
+pub(super) struct Prepared {
+    pub(super) parts: Parts,
+    pub(super) plan: Arc<Plan>,
+    pub(super) listener: Listener,
+    pub(super) store: Store,
+    pub(super) encryption: Arc<Encryption>,
+    /// `None` if there is no store yet.
+    pub(super) unreadable: Option<Unreadable>,
+    pub(super) certificates: (Pki, Authority, Unsaved),
+    /// The keys for a new etcd. Another replica may store its own first.
+    pub(super) offered_keys: Option<ClusterKeys>,
+}
+
+pub(super) async fn prepare(
+    settings: &Settings,
+    shutdown: &Shutdown,
+    setup: Setup,
+) -> Result<Prepared, StartError> {
+    let config = &settings.config;
+    checks::check_without_effect(settings)?;
+    checks::check_gates(config)?;
+    let strict_transport_security = checks::strict_transport_security(settings)?;
+    checks::check_jwks_uri(settings)?;
+    let (admission, restrictions, credentials) = files::admission::complete(settings)?;
+    let plan = Arc::new(Plan::read(&config.load)?);
+    let encryption = Encryption::configured(settings.encryption.as_ref())?;
+    let create_log = settings.create_log.as_deref();
+    create_log.map(CreateLog::check).transpose().map_err(|error| error.to_string())?;
+    // The type tables are built meanwhile.
+    let (features, runtime_config) = (config.features(), config.runtime_config.clone());
+    let resources = aside(move || Ok(Resources::for_features(features, &runtime_config)));
+    let access = AccessFiles::read(config)?;
+    let aggregator =
+        files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
+    let store = Store::find(config).await?;
+    let (mut unreadable, mut stored_keys) = (None, None);
+    if let Some(raw) = store.existing() {
+        unreadable = Some(encryption.check(&**raw).await?);
+        stored_keys = store::cluster_keys(&*encryption.wrap(raw)).await?;
+    }
+    let offers_keys = stored_keys.is_none() && config.etcd.is_some();
+    let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
+    let now = setup.clock.timestamp().unix_seconds();
+    let certificates = certificates(settings, now, stored_keys.or(offered_keys.clone())).await?;
+    let (pki, _, unsaved) = &certificates;
+    let keys = TokenKeys::new(config, pki)?;
+    let listener = secure_serving::listen(settings, pki)?;
+    unsaved.check()?;
+    if config.writes_kubeconfig {
+        Kubeconfig::check(&config.kubeconfig_out)?;
+    }
+    let resources = resources.await?;
+    config.runtime_config.warnings(&resources).iter().for_each(|text| tracing::warn!("{text}"));
+    let parts = Parts {
+        resources,
+        keys,
+        access,
+        tokens: setup.tokens,
+        admission,
+        restrictions,
+        credentials,
+        aggregator,
+        counting: Counting::of(features.release()),
+        clock: setup.clock,
+        address: listener.local_address().map_err(|error| error.to_string())?,
+        strict_transport_security,
+        runtimes: setup.workers.handles().cloned().collect(),
+        shutdown: shutdown.clone(),
+    };
+    let writes_logs = config.audit.log.is_some() || create_log.is_some();
+    let leaves_traces = store.is_durable() || !unsaved.is_empty() || writes_logs;
+    if leaves_traces && trial::is_needed(config) {
+        let copy = trial::copy(store.existing(), &*encryption).await?;
+        trial::run(settings, &parts, pki, copy, &plan).await?;
+    }
+    Ok(Prepared {
+        parts,
+        plan,
+        listener,
+        store,
+        encryption,
+        unreadable,
+        certificates,
+        offered_keys,
+    })
+}
+
+pub(super) async fn certificates(
+    settings: &Settings,
+    now: i64,
+    shared: Option<ClusterKeys>,
+) -> Result<(Pki, Authority, Unsaved), String> {
+    let (config, mut hosts) = (settings.config.clone(), settings.server_names.clone());
+    aside(move || {
+        hosts.extend(pki::hostname());
+        let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
+        Pki::prepare_with(&config, &hosts, now, shared).map_err(|error| error.to_string())
+    })
+    .await
+}
+
+/// Starts blocking work on another thread at once.
+pub(super) fn aside<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, String> + Send + 'static,
+) -> impl Future<Output = Result<T, String>> {
+    let begun = tokio::task::spawn_blocking(work);
+    async { begun.await.map_err(|error| error.to_string())? }
+}
