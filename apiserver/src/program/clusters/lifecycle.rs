@@ -5,12 +5,13 @@ use std::fs::{self, File};
 use std::os::fd::RawFd;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::os::unix::process::CommandExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use signal_hook::consts::{SIGKILL, SIGTERM};
 
+use super::audit_line;
 use super::disk::if_found;
 use super::error::Error;
 use super::kubeconfig::{self, Entries, Files};
@@ -19,7 +20,7 @@ use super::state::{Cluster, Record, Status};
 use super::topology::Topology;
 use super::wait::holds_within;
 use crate::settings::flags::variable;
-use crate::system::os;
+use crate::system::{os, output_file};
 
 /// The program name by which the server is started, with the cluster's name, its ID and the flags.
 pub(crate) const SERVER_NAME: &str = "apiserver-cluster";
@@ -27,11 +28,20 @@ pub(crate) const SERVER_NAME: &str = "apiserver-cluster";
 /// How long a server may take to end after each signal.
 const STOP_WAIT: Duration = Duration::from_secs(5);
 
+/// What a cluster's server is started with.
+#[derive(Default)]
+pub(super) struct Launch {
+    /// Set if it is created as `kind`.
+    pub(super) topology: Option<Topology>,
+    pub(super) flags: Vec<String>,
+    /// Files that the flags name, each with its content. [`Cluster::copy`] gives their paths.
+    pub(super) copies: Vec<(PathBuf, String)>,
+}
+
 /// Starts a cluster, and makes it the current context. A stopped one of its name is replaced.
 pub(super) fn create(
     cluster: &Cluster,
-    topology: Option<Topology>,
-    flags: &[String],
+    mut launch: Launch,
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
@@ -43,14 +53,14 @@ pub(super) fn create(
     stop(cluster)?;
     forget(cluster, &earlier, files, &|_| ())?;
 
-    let program = if topology.is_some() { "kind" } else { "apiserver" };
+    let program = if launch.topology.is_some() { "kind" } else { "apiserver" };
     let mut record = Record {
         id: uuid::Uuid::new_v4().to_string(),
         context: format!("{program}-{}", cluster.name),
-        topology,
+        topology: launch.topology.take(),
         ..Record::default()
     };
-    let created = start(cluster, &mut record, flags, files, note);
+    let created = start(cluster, &mut record, &launch, files, note);
     if created.is_err() {
         // The first error is the one to report. What stays is listed as stopped.
         drop(stop(cluster).and_then(|()| remove(cluster, &record, &Files::default(), note)));
@@ -61,7 +71,7 @@ pub(super) fn create(
 fn start(
     cluster: &Cluster,
     record: &mut Record,
-    flags: &[String],
+    launch: &Launch,
     files: &Files,
     note: Note<'_>,
 ) -> Result<(), Error> {
@@ -69,7 +79,10 @@ fn start(
     check_place(cluster, files)?;
     kubeconfig::check_add(files, &record.context)?;
     cluster.set_record(record)?;
-    let mut server = spawn(cluster, record, flags)?;
+    for (path, content) in &launch.copies {
+        output_file::write(path, content.as_bytes(), 0o600).map_err(Error::file(path))?;
+    }
+    let mut server = spawn(cluster, record, &launch.flags)?;
     let (mut entries, mut ended) = (None, None);
     holds_within(Duration::MAX, || {
         entries = cluster.entries()?;
@@ -78,6 +91,7 @@ fn start(
     })?;
     let log = fs::read(cluster.log()).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
+    let log: String = log.split_inclusive('\n').filter(|it| !audit_line::is_event(it)).collect();
     let entries = match (entries, ended) {
         (Some(entries), None) => entries,
         (_, Some(status)) if log.is_empty() => return Err(Error::Start(status.to_string())),

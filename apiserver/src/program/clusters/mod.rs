@@ -3,6 +3,7 @@
 //! `state` is a cluster's directory with its locks. `lifecycle` creates and deletes clusters,
 //! `background` is the server's side of that, and `kubeconfig` changes the user's file.
 
+mod audit_line;
 pub(crate) mod background;
 mod disk;
 mod error;
@@ -16,6 +17,7 @@ mod wait;
 
 pub(crate) use self::error::Error;
 use self::kubeconfig::Files;
+use self::lifecycle::Launch;
 pub(crate) use self::lifecycle::SERVER_NAME;
 use self::state::{Cluster, Status};
 use crate::program::command_line::cluster::ClusterCommand;
@@ -25,7 +27,8 @@ pub(crate) fn run(command: &ClusterCommand) -> Result<String, Error> {
     match command {
         ClusterCommand::Create { name, kubeconfig, flags } => {
             let files = Files::find(kubeconfig.as_deref())?;
-            lifecycle::create(&Cluster::named(name)?, None, flags, &files, &notes::print)?;
+            let launch = Launch { flags: flags.clone(), ..Launch::default() };
+            lifecycle::create(&Cluster::named(name)?, launch, &files, &notes::print)?;
         }
         ClusterCommand::List => return list(),
         ClusterCommand::Kubeconfig { name } => {

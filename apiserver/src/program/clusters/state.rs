@@ -21,6 +21,7 @@ const NAME_BYTES_MAX: usize = 63;
 pub(super) const LOGS: [&str; 2] = ["apiserver.log", "apiserver.log.1"];
 const RECORD: &str = "cluster.json";
 const ENTRIES: &str = "credentials.json";
+const COPY_PREFIX: &str = ".mounted-";
 
 /// What the commands know about a cluster.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -114,6 +115,11 @@ impl Cluster {
         Ok(meant.map(|file| file.path()).collect())
     }
 
+    /// The place for a changed copy of a mounted file.
+    pub(super) fn copy(&self, number: usize, name: &str) -> PathBuf {
+        self.directory.join(format!("{COPY_PREFIX}{number}-{name}"))
+    }
+
     pub(super) fn log(&self) -> PathBuf {
         self.directory.join(LOGS[0])
     }
@@ -167,8 +173,9 @@ impl Cluster {
         // A process that is killed in `write` leaves its draft.
         let drafts =
             self.files(|name| name.starts_with(".tmp") && name.len() == ".tmpXXXXXX".len())?;
+        let copies = self.files(|name| name.starts_with(COPY_PREFIX))?;
         let named = LOGS.into_iter().chain([ENTRIES, RECORD]).map(|it| self.directory.join(it));
-        let mut paths = drafts.into_iter().chain(named);
+        let mut paths = drafts.into_iter().chain(copies).chain(named);
         Ok(paths.try_for_each(|path| if_found(fs::remove_file(&path), &path).map(drop))?)
     }
 

@@ -161,7 +161,7 @@ kubeadmConfigPatchesJSON6902:
 #[test]
 fn mounts_lead_to_the_files_of_flags_and_to_those_that_they_name() {
     let home = Home::new();
-    home.ok("mkdir files tmp");
+    home.ok("mkdir files");
     home.write("files/policy", POLICY);
     home.write("files/token", "secret");
     home.write("files/kubeconfig", "users: [{name: '*', user: {tokenFile: token}}]");
@@ -187,8 +187,104 @@ kubeConfigFile: /in/kubeconfig";
     get("/api/v1/namespaces/audited");
     eventually(|| home.read("files/logs/audit").contains("/namespaces/audited"));
 
-    home.ok("kind delete cluster; TMPDIR=$PWD/tmp kind create cluster --config config");
+    let files = home.path("files").canonicalize().unwrap();
+    for (verb, file) in [("reads", "token"), ("writes", "logs/audit")] {
+        let line = format!("The API server {verb} {}\n", files.join(file).display());
+        assert!(said.contains(&line), "{said}");
+    }
+
+    // The log of the first cluster is taken for one.
+    home.ok("kind delete cluster; kind create cluster --config config && kind delete cluster");
+    assert_eq!(home.files(STATE), [""; 0]);
+}
+
+#[test]
+fn a_killed_create_leaves_no_copy_of_a_mounted_file() {
+    let home = Home::new();
+    home.ok("mkdir files tmp; mkfifo files/token");
+    let kubeconfig = "
+current-context: a
+contexts: [{name: a, context: {cluster: a, user: a}}]
+clusters: [{name: a, cluster: {server: 'https://127.0.0.1:1', insecure-skip-tls-verify: true}}]
+users: [{name: a, user: {tokenFile: token}}]";
+    home.write("files/webhook", kubeconfig);
+    let config = with_files("{authentication-token-webhook-config-file: /in/webhook}");
+    home.write("config", &format!("{HEAD}{config}"));
+    let mut create = home.spawn("TMPDIR=$PWD/tmp exec kind create cluster --config config");
+    // This returns once the server has read the copy, and opens the file that it names.
+    let _token = std::fs::File::options().write(true).open(home.path("files/token")).unwrap();
+    create.kill().unwrap();
+    create.wait().unwrap();
+    eventually(|| home.files(STATE).is_empty());
     assert_eq!(home.files("tmp"), [""; 0]);
+}
+
+#[test]
+fn the_audit_log_is_added_to_no_other_file() {
+    let home = Home::new();
+    home.ok("mkdir files; ln -s new dangling");
+    home.write("files/policy", POLICY);
+    let config = with_files("{audit-policy-file: /in/policy, audit-log-path: /in/log}");
+    for (file, error) in [(CONFIG, "other than audit events"), ("dangling", "link to nothing")] {
+        let mount = format!("extraMounts: [{{hostPath: {file}, containerPath: /node/log}}, ");
+        home.write("config", &format!("{HEAD}{}", config.replace("extraMounts: [", &mount)));
+        home.fails("kind create cluster --config config", error);
+    }
+    assert_eq!(home.read(CONFIG), PRODUCTION);
+    assert!(!home.path("new").exists());
+}
+
+#[test]
+fn a_cluster_starts_although_pod_security_forbids_its_system_pods() {
+    let home = Home::new();
+    home.ok("mkdir files");
+    let admission = "
+apiVersion: apiserver.config.k8s.io/v1
+kind: AdmissionConfiguration
+plugins:
+- name: PodSecurity
+  configuration:
+    apiVersion: pod-security.admission.config.k8s.io/v1
+    kind: PodSecurityConfiguration
+    defaults: {enforce: baseline}";
+    home.write("files/admission", admission);
+    let config = with_files("{admission-control-config-file: /in/admission}");
+    let (said, get) = start(&home, "1.34", &config);
+    assert!(said.contains("kube-system lacks the pods that are forbidden"), "{said}");
+    let pods = get("/api/v1/namespaces/kube-system/pods?labelSelector=tier=control-plane");
+    assert_eq!(pods["items"], json!([]));
+    assert_eq!(get("/api/v1/nodes/kind-control-plane")["spec"]["taints"], Value::Null);
+}
+
+#[test]
+fn an_image_that_names_no_release_gets_the_default() {
+    let home = Home::new();
+    let default = create(&home, "", "").1("/version")["minor"].take();
+    for image in ["kindest/node:latest", "localhost:5000/node@sha256:0a", "node:0.1.0"] {
+        home.ok("kind delete cluster");
+        let (said, get) = create(&home, "", &format!("--image {image}"));
+        assert!(said.contains("names no Kubernetes release"), "{said}");
+        assert_eq!(get("/version")["minor"], default);
+    }
+}
+
+#[test]
+fn settings_that_restrict_nobody_start_with_a_warning() {
+    let config = "
+networking: {ipFamily: dual}
+kubeadmConfigPatches:
+- |
+  kind: ClusterConfiguration
+  apiServer: {certSANs: [lost.test]}
+  apiServer:
+    extraEnvs: [{name: GOGC, value: '50'}]
+    extraArgs: {oidc-ca-file: /etc/ssl/certs/ca-certificates.crt}
+  controllerManager: {extraArgs: {controllers: '*,-nodeipam', cluster-signing-duration: 87600h}}";
+    let home = Home::new();
+    let (said, _) = start(&home, "1.36", config);
+    for warning in ["only IPv4", "last value of a key", "extraEnvs has no", "duration has no"] {
+        assert!(said.contains(warning), "{said}");
+    }
 }
 
 #[test]
@@ -209,6 +305,7 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
         ("{audit-log-path: /in/dangling}", "outside its mount"),
         ("{audit-log-path: /read-only/log}", "/read-only/log is mounted read-only"),
         ("{audit-webhook-config-file: /in/webhook}", "policy is in none of"),
+        ("{oidc-ca-file: /etc/kubernetes/pki/ca.crt}", "CA that the server generates"),
         ("{data-dir: /in/data}", "unknown flag: --data-dir"),
         ("{'load=policy': ''}", "unknown flag: --load=policy"),
         ("{tracing-config-file: /in/policy}", "exporting traces is not supported"),
@@ -218,7 +315,7 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     }
     let flags = format!("{{audit-policy-file: /in/policy, audit-log-path: '{log}'}}");
     let (said, get) = start(&home, "1.34", &with_files(&flags));
-    assert!(said.contains("log is not mounted"), "{said}");
+    assert!(said.contains("log is not mounted") && !said.contains("auditID"), "{said}");
     get("/api/v1/namespaces/audited");
     eventually(|| {
         home.read(&format!("{STATE}/kind/apiserver.log")).contains("/namespaces/audited")
@@ -235,6 +332,9 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
     };
     let of_pods = patch("Init", "patches: {directory: /p}")
         + "\nnodes: [{extraMounts: [{hostPath: patches, containerPath: /p}]}]";
+    let of_second = patch("Join", "patches: {directory: /p}")
+        + "\nnodes: [{}, {extraMounts: [{hostPath: patches, containerPath: /p}]}]";
+    let manager = |flag| patch("Cluster", &format!("controllerManager: {{extraArgs: {{{flag}}}}}"));
     let steps = "[{op: remove, path: /nothing}]";
     for (config, error) in [
         (&*patch("Cluster", "apiServer: {extraArgs: {a: b}}"), "unknown flag: --a"),
@@ -243,6 +343,11 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         (&patch("Cluster", "apiServer: {certSANs: [a b]}"), "invalid certSANs: \"a b\""),
         (&patch("Init", "bootstrapTokens: []"), "sets bootstrapTokens"),
         (&patch("Init", "skipPhases: [bootstrap-token]"), "\"bootstrap-token\" in skipPhases"),
+        (&manager("controllers: \"*,-csrsigning\""), "sets --controllers=*,-csrsigning"),
+        (&manager("controllers: namespace"), "sets --controllers=namespace"),
+        (&manager("cluster-signing-duration: 10m"), "sets --cluster-signing-duration=10m"),
+        (&patch("Cluster", "apiServer: {extraEnvs: [{name: SSL_CERT_FILE}]}"), "SSL_CERT_FILE"),
+        (&of_second, "changes the API server's pod by kube-apiserver+json.yaml"),
         (&of_pods, "changes the API server's pod by kube-apiserver+json.yaml"),
         (
             &format!(

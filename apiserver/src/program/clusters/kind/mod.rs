@@ -133,12 +133,13 @@ fn create(command: Create, note: Note<'_>) -> Result<(), Error> {
     };
     let cluster = target.name.cluster(config.name.clone())?;
     let mut warnings = config::Warnings::default();
-    let plan = config::plan(config, &cluster.name, image.as_deref(), &mut warnings);
+    let plan = config::plan(config, &cluster, image.as_deref(), &mut warnings);
     warnings.0.iter().for_each(|warning| note(&format!("WARNING: {warning}")));
-    let config::Plan { topology, flags, copies: _kept_until_started } = plan?;
+    let config::Plan { launch, reached } = plan?;
+    reached.iter().for_each(|line| note(line));
     let files = Files::find(target.kubeconfig.as_deref())?;
     note(&format!("Creating cluster {:?} ...", cluster.name));
-    Ok(lifecycle::create(&cluster, Some(topology), &flags, &files, note)?)
+    Ok(lifecycle::create(&cluster, launch, &files, note)?)
 }
 
 fn delete(command: Delete, note: Note<'_>) -> Result<(), Error> {

@@ -14,6 +14,7 @@ use crate::program::clusters::error::Error;
 use crate::program::clusters::topology::{Node, Role, Taint, Topology};
 use crate::settings::config::ManifestSource;
 use crate::start::Ready;
+use crate::start::load::ManifestFault;
 
 const ADMINISTRATORS: &str = "kubeadm:cluster-admins";
 const SYSTEM: &str = "kube-system";
@@ -101,11 +102,23 @@ pub(crate) async fn install(ready: &Ready, topology: &Topology) -> Result<(), Er
         topology.has_kube_proxy.then(|| include_str!("kube-proxy.yaml").replace("$TAG", &version)),
         topology.has_kindnet.then(|| include_str!("kindnet.yaml").to_owned()),
     ];
-    let sources = texts.into_iter().flatten().map(ManifestSource::Text).chain([list(&pods)]);
-    let sources: Vec<_> = sources.collect();
+    let sources: Vec<_> = texts.into_iter().flatten().map(ManifestSource::Text).collect();
     ready.load(&sources).await.map_err(|error| Error::System(error.cause))?;
+    // Admission, such as a default of PodSecurity, may forbid the system's pods. kind starts anyway.
+    let are_admitted = match ready.load(&[list(&pods)]).await.map_err(|error| error.cause) {
+        Ok(()) => true,
+        Err(ManifestFault::Rejected { code: 403, message }) => {
+            tracing::warn!("as in kind, kube-system lacks the pods that are forbidden: {message}");
+            false
+        }
+        Err(cause) => return Err(Error::System(cause)),
+    };
+    let is_ready = || {
+        topology.nodes.iter().all(|node| takes_pods(&served, node))
+            && (!are_admitted || pods_are_ready(&served, topology, &pods))
+    };
     let settled = async {
-        while !is_ready(&served, topology, &pods) {
+        while !is_ready() {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     };
@@ -149,19 +162,13 @@ fn mirror_pod(component: &str, node: &Value, version: &str) -> Value {
     })
 }
 
-fn is_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -> bool {
+fn pods_are_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -> bool {
     let status = |group, plural, name: &str| {
         served.object(group, plural, SYSTEM, name).unwrap_or_default()["status"].take()
     };
     let runs_everywhere = |name| {
         status("apps", "daemonsets", name)["numberReady"].as_u64()
             >= Some(topology.nodes.len() as u64)
-    };
-    let takes_pods = |node: &Node| {
-        let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
-        let mut taints = node["spec"].items("taints").iter();
-        !taints
-            .any(|it| it["key"] == "node.kubernetes.io/not-ready" && it["effect"] == "NoSchedule")
     };
     let runs = |pod: &Value| status("", "pods", pod["metadata"].text("name"))["phase"] == "Running";
     let dns = status("apps", "deployments", "coredns");
@@ -171,7 +178,12 @@ fn is_ready(served: &Served, topology: &Topology, mirror_pods: &[Value]) -> bool
         && (!topology.has_kube_proxy || runs_everywhere("kube-proxy"))
         && (!topology.has_kindnet || runs_everywhere("kindnet"))
         && mirror_pods.iter().all(runs)
-        && topology.nodes.iter().all(takes_pods)
+}
+
+fn takes_pods(served: &Served, node: &Node) -> bool {
+    let node = served.object("", "nodes", "", node.object_name()).unwrap_or_default();
+    let mut taints = node["spec"].items("taints").iter();
+    !taints.any(|it| it["key"] == "node.kubernetes.io/not-ready" && it["effect"] == "NoSchedule")
 }
 
 /// Whether CoreDNS tolerates the node's taints. As in kind, it stays pending if no node takes it.

@@ -45,8 +45,12 @@ pub(crate) enum ConfigError {
 pub(crate) enum FileError {
     #[error("{0} is in none of apiServer.extraVolumes")]
     NoVolume(PathBuf),
-    #[error("{0} is in none of the extraMounts of the first control plane node")]
+    #[error("{0} is in none of the extraMounts of the control plane node")]
     NoMount(PathBuf),
+    #[error("{0} is not mounted, and this flag cannot use the key or CA that the server generates")]
+    Generated(PathBuf),
+    #[error("{0} holds something other than audit events, and is left as it is")]
+    NoLog(PathBuf),
     #[error("{0} is mounted read-only")]
     ReadOnly(PathBuf),
     #[error("{0} is a symbolic link to nothing, or to a place outside its mount")]

@@ -1,10 +1,11 @@
 //! The fields of kind's configuration file.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::path::PathBuf;
 
 use api::json::Fields as _;
-use features::Release;
+use features::{FlagError, Release};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -46,7 +47,7 @@ pub(super) struct NodeConfig {
     pub(super) kubeadm_json_patches: Vec<JsonPatch>,
 }
 
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Clone, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct Mount {
     pub(super) container_path: PathBuf,
@@ -91,13 +92,31 @@ impl Config {
     }
 
     /// The release of `--image`, or else of the first control plane node that has an image.
-    pub(super) fn release(&self, flag: Option<&str>) -> Result<Option<Release>, ConfigError> {
+    pub(super) fn release(
+        &self,
+        flag: Option<&str>,
+        warnings: &mut Warnings,
+    ) -> Result<Option<Release>, ConfigError> {
         let planes = self.nodes.iter().filter(|node| node.role == Role::ControlPlane);
         let mut images = flag.into_iter().chain(planes.map(|node| node.image.as_str()));
         let Some(image) = images.find(|image| !image.is_empty()) else { return Ok(None) };
         let without_digest = image.split('@').next().unwrap_or_default();
         let tag = without_digest.rsplit(':').next().unwrap_or_default();
-        Release::containing(tag).map(Some).map_err(|_| ConfigError::Image(image.to_owned()))
+        match Release::containing(tag) {
+            Ok(release) => Ok(Some(release)),
+            Err(FlagError::UnsupportedVersion(version)) if version.starts_with("1.") => {
+                Err(ConfigError::Image(image.to_owned()))
+            }
+            // `kind build node-image` gives the tag `latest`.
+            Err(_) => {
+                warnings.add(format!(
+                    "the image {image:?} names no Kubernetes release, so {0} is served. Choose \
+                     one with APISERVER_FLAGS=--emulated-version={0}",
+                    Release::default()
+                ));
+                Ok(None)
+            }
+        }
     }
 
     /// Warns of the fields that concern only containers and their network.
@@ -115,6 +134,14 @@ impl Config {
             if is_set {
                 warnings.without_effect(setting);
             }
+        }
+        if networking.ip_family != "ipv4" {
+            warnings.add("pods, nodes and endpoints get only IPv4 addresses here".to_owned());
+        }
+        let address = &networking.api_server_address;
+        if address.parse::<IpAddr>().is_ok_and(|address| !address.is_loopback()) {
+            warnings
+                .add(format!("apiServerAddress {address} lets other machines reach the server"));
         }
         if self.has_more_documents {
             warnings.add("as in kind, only the first document of the config is read".to_owned());

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::error::FileError;
 use super::kubeadm::{self, Flags};
-use super::mounts::{self, Format, Mounts};
+use super::mounts::{Format, Mounts};
 use super::{ConfigError, Warnings};
 use crate::settings::flags;
 
@@ -34,6 +34,9 @@ const KEYS: [(&str, &str); 8] = [
     ("proxy-client-key-file", "front-proxy-client.key"),
     (FRONT_PROXY_CA, "front-proxy-ca.crt"),
 ];
+
+/// The CAs of a node's system. Without `--oidc-ca-file`, the server takes those of this machine.
+const SYSTEM_CAS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
 const FRONT_PROXY: [(&str, &str); 4] = [
@@ -76,7 +79,14 @@ pub(super) fn of_server(
             ("audit-log-path", _) => {
                 flags.extend(audit_log(Path::new(&value), mounts, warnings).map_err(failed)?);
             }
-            (_, Some(_)) if is_generated(name, Path::new(&value), keys, mounts) => {}
+            ("oidc-ca-file", _) if value == SYSTEM_CAS && is_missing(&value, mounts) => {}
+            (_, Some(_))
+                if key_flags(&value, keys).next().is_some() && is_missing(&value, mounts) =>
+            {
+                if !key_flags(&value, keys).any(|flag| flag == name) {
+                    return Err(failed(FileError::Generated(value.into())));
+                }
+            }
             (_, Some(format)) => {
                 flags.push((name, mounts.readable(Path::new(&value), format).map_err(failed)?));
             }
@@ -113,14 +123,18 @@ fn format(name: &str) -> Option<Format> {
     }
 }
 
-fn is_generated(name: &str, path: &Path, keys: &Path, mounts: &mut Mounts<'_>) -> bool {
-    let is_key = |(flag, file): &(&str, &str)| *flag == name && path == keys.join(file);
-    let verifies_by_private_key = is_key(&("service-account-key-file", "sa.key"));
-    (KEYS.iter().any(is_key) || verifies_by_private_key)
-        && match mounts.in_container(path) {
-            Ok(place) => !place.is_mount_point && place.path.try_exists().is_ok_and(|is| !is),
-            Err(error) => matches!(error, FileError::NoMount(_)),
-        }
+/// The flags for which the server has a key of its own in the place of this file of kubeadm.
+fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
+    let all = KEYS.into_iter().chain([("service-account-key-file", "sa.key")]);
+    all.filter(move |(_, file)| Path::new(path) == keys.join(file)).map(|(flag, _)| flag)
+}
+
+/// Whether the mounts leave the file to the node's image or to kubeadm.
+fn is_missing(path: &str, mounts: &mut Mounts<'_>) -> bool {
+    match mounts.in_container(Path::new(path)) {
+        Ok(place) => !place.is_mount_point && place.path.try_exists().is_ok_and(|is| !is),
+        Err(error) => matches!(error, FileError::NoMount(_)),
+    }
 }
 
 fn audit_log(
@@ -133,10 +147,7 @@ fn audit_log(
         Ok(place) => {
             // A rotation would create and delete files beside it.
             let unrotated = place.is_mount_point.then(|| ("audit-log-maxsize", "0".to_owned()));
-            Ok(unrotated
-                .into_iter()
-                .chain([("audit-log-path", mounts::text(place.path)?)])
-                .collect())
+            Ok(unrotated.into_iter().chain([("audit-log-path", mounts.log(place.path)?)]).collect())
         }
         Err(FileError::NoVolume(_) | FileError::NoMount(_)) => {
             warnings.add(format!(

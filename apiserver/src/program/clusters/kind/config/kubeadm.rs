@@ -68,6 +68,11 @@ impl Document {
         Ok(wanted)
     }
 
+    /// The flags, which stay in the document.
+    pub(super) fn peek_flags(&self, path: &str) -> Result<Flags, ConfigError> {
+        self.pairs(path, self.patched.pointer(&pointer(path)).cloned().unwrap_or_default())
+    }
+
     fn pairs(&self, path: &str, flags: Value) -> Result<Flags, ConfigError> {
         let pair = |name: &str, value: &Value| match value {
             Value::Null | Value::String(_) => {

@@ -3,6 +3,7 @@
 //! As in kind, each node gets a kubeadm configuration (`generated`), to which the cluster's and
 //! then the node's `patches` apply. [`plan`] reads the result where kubeadm would.
 
+mod access;
 mod error;
 mod file;
 mod flags;
@@ -19,7 +20,6 @@ use std::path::Path;
 
 use api::json::Fields as _;
 use features::Release;
-use tempfile::TempDir;
 use validation::format::{Unit, dns_subdomain};
 
 pub(crate) use self::error::ConfigError;
@@ -29,6 +29,8 @@ use self::generated::Generator;
 use self::kubeadm::{CLUSTER, Document, INIT, JOIN, KUBELET, PROXY};
 use self::mounts::Mounts;
 use self::patches::Patches;
+use crate::program::clusters::lifecycle::Launch;
+use crate::program::clusters::state::Cluster;
 use crate::program::clusters::topology::{Node, Role, Taint, Topology};
 use crate::settings::flags::variable;
 
@@ -36,10 +38,9 @@ pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
 
 /// How to start a cluster.
 pub(super) struct Plan {
-    pub(super) topology: Topology,
-    pub(super) flags: Vec<String>,
-    /// Files that the flags name, and that the server reads only as it starts.
-    pub(super) copies: Vec<TempDir>,
+    pub(super) launch: Launch,
+    /// A line for each file of this machine that the config has the server read or write.
+    pub(super) reached: BTreeSet<String>,
 }
 
 #[derive(Default)]
@@ -71,7 +72,7 @@ impl Configured<'_> {
 /// `image` is the value of `--image`.
 pub(super) fn plan(
     mut config: Config,
-    name: &str,
+    place: &Cluster,
     image: Option<&str>,
     warnings: &mut Warnings,
 ) -> Result<Plan, ConfigError> {
@@ -81,12 +82,12 @@ pub(super) fn plan(
     config.networking.complete()?;
     config.warn(warnings);
     let release = match variable::values("emulated-version") {
-        None => config.release(image)?,
+        None => config.release(image, warnings)?,
         // The server reports a wrong value.
         Some(values) => Release::from_flag(values.iter().map(String::as_str)).unwrap_or_default(),
     };
     let generator =
-        Generator { config: &config, cluster: name, release: release.unwrap_or_default() };
+        Generator { config: &config, cluster: &place.name, release: release.unwrap_or_default() };
     let mut configured = configure(&generator, warnings)?;
 
     // The first control plane node runs `kubeadm init`. The others join, and get all but their
@@ -97,8 +98,16 @@ pub(super) fn plan(
         [CLUSTER, INIT, KUBELET, PROXY].map(|kind| configured[first].take(kind));
     let keys = or(cluster.text("certificatesDir")?, "/etc/kubernetes/pki");
     let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
-    let mut mounts = Mounts::new(&config.nodes[first].extra_mounts, volumes, Path::new(&keys));
-    check_access(&mut init, &mut mounts, warnings)?;
+    let of_node = |node: &NodeConfig, volumes| {
+        Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys), place)
+    };
+    let mut mounts = of_node(&config.nodes[first], volumes);
+    access::check(&cluster, &init)?;
+    access::check_pod_patches(&init, &mut mounts)?;
+    let joining = configured[first + 1..].iter().filter(|it| it.config.role == Role::ControlPlane);
+    for node in joining {
+        access::check_pod_patches(&node.documents[JOIN], &mut of_node(node.config, Vec::new()))?;
+    }
 
     let skipped = skipped_phases(&mut init)?;
     let skips = |addon: &str| skipped.iter().any(|phase| phase == "addon" || phase == addon);
@@ -143,7 +152,8 @@ pub(super) fn plan(
     if mounts.used() < config.nodes.iter().map(|node| node.extra_mounts.len()).sum() {
         warnings.without_effect("an item of extraMounts that the API server does not use");
     }
-    Ok(Plan { topology, flags, copies: mounts.copies })
+    let launch = Launch { topology: Some(topology), flags, copies: mounts.copies };
+    Ok(Plan { launch, reached: mounts.reached })
 }
 
 fn configure<'a>(
@@ -151,7 +161,8 @@ fn configure<'a>(
     warnings: &mut Warnings,
 ) -> Result<Vec<Configured<'a>>, ConfigError> {
     let Generator { config, cluster, .. } = *generator;
-    let common = Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches)?;
+    let common =
+        Patches::parse(&config.kubeadm_config_patches, &config.kubeadm_json_patches, warnings)?;
     let (mut planes, mut workers, mut configured) = (0, 0, Vec::new());
     for node in &config.nodes {
         let (role, count) = match node.role {
@@ -164,7 +175,8 @@ fn configure<'a>(
         let generated = generator.documents(&name, node);
         let mut patched = generated.clone();
         common.apply(&mut patched, warnings)?;
-        let own = Patches::parse(&node.kubeadm_config_patches, &node.kubeadm_json_patches)?;
+        let own =
+            Patches::parse(&node.kubeadm_config_patches, &node.kubeadm_json_patches, warnings)?;
         own.apply(&mut patched, warnings)?;
         let is_first = node.role == Role::ControlPlane && planes == 1;
         for kind in own.kinds().filter(|kind| (*kind == JOIN) == is_first) {
@@ -199,28 +211,6 @@ fn read_nodes(
         alone.taints.retain(|taint| taint.key != CONTROL_PLANE);
     }
     Ok(nodes)
-}
-
-/// Refuses what has a say in who gets in, and is not carried out.
-fn check_access(
-    init: &mut Document,
-    mounts: &mut Mounts<'_>,
-    warnings: &mut Warnings,
-) -> Result<(), ConfigError> {
-    if init.is_changed("bootstrapTokens") {
-        return Err(ConfigError::Unsupported("sets bootstrapTokens".to_owned()));
-    }
-    let directory = init.text("patches.directory")?;
-    if directory.is_empty() {
-        return Ok(());
-    }
-    let files = mounts.list(Path::new(&directory));
-    let files = files.map_err(|error| ConfigError::File("patches.directory".to_owned(), error))?;
-    if let Some(file) = files.iter().find(|file| file.starts_with("kube-apiserver")) {
-        return Err(ConfigError::Unsupported(format!("changes the API server's pod by {file}")));
-    }
-    warnings.without_effect("InitConfiguration.patches.directory");
-    Ok(())
 }
 
 fn skipped_phases(init: &mut Document) -> Result<Vec<String>, ConfigError> {

@@ -4,15 +4,16 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read as _};
 use std::path::{Component, Path, PathBuf};
 
 use serde::Deserialize;
 use serde_json::Value;
-use tempfile::TempDir;
 
 use super::error::FileError;
 use super::file::Mount;
+use crate::program::clusters::audit_line;
+use crate::program::clusters::state::Cluster;
 
 /// The directories of CAs that kubeadm puts into the container, besides that of its own keys.
 const TRUST_STORES: [&str; 6] = [
@@ -23,6 +24,9 @@ const TRUST_STORES: [&str; 6] = [
     "/usr/share/ca-certificates",
     "/usr/local/share/ca-certificates",
 ];
+
+/// So much of a file is read to tell whether it is an audit log.
+const LOG_HEAD_BYTES: u64 = 4096;
 
 /// An item of `extraVolumes`. Its host is the node.
 #[derive(Debug, Default, Deserialize)]
@@ -67,24 +71,34 @@ pub(super) struct Place {
 }
 
 pub(super) struct Mounts<'a> {
-    mounts: &'a [Mount],
+    cluster: &'a Cluster,
+    mounts: Vec<Mount>,
     volumes: Vec<Volume>,
     /// The indexes of the mounts that a path has led through.
     used: BTreeSet<usize>,
-    /// The directories of the copies that [`Self::readable`] has made.
-    pub(super) copies: Vec<TempDir>,
+    /// The copies that [`Self::readable`] has named, each with its content. They are yet to be written.
+    pub(super) copies: Vec<(PathBuf, String)>,
+    /// A line for each file that the server is given.
+    pub(super) reached: BTreeSet<String>,
 }
 
 impl<'a> Mounts<'a> {
-    pub(super) fn new(mounts: &'a [Mount], extra: Vec<Volume>, keys: &Path) -> Self {
+    pub(super) fn new(
+        mounts: Vec<Mount>,
+        extra: Vec<Volume>,
+        keys: &Path,
+        cluster: &'a Cluster,
+    ) -> Self {
         let usual = TRUST_STORES.map(Path::new).into_iter().chain([keys]);
         let usual =
             usual.map(|it| Volume { host_path: it.into(), mount_path: it.into(), read_only: true });
         Self {
+            cluster,
             mounts,
             volumes: usual.chain(extra).collect(),
             used: BTreeSet::new(),
             copies: Vec::new(),
+            reached: BTreeSet::new(),
         }
     }
 
@@ -131,6 +145,7 @@ impl<'a> Mounts<'a> {
     /// others, this is a copy with their paths on this machine.
     pub(super) fn readable(&mut self, path: &Path, format: Format) -> Result<String, FileError> {
         let mounted = self.in_container(path)?.path;
+        self.reached.insert(format!("The API server reads {}", resolved(&mounted).display()));
         if format == Format::Plain {
             return text(mounted);
         }
@@ -143,11 +158,30 @@ impl<'a> Mounts<'a> {
         if content == written && mounted.is_file() {
             return text(mounted);
         }
-        let directory = private_directory().map_err(io(&std::env::temp_dir()))?;
-        let copy = directory.path().join(mounted.file_name().unwrap_or("copy".as_ref()));
-        fs::write(&copy, content.to_string()).map_err(io(&copy))?;
-        self.copies.push(directory);
+        let name = mounted.file_name().unwrap_or_default().to_string_lossy();
+        let copy = self.cluster.copy(self.copies.len(), &name);
+        self.copies.push((copy.clone(), content.to_string()));
         text(copy)
+    }
+
+    /// Checks a place for the audit log. Events that are added to any other file would ruin it, and
+    /// a rotation would delete it.
+    pub(super) fn log(&mut self, path: PathBuf) -> Result<String, FileError> {
+        if path.is_symlink() && !path.exists() {
+            return Err(FileError::Link(path));
+        }
+        if path.is_file() {
+            let mut head = Vec::new();
+            let file = fs::File::open(&path).map_err(io(&path))?;
+            file.take(LOG_HEAD_BYTES).read_to_end(&mut head).map_err(io(&path))?;
+            let head = String::from_utf8_lossy(&head);
+            let head = head.trim_start();
+            if !head.is_empty() && !audit_line::is_event(head) {
+                return Err(FileError::NoLog(resolved(&path)));
+            }
+        }
+        self.reached.insert(format!("The API server writes {}", resolved(&path).display()));
+        text(path)
     }
 
     fn replace_paths(
@@ -197,10 +231,14 @@ impl<'a> Mounts<'a> {
     }
 }
 
-/// A copy may hold credentials.
-fn private_directory() -> std::io::Result<TempDir> {
-    use std::os::unix::fs::PermissionsExt as _;
-    tempfile::Builder::new().permissions(fs::Permissions::from_mode(0o700)).tempdir()
+/// A path without links, as far as it exists.
+fn resolved(path: &Path) -> PathBuf {
+    let resolve = |start: &Path| {
+        let mut resolved = start.canonicalize().ok()?;
+        resolved.extend(path.strip_prefix(start).ok()?);
+        Some(resolved)
+    };
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
 }
 
 /// The index of the mount point that holds a path, and the path from there on.
@@ -228,7 +266,7 @@ fn clean(path: &Path) -> PathBuf {
     clean
 }
 
-pub(super) fn text(path: PathBuf) -> Result<String, FileError> {
+fn text(path: PathBuf) -> Result<String, FileError> {
     path.into_os_string().into_string().map_err(|path| FileError::Encoding(path.into()))
 }
 

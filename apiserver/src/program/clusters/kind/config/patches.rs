@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::file::JsonPatch;
 use super::kubeadm::V1BETA4;
 use super::{ConfigError, Warnings};
-use crate::system::manifests::documents::Text;
+use crate::system::manifests::documents::{Remark, Text};
 
 /// The merge patches, and then the JSON patches.
 pub(super) struct Patches(Vec<Patch>);
@@ -20,10 +20,14 @@ struct Patch {
 }
 
 impl Patches {
-    pub(super) fn parse(merges: &[String], steps: &[JsonPatch]) -> Result<Self, ConfigError> {
+    pub(super) fn parse(
+        merges: &[String],
+        steps: &[JsonPatch],
+        warnings: &mut Warnings,
+    ) -> Result<Self, ConfigError> {
         let mut patches = Vec::new();
         for text in merges {
-            for content in documents(text)? {
+            for content in documents(text, warnings)? {
                 if !content.is_object() {
                     return Err(ConfigError::PatchSyntax(format!("{content} is no mapping")));
                 }
@@ -40,7 +44,10 @@ impl Patches {
                     format!("{group}/{version}")
                 },
                 is_merge: false,
-                content: documents(patch)?.into_iter().next().unwrap_or_else(|| json!([])),
+                content: documents(patch, warnings)?
+                    .into_iter()
+                    .next()
+                    .unwrap_or_else(|| json!([])),
             });
         }
         Ok(Self(patches))
@@ -161,11 +168,15 @@ fn as_list(flags: Value) -> Vec<Value> {
     }
 }
 
-fn documents(text: &str) -> Result<Vec<Value>, ConfigError> {
-    let text = Text::new(text.as_bytes());
-    let values = text.documents().map(|document| match document.content {
-        Ok(tree) => Ok(tree.into_value()),
-        Err(it) => Err(ConfigError::PatchSyntax(format!("line {}: {}", it.line, it.message))),
-    });
-    values.collect()
+fn documents(text: &str, warnings: &mut Warnings) -> Result<Vec<Value>, ConfigError> {
+    let (text, mut values) = (Text::new(text.as_bytes()), Vec::new());
+    let place = |it: Remark| format!("line {}: {}", it.line, it.message);
+    for document in text.documents() {
+        let tree = document.content.map_err(|it| ConfigError::PatchSyntax(place(it)))?;
+        values.push(tree.into_value());
+        for repeated in document.repeated_keys.into_iter().map(place) {
+            warnings.add(format!("as in kind, a patch's last value of a key counts: {repeated}"));
+        }
+    }
+    Ok(values)
 }

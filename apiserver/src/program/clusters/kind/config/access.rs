@@ -1,0 +1,70 @@
+//! Refuses the settings of kubeadm that have a say in who gets in, and are not carried out.
+
+use std::path::Path;
+
+use api::json::Fields as _;
+use api::time::parse_go_duration;
+
+use super::ConfigError;
+use super::kubeadm::Document;
+use super::mounts::Mounts;
+
+/// The controllers that hand out credentials or permissions, each by its two names.
+const GRANTING: [[&str; 2]; 3] = [
+    ["csrsigning", "certificatesigningrequest-signing-controller"],
+    ["serviceaccount-token", "serviceaccount-token-controller"],
+    ["clusterrole-aggregation", "clusterrole-aggregation-controller"],
+];
+/// The longest life of a certificate that the simulation signs.
+const SIGNED_NANOSECONDS_MAX: i64 = 365 * 86_400 * 1_000_000_000;
+
+pub(super) fn check(cluster: &Document, init: &Document) -> Result<(), ConfigError> {
+    let refused = |setting: &str| Err(ConfigError::Unsupported(format!("sets {setting}")));
+    if init.is_changed("bootstrapTokens") {
+        return refused("bootstrapTokens");
+    }
+    // These choose the CAs and the route by which issuers and webhooks are reached.
+    for name in cluster.patched["apiServer"].items("extraEnvs").iter().map(|it| it.text("name")) {
+        if name.starts_with("SSL_CERT_") || name.eq_ignore_ascii_case("https_proxy") {
+            return refused(&format!("{name} in apiServer.extraEnvs"));
+        }
+    }
+    for (name, value) in cluster.peek_flags("controllerManager.extraArgs")? {
+        let restricts = match &*name.replace('_', "-") {
+            "controllers" => !GRANTING.iter().all(|names| is_enabled(names, &value)),
+            "cluster-signing-duration" => {
+                !parse_go_duration(&value).is_ok_and(|life| life >= SIGNED_NANOSECONDS_MAX)
+            }
+            _ => false,
+        };
+        if restricts {
+            return refused(&format!("--{name}={value} for the controller manager"));
+        }
+    }
+    Ok(())
+}
+
+/// The first item that names the controller decides, and else `*`.
+fn is_enabled(names: &[&str], list: &str) -> bool {
+    let named = list.split(',').find(|item| names.contains(&item.trim_start_matches('-')));
+    named.map_or_else(|| list.split(',').any(|item| item == "*"), |item| !item.starts_with('-'))
+}
+
+/// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.
+pub(super) fn check_pod_patches(
+    document: &Document,
+    mounts: &mut Mounts<'_>,
+) -> Result<(), ConfigError> {
+    let directory = document.patched["patches"].text("directory");
+    if directory.is_empty() {
+        return Ok(());
+    }
+    let files = mounts.list(Path::new(directory));
+    let files = files.map_err(|error| ConfigError::File("patches.directory".to_owned(), error))?;
+    match files.iter().find(|file| file.starts_with("kube-apiserver")) {
+        Some(file) => {
+            Err(ConfigError::Unsupported(format!("changes the API server's pod by {file}")))
+        }
+        None => Ok(()),
+    }
+}
