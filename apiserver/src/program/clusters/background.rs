@@ -74,7 +74,7 @@ impl Background {
         let is_in_memory = !config.keeps_pki && config.etcd.is_none();
         let unique = Unique {
             authority: is_in_memory && kubeconfig.authority == ready.authority.certificate,
-            user: is_in_memory || self.key.is_some(),
+            user: is_in_memory,
         };
         if let Some(topology) = &self.record.topology {
             kind::objects::install(ready, topology).await?;

@@ -1,9 +1,11 @@
 //! File operations whose errors name the file.
 
-use std::fs::DirBuilder;
+use std::fs::{self, DirBuilder};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
+use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
+
+const LINKS_MAX: usize = 40;
 
 #[derive(Debug, thiserror::Error)]
 #[error("{path}: {source}")]
@@ -31,11 +33,21 @@ pub(super) fn create_private(directory: &Path) -> Result<(), FileError> {
     created.map_err(FileError::at(directory))
 }
 
-/// Whether two paths lead to one file, which need not exist.
+/// A path, and each one that its symbolic links lead to.
+pub(super) fn names(path: &Path) -> Vec<PathBuf> {
+    let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
+    std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect()
+}
+
+/// Whether two absolute paths lead to one file. Neither it nor its directory need exist.
+/// Two hard links are two files, because a rename replaces only one.
 pub(super) fn is_same(one: &Path, other: &Path) -> bool {
-    let real = |path: &Path| {
-        let new = || Some(path.parent()?.canonicalize().ok()?.join(path.file_name()?));
-        path.canonicalize().ok().or_else(new).unwrap_or_else(|| path.to_owned())
+    let place = |path: &Path| {
+        let path = path.canonicalize().ok().or_else(|| names(path).pop())?;
+        path.ancestors().skip(1).find_map(|above| {
+            let directory = above.metadata().ok()?;
+            Some((directory.dev(), directory.ino(), path.strip_prefix(above).ok()?.to_owned()))
+        })
     };
-    real(one) == real(other)
+    one == other || place(one).is_some_and(|it| Some(it) == place(other))
 }

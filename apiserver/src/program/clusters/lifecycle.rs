@@ -146,8 +146,7 @@ pub(super) fn add_entries(
 ) -> Result<(), Error> {
     check_place(cluster, files)?;
     let is_new = !record.written.contains_key(&files.target);
-    let merged = record.written.entry(files.target.clone()).or_default();
-    merged.extend(files.merged_with(&files.target));
+    record.add_written(&files.target, files.merged_with(&files.target));
     cluster.set_record(record)?;
     let added = cluster.sync().and_then(|()| Ok(kubeconfig::add(files, entries)?));
     if added.is_err() && is_new {
@@ -240,10 +239,8 @@ fn forget(cluster: &Cluster, record: &Record, files: &Files, note: Note<'_>) -> 
         let copies = files.named.iter().filter(|path| kubeconfig::has(path, &entries));
         let mut result = Ok(());
         for path in record.written.keys().chain(copies) {
-            // The record has no order. With this file first, a change uncovers the most.
-            let recorded =
-                std::iter::once(path).chain(record.written.get(path).into_iter().flatten());
-            let lists = [files.merged_with(path), recorded.cloned().collect()];
+            let mut lists = record.lists_with(path);
+            lists.insert(0, files.merged_with(path));
             result = result.and(kubeconfig::remove(path, &entries, &lists, note));
         }
         result.map_err(Error::EntriesStay)?;

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::os::unix::fs::MetadataExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use super::disk::{create_private, if_found};
+use super::disk::{create_private, if_found, is_same};
 use super::error::Error;
 use super::kubeconfig::Entries;
 use super::topology::Topology;
@@ -31,10 +31,30 @@ pub(super) struct Record {
     pub(super) context: String,
     /// Set if it was created as `kind`.
     pub(super) topology: Option<Topology>,
-    /// The kubeconfigs that may have its entries, each with the files that kubectl read with it.
-    pub(super) written: BTreeMap<PathBuf, BTreeSet<PathBuf>>,
+    /// The kubeconfigs that may have its entries, each with the files that kubectl read with it,
+    /// in kubectl's order.
+    pub(super) written: BTreeMap<PathBuf, Vec<PathBuf>>,
     /// Whether `create` came to its end.
     pub(super) is_complete: bool,
+}
+
+impl Record {
+    /// Adds a kubeconfig, with the files that kubectl reads with it now.
+    pub(super) fn add_written(&mut self, path: &Path, merged: Vec<PathBuf>) {
+        let list = self.written.entry(path.to_owned()).or_default();
+        // The file alone says nothing about the order.
+        if merged.len() > 1 {
+            list.retain(|earlier| !merged.contains(earlier));
+            list.splice(..0, merged);
+        }
+    }
+
+    /// The lists in which kubectl may read a kubeconfig. Each comes again with that file first,
+    /// where a change uncovers the most, because release 9e75e8b7 recorded no order.
+    pub(super) fn lists_with(&self, path: &Path) -> Vec<Vec<PathBuf>> {
+        let lists = self.written.values().filter(|list| list.iter().any(|it| is_same(it, path)));
+        lists.flat_map(|list| [list.clone(), [&[path.to_owned()], &list[..]].concat()]).collect()
+    }
 }
 
 /// The process ID is unknown if the server is in another PID namespace.

@@ -167,3 +167,39 @@ fn delete_does_not_uncover_a_cluster_of_the_same_name() {
     home.ok("KUBECONFIG=real:own kind delete cluster");
     assert_eq!(read(&home, "own")["current-context"], "kind-kind");
 }
+
+#[test]
+fn delete_without_the_variable_remembers_the_order_of_its_files() {
+    let home = Home::new();
+    home.write("prod", PRODUCTION);
+    let start = "echo '{}' | tee a > b; export KUBECONFIG=a:prod:b";
+    for create in ["kind create cluster", "KUBECONFIG=a kind create cluster"] {
+        home.ok(&format!("{start}; {create}; kind export kubeconfig --kubeconfig b"));
+        home.ok("kind delete cluster");
+        assert_eq!(read(&home, "a")["current-context"], "kind-kind", "{create}");
+    }
+
+    // Another file's context counts even if it leads nowhere for now.
+    home.write("z", &json!({ "current-context": "gone" }).to_string());
+    create(&home, "KUBECONFIG=own:z kind create cluster");
+    home.ok("kind delete cluster");
+    assert_eq!(read(&home, "own")["current-context"], "kind-kind");
+
+    home.write("z", &json!({ "current-context": "kind-kind" }).to_string());
+    create(&home, "KUBECONFIG=z:own:real kind create cluster");
+    home.write("real", &PRODUCTION.replace("prod", "kind-kind"));
+    home.ok("kind export kubeconfig --kubeconfig own; kind delete cluster");
+    assert_eq!(read(&home, "z")["current-context"], "kind-kind (deleted)");
+}
+
+#[test]
+fn a_file_that_does_not_exist_yet_is_found_in_the_list_by_any_path() {
+    let home = Home::new();
+    home.write("real", &PRODUCTION.replace("prod", "apiserver-a"));
+    home.ok("ln -s own link; ln -s . here");
+    for (listed, named) in [("link", "own"), ("own", "link"), ("here/new/own", "new/own")] {
+        let create = format!("apiserver cluster create a --data-dir data --kubeconfig {named}");
+        home.fails(&format!("KUBECONFIG=real:{listed} {create}"), "real has an entry");
+        assert!(!home.path("data").exists() && !home.path(named).exists(), "{listed}");
+    }
+}

@@ -248,11 +248,13 @@ fn a_create_that_the_kubeconfig_fails_has_not_opened_its_store() {
         assert!(!home.path("data").exists(), "{file}");
     }
     // Root can write to any directory, and only root can mount.
-    if home.ok("mkdir closed; chmod 500 closed; test -w closed || echo closed") == "closed\n" {
-        for file in ["closed/config", "closed/new/config"] {
+    home.ok("mkdir closed; ln -s ../new/config closed/link");
+    if home.ok("chmod 500 closed; test -w closed || echo closed") == "closed\n" {
+        for file in ["closed/config", "closed/new/config", "closed/link"] {
             home.fails(&format!("{create} {file}"), "Permission denied");
         }
     }
+    home.ok("chmod 700 closed");
     let mounted =
         |then: &str| format!("unshare -m sh -c 'mount --bind {CONFIG} {CONFIG} && {then}'");
     if home.spawn(&mounted("true")).wait().unwrap().success() {

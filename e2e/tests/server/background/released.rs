@@ -72,6 +72,16 @@ fn stopped_clusters_are_listed_and_deleted_with_their_entries() {
 }
 
 #[test]
+fn a_kind_cluster_is_recognised_at_another_address() {
+    let home = released_home();
+    let edited = home.read(CONFIG).replace("127.0.0.1:37061", "dev-control-plane:6443");
+    assert!(edited.contains("dev-control-plane:6443"));
+    home.write(CONFIG, &edited);
+    home.ok("kind delete cluster --name dev; apiserver cluster delete plain");
+    assert_nothing_is_left(&home);
+}
+
+#[test]
 fn stopped_clusters_are_replaced() {
     let home = released_home();
     home.ok("kind create cluster --name dev; apiserver cluster create plain");

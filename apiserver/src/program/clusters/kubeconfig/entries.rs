@@ -113,9 +113,11 @@ impl Entries {
         if trusted.is_empty() {
             return credentials == Owner::We && has_port;
         }
+        // Each kind cluster has an administrator of its own, also those of release 9e75e8b7.
+        let is_user_unique = self.unique.user || self.name.starts_with("kind-");
         let is_only_ours = match credentials {
             _ if self.unique.authority => true,
-            Owner::We => self.unique.user || has_port,
+            Owner::We => is_user_unique || has_port,
             Owner::Nobody => found.text("server") == self.server(),
             Owner::Other => false,
         };

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use super::error::Error;
 use super::signals::DeferredSignals;
-use crate::program::clusters::disk::{FileError, create_private, if_found};
+use crate::program::clusters::disk::{FileError, create_private, if_found, names};
 use crate::program::clusters::wait::holds_within;
 use crate::system::os;
 
@@ -20,7 +20,6 @@ use crate::system::os;
 const DIRECTORY_WAIT: Duration = Duration::from_secs(60);
 /// For kubectl, which needs milliseconds.
 const LOCK_FILE_WAIT: Duration = Duration::from_secs(3);
-const LINKS_MAX: usize = 40;
 
 pub(super) struct Locked {
     /// The file behind all links. It need not exist.
@@ -93,19 +92,16 @@ impl Drop for Locked {
 
 /// Fails if [`Locked::replace`] would, and leaves nothing.
 pub(super) fn check_replace(path: &Path, text: &str) -> Result<(), Error> {
-    let target = names(path).pop().unwrap_or_default();
-    let existing = target.ancestors().skip(1).find(|it| it.symlink_metadata().is_ok());
-    match existing.filter(|existing| Some(*existing) != target.parent()) {
-        // The file's directory has yet to be created.
-        Some(above) => Ok(tempfile::tempdir_in(above).map(drop).map_err(FileError::at(path))?),
-        None => Locked::new(path)?.with_draft(text, |_, _| Ok(())),
+    let names = names(path);
+    let exists = |path: &&Path| path.symlink_metadata().is_ok();
+    if names.iter().all(|name| name.parent().as_ref().is_some_and(exists)) {
+        return Locked::new(path)?.with_draft(text, |_, _| Ok(()));
     }
-}
-
-/// A path, and each one that its symbolic links lead to.
-pub(super) fn names(path: &Path) -> Vec<PathBuf> {
-    let follow = |link: &PathBuf| Some(link.with_file_name(fs::read_link(link).ok()?));
-    std::iter::successors(Some(path.to_owned()), follow).take(LINKS_MAX).collect()
+    // The file's directory has yet to be created, and each link to it gets a lock.
+    for above in names.iter().filter_map(|name| name.ancestors().skip(1).find(exists)) {
+        tempfile::tempdir_in(above).map_err(FileError::at(path))?;
+    }
+    Ok(())
 }
 
 fn lock_directory(path: &Path) -> Result<File, Error> {

@@ -96,13 +96,15 @@ pub(super) fn remove(
         cleared.document.set(CURRENT, "");
         // With an empty one here, kubectl goes on to the current context of the next file.
         let is_harmless = |before: View| {
-            before.destination(entries).may_become(&before.with(&cleared).destination(entries))
+            let after = before.with(&cleared);
+            after.has_no_current_but(name)
+                && before.destination(entries).may_become(&after.destination(entries))
         };
         if lists.iter().all(|list| View::read(list).is_ok_and(is_harmless)) {
             source = cleared;
         } else {
             note(&format!(
-                "The current context of {} still names {name:?}, or kubectl would switch clusters.",
+                "The current context of {} still names {name:?}, or kubectl might switch clusters.",
                 path.display()
             ));
         }

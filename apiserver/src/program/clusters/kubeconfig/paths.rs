@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::file;
-use crate::program::clusters::disk::{FileError, is_same};
+use crate::program::clusters::disk::{FileError, is_same, names};
 
 #[derive(Default)]
 pub(in crate::program::clusters) struct Files {
@@ -56,7 +55,7 @@ impl Files {
 
     /// Whether the target, behind all links, lies directly in a directory.
     pub(in crate::program::clusters) fn is_target_in(&self, directory: &Path) -> bool {
-        let names = file::names(&self.target);
+        let names = names(&self.target);
         names.last().and_then(|name| name.parent()).is_some_and(|it| is_same(it, directory))
     }
 }

@@ -64,6 +64,10 @@ impl View {
         currents.find(|(_, name)| !name.is_empty())
     }
 
+    pub(super) fn has_no_current_but(&self, name: &str) -> bool {
+        self.0.iter().all(|source| ["", name].contains(&source.document.current()))
+    }
+
     pub(super) fn destination(&self, entries: &Entries) -> Destination {
         let resolve = || {
             let (_, context) = self.entry(CONTEXTS, self.current()?.1)?;
