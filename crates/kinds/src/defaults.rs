@@ -9,7 +9,7 @@ use validation::field::ErrorList;
 
 use crate::BuiltInKind;
 use crate::common::Errors;
-use crate::common::checks::is_same;
+use crate::common::checks::is_strictly_same;
 use crate::common::retired;
 pub use crate::compat::{
     allows_create_on_update, allows_unconditional_update, fill, generates_name,
@@ -71,7 +71,8 @@ impl BuiltInKind {
             || tracked.iter().any(|pointer| {
                 let [new, old] =
                     [&*object, old].map(|each| each.pointer(pointer).unwrap_or_default());
-                !is_same(new, old)
+                // Only the kinds that tell an empty list from an absent one still have theirs.
+                !is_strictly_same(new, old)
             });
         let generation = if changed { generation.saturating_add(1) } else { generation };
         if generation != 0 {

@@ -132,39 +132,53 @@ pub(crate) fn shown_as(type_name: &str, value: &Value) -> Shown {
     Shown::json(&internal::kept(type_name, value))
 }
 
-/// Compares two values, and the quantities in them by their amounts. An empty list is an absent one.
+/// Compares two values, and the quantities in them by their amounts. An empty list counts as absent,
+/// because a write to a subresource keeps its empty lists until it is stored.
 pub(crate) fn is_same(new: &Value, old: &Value) -> bool {
+    same_values(new, old, |field| {
+        !field.is_null() && field.as_array().is_none_or(|it| !it.is_empty())
+    })
+}
+
+/// Like [`is_same`], but an empty list differs from an absent one.
+pub(crate) fn is_strictly_same(new: &Value, old: &Value) -> bool {
+    same_values(new, old, |_| true)
+}
+
+/// Compares only the fields for which `counts` holds.
+fn same_values(new: &Value, old: &Value, counts: fn(&Value) -> bool) -> bool {
     if let (Value::Array(new), Value::Array(old)) = (new, old) {
-        return new.len() == old.len() && new.iter().zip(old).all(|(new, old)| is_same(new, old));
+        return new.len() == old.len()
+            && new.iter().zip(old).all(|(new, old)| same_values(new, old, counts));
     }
-    same_fields(new, old, |name, new, old| match name {
+    same_fields(new, old, counts, |name, new, old| match name {
         "averageValue" | "capacity" | "divisor" | "hard" | "limits" | "maximumVolumeSize"
         | "overhead" | "podFixed" | "requests" | "sizeLimit"
             if !new.is_array() =>
         {
             same_quantities(new, old)
         }
-        _ => is_same(new, old),
+        _ => same_values(new, old, counts),
     })
 }
 
 /// Compares two quantities, or two maps of them.
 pub(crate) fn same_quantities(new: &Value, old: &Value) -> bool {
     let quantity = |value: &Value| value.as_str()?.parse::<Quantity>().ok();
-    same_fields(new, old, |_, new, old| same_quantities(new, old))
+    same_fields(new, old, |_| true, |_, new, old| same_quantities(new, old))
         || quantity(new).zip(quantity(old)).is_some_and(|(new, old)| new.equals(old))
 }
 
-fn same_fields(new: &Value, old: &Value, same: fn(&str, &Value, &Value) -> bool) -> bool {
+fn same_fields(
+    new: &Value,
+    old: &Value,
+    counts: fn(&Value) -> bool,
+    same: impl Fn(&str, &Value, &Value) -> bool,
+) -> bool {
     let (Value::Object(new), Value::Object(old)) = (new, old) else { return new == old };
-    // A write to a subresource keeps its empty lists until it is stored.
-    let is_set = |(_, value): &(&String, &Value)| match value {
-        Value::Array(items) => !items.is_empty(),
-        value => !value.is_null(),
-    };
-    new.iter().filter(is_set).count() == old.iter().filter(is_set).count()
-        && (new.iter().filter(is_set))
-            .all(|(name, new)| old.get(name).is_some_and(|old| same(name, new, old)))
+    let mut counted = new.iter().filter(|(_, field)| counts(field));
+    counted.clone().count() == old.values().filter(|field| counts(field)).count()
+        && counted.all(|(name, new)| old.get(name).is_some_and(|old| same(name, new, old)))
 }
 
 /// Rejects a change of `field`. Upstream: `ValidateImmutableField`.
