@@ -67,11 +67,14 @@ pub(super) fn check(
         return Ok(());
     }
     let key = lookup.merge_key();
-    let mut expected = element_order.iter();
+    let mut expected = element_order.iter().peekable();
     let kept =
         patch.iter().filter(|item| item.get(PATCH).and_then(Value::as_str) != Some("delete"));
     for item in kept {
-        require_key(item, key)?;
+        // kube-apiserver skips another directive, but only while the order has items left.
+        if item.get(PATCH).is_some() && expected.peek().is_some() {
+            continue;
+        }
         let wanted = identity(item, key);
         loop {
             let Some(listed) = expected.next() else {
@@ -81,6 +84,7 @@ pub(super) fn check(
                     go_text::plain(&Value::Array(element_order.to_vec())),
                 )));
             };
+            require_key(item, key)?;
             require_key(listed, key)?;
             if identity(listed, key) == wanted {
                 break;
