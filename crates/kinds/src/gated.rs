@@ -8,7 +8,7 @@ use features::{Features, FieldHistory, Gate};
 use serde_json::Value;
 use validation::field::PathRef;
 
-use crate::groups::core::gated::{Exception, exception, ungated_value};
+use crate::groups::core::gated::{Exception, exception, implied_gate, ungated_value};
 
 /// The parts of a type that lead to fields whose gate is off, so that a write visits only those.
 #[derive(Default)]
@@ -89,6 +89,7 @@ impl GatedFields {
         let mut gates = self.used(object);
         if !gates.is_empty() {
             gates = &gates - &self.used(old);
+            gates.retain(|gate| implied_gate(old) != Some(*gate));
             self.remove(object, &gates);
         }
         !gates.is_empty()

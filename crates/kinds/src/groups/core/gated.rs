@@ -29,6 +29,11 @@ pub(crate) fn ungated_value(within: &str, field: &str) -> Option<&'static str> {
     }
 }
 
+/// A gate that a stored object counts as using, although it has none of the gate's fields.
+pub(crate) fn implied_gate(old: &Value) -> Option<Gate> {
+    old.member("spec").has("dataSourceRef").then_some(Gate::CrossNamespaceVolumeDataSource)
+}
+
 fn drop_signal_lifecycle(container: &mut Value) {
     if container.entries("lifecycle").map(|(name, _)| name).eq(["stopSignal"]) {
         container.take_member("lifecycle");
