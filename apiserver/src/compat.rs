@@ -49,8 +49,11 @@ pub mod options {
         AuditFlags, AuditFormat, AuditLogFlags, AuditMode, BatchFlags, Config, FeatureGates,
         FrontProxyFlags, IssuerFlags, LogPath, LoggingFormat, ShutdownFlags, VERSION,
     };
-    pub use crate::settings::flags::duration;
     pub use crate::system::exit::Exit;
+
+    pub mod duration {
+        pub use api::internal::{GoDuration, parse_duration as parse};
+    }
 }
 
 pub mod reply {

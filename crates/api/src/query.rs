@@ -2,6 +2,8 @@
 //!
 //! Results borrow from the input unless it contains an escape.
 
+pub(crate) mod parameters;
+
 use std::borrow::Cow;
 
 /// A `%` that two hexadecimal digits do not follow.

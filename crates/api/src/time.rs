@@ -2,6 +2,7 @@
 
 mod duration;
 mod layout;
+pub(crate) mod signed;
 mod utc;
 
 use std::fmt;

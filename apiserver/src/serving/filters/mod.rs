@@ -36,7 +36,7 @@ use crate::serving::draining::Running;
 use crate::serving::flow_control::Applicant;
 use crate::serving::handlers::{self, Place, Route, route};
 use crate::serving::nonresource;
-use crate::serving::request::query::{PARAMETERS_MAX, Query};
+use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
 use crate::serving::request::seats::Seats;
 use crate::serving::request::{
     Admitted, Authenticated, Authorized, NotAuthorized, Received, Record, WithDeadline,
@@ -267,7 +267,7 @@ fn set_deadline(
     received: Received,
 ) -> Result<(WithDeadline, Option<Running>), Failure> {
     let uri = &received.parts.uri;
-    if uri.query().is_some_and(Query::has_too_many_parameters) {
+    if uri.query().is_some_and(has_too_many_parameters) {
         let why = format!("the query has more than {PARAMETERS_MAX} parameters");
         return Err(Status::bad_request(why).into());
     }

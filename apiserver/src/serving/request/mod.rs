@@ -55,7 +55,7 @@ impl Received {
         let at = Instant::now();
         let (parts, body) = request.into_parts();
         // The first filter rejects a query with too many parameters.
-        let raw = parts.uri.query().filter(|raw| !Query::has_too_many_parameters(raw));
+        let raw = parts.uri.query().filter(|raw| !query::has_too_many_parameters(raw));
         let query = Query::parse(raw.unwrap_or_default());
         let record = Arc::new(Record::new(&parts, &query, at));
         let body = RequestBody::new(body, Arc::clone(&record));

@@ -6,7 +6,6 @@
 mod audit_flags;
 mod beyond_config;
 mod delegation_flags;
-pub mod duration;
 mod etcd_flags;
 mod flag;
 mod identity_flags;

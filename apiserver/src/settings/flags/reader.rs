@@ -4,12 +4,13 @@ use std::net::IpAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use api::internal::parse_duration;
 use clap::ArgMatches;
 use validation::text::go_quote;
 
 use super::flag::{self, Kind};
 use super::persona::Persona;
-use super::{duration, table, values};
+use super::{table, values};
 
 /// How a server was started, which decides the defaults of some flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -165,7 +166,7 @@ impl<'a> Reader<'a> {
 
     /// A duration from 0 on.
     pub(super) fn duration(&mut self, name: &str) -> Duration {
-        let Some(parsed) = self.parsed(name, duration::parse) else { return Duration::ZERO };
+        let Some(parsed) = self.parsed(name, parse_duration) else { return Duration::ZERO };
         if parsed.negative {
             self.refuse(format!("--{name} can not be negative value"));
         }
@@ -201,7 +202,7 @@ impl<'a> Reader<'a> {
                 Kind::Bool => api::strconv::parse_bool(value).map(drop),
                 Kind::Integer => values::integer(value).map(drop),
                 Kind::Float => values::float(value).map(drop),
-                Kind::Duration => duration::parse(value).map(drop),
+                Kind::Duration => parse_duration(value).map(drop),
                 Kind::Address => values::address(value).map(drop),
                 Kind::Text | Kind::List | Kind::Array => Ok(()),
             };

@@ -17,7 +17,7 @@ pub struct GoDuration {
 ///
 /// kube-apiserver's text.
 pub fn parse(text: &str) -> Result<GoDuration, String> {
-    let nanos = api::time::parse_go_duration(text).map_err(|error| error.to_string())?;
+    let nanos = super::parse_go_duration(text).map_err(|error| error.to_string())?;
     Ok(GoDuration { negative: nanos < 0, length: Duration::from_nanos(nanos.unsigned_abs()) })
 }
 
