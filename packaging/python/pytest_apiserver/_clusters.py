@@ -120,8 +120,10 @@ class OwnClusters:
         home = environment.get("HOME") or os.path.expanduser("~")
         self.homes.add(home)
         paths = [path for _name, path in kubeconfigs_of(environment)]
-        with suppress(OSError):
-            paths.extend(str(path) for path in Path(home, ".kube").iterdir())
+        # Without HOME, Go looks in the working directory.
+        for parent in {home, environment.get("HOME", "")}:
+            with suppress(OSError):
+                paths.extend(str(path) for path in Path(parent, ".kube").iterdir())
         self.variables.update(item for item in environment.items() if chooses_cluster(item[0]))
         for name, server in servers_of(environment):
             self._add([server], name)

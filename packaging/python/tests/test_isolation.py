@@ -392,6 +392,18 @@ def test_only_a_kubeconfig_counts_as_a_copy(tmp_path: Path, text: str, encoding:
     assert own.named_by(str(tmp_path / "file")) == ({("own.test", 443)} if is_copy else set())
 
 
+def test_without_home_the_working_directory_has_the_users_kubeconfig(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / ".kube").mkdir()
+    (tmp_path / ".kube/config").write_text(OWN)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path / "account"))
+    own = OwnClusters()
+    own.learn({"KUBECONFIG": str(tmp_path / "other")})
+    assert own.has_learnt(("own.test", 443))
+
+
 def test_variables_for_the_sessions_server_are_not_taken_for_the_users(project: Project) -> None:
     project.run("""
         @pytest.fixture(scope="session")
