@@ -120,3 +120,20 @@ impl ResourceClient {
         context.decode(value).map(|(object, _)| object).map_err(Status::other)
     }
 }
+
+#[cfg(test)]
+impl ResourceClient {
+    /// Each key with its object, without the resourceVersion and the uid. No uid may repeat.
+    pub(super) fn stored_texts(&self) -> Vec<String> {
+        let mut uids = std::collections::BTreeSet::new();
+        let text = |entry: &registry::objects::ObjectEntry| {
+            let metadata = &entry.object.metadata;
+            assert!(uids.insert(metadata.uid.clone()));
+            let text = String::from_utf8(entry.object.full_json(&self.store.resource)).unwrap();
+            let version = format!(r#""resourceVersion":"{}""#, metadata.resource_version);
+            let text = text.replace(&metadata.uid, "").replace(&version, "");
+            format!("{} {text}", entry.key.as_str())
+        };
+        self.store.cache.peek_list().entries.iter().map(text).collect()
+    }
+}

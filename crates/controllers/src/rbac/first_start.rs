@@ -65,7 +65,6 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
     use std::sync::Arc;
 
     use features::Release;
@@ -84,20 +83,9 @@ mod tests {
         Client::new(Arc::new(cluster.registry), Default::default())
     }
 
-    /// The stored texts, without the uids, which must all differ, and the resourceVersions.
     fn stored(client: &Client) -> Vec<String> {
-        let (mut texts, mut uids) = (Vec::new(), BTreeSet::new());
-        for ResourceClient { store, .. } in find_all(client, GROUP, &PLURALS).unwrap() {
-            for entry in store.cache.peek_list().entries.iter() {
-                let metadata = &entry.object.metadata;
-                assert!(uids.insert(metadata.uid.clone()));
-                let text = String::from_utf8(entry.object.full_json(&store.resource)).unwrap();
-                let version = format!(r#""resourceVersion":"{}""#, metadata.resource_version);
-                let text = text.replace(&metadata.uid, "").replace(&version, "");
-                texts.push(format!("{} {text}", entry.key.as_str()));
-            }
-        }
-        texts
+        let clients = find_all(client, GROUP, &PLURALS).unwrap();
+        clients.iter().flat_map(ResourceClient::stored_texts).collect()
     }
 
     #[tokio::test]

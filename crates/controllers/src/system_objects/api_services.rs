@@ -1,7 +1,18 @@
 //! Local APIServices: one without a Service for each built-in group version.
 
+use futures_util::future::join_all;
+use registry::Subresource;
 use registry::internal::serving::AUTOMANAGED;
+use registry::internal::{create_copy, item_value};
 use serde_json::{Value, json};
+
+use super::FIELD_MANAGER;
+use super::objects::SystemObject;
+use crate::Client;
+use crate::client::ResourceClient;
+
+pub(super) const GROUP: &str = "apiregistration.k8s.io";
+pub(super) const PLURAL: &str = "apiservices";
 
 /// Group, version, `groupPriorityMinimum` and `versionPriority`.
 const PRIORITIES: [(&str, &str, i64, i64); 25] = [
@@ -56,10 +67,54 @@ pub(super) fn local(group: &str, version: &str) -> Option<Value> {
     Some(object)
 }
 
+/// Fills a new store with copies of one APIService, which costs a start much less than the write
+/// path for each. The first pass creates those that are still missing, and reports any failure.
+pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObject]) -> Option<()> {
+    // That of the core group has other managedFields.
+    let is_alike =
+        |it: &&SystemObject| it.plural == PLURAL && it.object["spec"]["group"].is_string();
+    let mut alike = required.iter().filter(is_alike);
+    let first = alike.next()?;
+    let services = ResourceClient::find(client, GROUP, PLURAL).ok()?;
+    services.store.cache.peek_list().entries.is_empty().then_some(())?;
+    let context = services.context(FIELD_MANAGER, "", &first.name, Subresource::NONE);
+    let model = context.create(services.canonical(&first.object).ok()?).await.ok()?;
+    let status = item_value(&model)["status"].to_string();
+    let copy = async |it: &SystemObject| {
+        let content = format!(r#""spec":{},"status":{status}"#, it.object["spec"]);
+        create_copy(&services.store, &model, &it.name, &content).await
+    };
+    join_all(alike.map(copy)).await;
+    Some(())
+}
+
 #[cfg(test)]
 #[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
 mod tests {
+    use std::sync::Arc;
+
+    use registry::testing::TestCluster;
+
     use super::*;
+
+    #[tokio::test]
+    async fn copies_are_what_the_write_path_stores() {
+        let services = PRIORITIES.iter().filter_map(|(group, version, ..)| local(group, version));
+        let required: Vec<_> = services.map(|it| SystemObject::new(GROUP, PLURAL, it)).collect();
+        let mut stores = Vec::new();
+        for copies in [true, false] {
+            let client =
+                Client::new(Arc::new(TestCluster::start().await.registry), Default::default());
+            let services = ResourceClient::find(&client, GROUP, PLURAL).unwrap();
+            if copies {
+                create_in_new_store(&client, &required).await.unwrap();
+                assert_eq!(services.stored_texts().len(), PRIORITIES.len() - 1);
+            }
+            super::super::pass(&client, &required).await.unwrap();
+            stores.push(services.stored_texts());
+        }
+        assert_eq!(stores[0], stores[1]);
+    }
 
     #[test]
     fn core_group_api_service_has_no_group() {

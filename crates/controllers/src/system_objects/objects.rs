@@ -36,7 +36,7 @@ pub(super) struct SystemObject {
 }
 
 impl SystemObject {
-    fn new(group: &'static str, plural: &'static str, object: Value) -> Self {
+    pub(super) fn new(group: &'static str, plural: &'static str, object: Value) -> Self {
         let name = object["metadata"]["name"].as_str().unwrap_or_default().to_owned();
         Self { group, plural, namespace: "", name, object, kept: &[] }
     }
@@ -151,7 +151,7 @@ pub(super) fn required(cluster: &Cluster) -> Vec<SystemObject> {
     let groups = cluster.group_versions.iter();
     let services = groups.filter_map(|(group, version)| api_services::local(group, version));
     required.extend(
-        services.map(|object| SystemObject::new("apiregistration.k8s.io", "apiservices", object)),
+        services.map(|object| SystemObject::new(api_services::GROUP, api_services::PLURAL, object)),
     );
     required
 }

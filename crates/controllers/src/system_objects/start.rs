@@ -7,7 +7,9 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::objects::{Cluster, SystemObject, required};
-use super::{ClusterInfo, TrustedCas, authentication, endpoints, pass, repair_addresses};
+use super::{
+    ClusterInfo, TrustedCas, api_services, authentication, endpoints, pass, repair_addresses,
+};
 use crate::Client;
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
@@ -42,6 +44,7 @@ pub async fn start_system_objects(
             endpoints::start(client, &mut required);
         }
     }
+    api_services::create_in_new_store(client, &required).await;
     // Repair first: a crash may have leaked the ClusterIP of a Service that is created below.
     let end = Instant::now() + if client.has_replicas() { FIRST_PASS_MAX } else { Duration::ZERO };
     loop {
