@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api::status::Status;
-use auth::authorize::rbac::{LabelSelector, Role};
+use auth::authorize::rbac::{AggregationRule, LabelSelector, Role};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 use storage::cache::Freshness;
@@ -16,6 +16,7 @@ use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use registry::Subresource;
+use registry::internal::mentions;
 use registry::objects::ObjectEntry;
 
 const GROUP: &str = "rbac.authorization.k8s.io";
@@ -51,30 +52,29 @@ fn logged(passed: Result<Vec<LabelSelector>, String>) -> Option<Vec<LabelSelecto
 
 fn matters(event: &InformerEvent, selectors: &[LabelSelector]) -> bool {
     let InformerEvent::Changed(_, event) = event else { return true };
-    let mut roles = event.previous.iter().chain([&event.current]).filter_map(read);
-    roles.any(|role| is_concerned(&role, selectors))
+    event.previous.iter().chain([&event.current]).any(|role| is_concerned(role, selectors))
 }
 
-fn read(entry: &ObjectEntry) -> Option<Role> {
-    entry.object.parse().ok()
+/// Few roles have one, so the others are not parsed.
+fn aggregation_rule(entry: &ObjectEntry) -> Option<AggregationRule> {
+    mentions(&entry.object, r#""aggregationRule":"#).then_some(())?;
+    entry.object.parse::<Role>().ok()?.aggregation_rule
 }
 
-fn is_concerned(role: &Role, selectors: &[LabelSelector]) -> bool {
-    let labels = &role.metadata.labels;
-    role.aggregation_rule.is_some() || selectors.iter().any(|selector| selector.matches(labels))
+fn is_concerned(role: &ObjectEntry, selectors: &[LabelSelector]) -> bool {
+    let labels = &role.object.metadata.labels;
+    selectors.iter().any(|selector| selector.matches(labels)) || aggregation_rule(role).is_some()
 }
 
 /// Writes the aggregated roles; returns their selectors.
 async fn pass(cluster_roles: &ResourceClient) -> Result<Vec<LabelSelector>, String> {
     let list =
         cluster_roles.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
-    let roles: Vec<(&ObjectEntry, Role)> =
-        list.entries.iter().filter_map(|entry| Some((entry, read(entry)?))).collect();
-    let rules = roles.iter().filter_map(|(_, role)| role.aggregation_rule.as_ref());
-    let selectors: Vec<_> = rules.flat_map(|rule| rule.cluster_role_selectors.clone()).collect();
-    let concerned = roles.iter().filter(|(_, role)| is_concerned(role, &selectors));
+    let rules = list.entries.iter().filter_map(aggregation_rule);
+    let selectors: Vec<_> = rules.flat_map(|rule| rule.cluster_role_selectors).collect();
+    let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let concerned =
-        concerned.map(|(entry, _)| entry.object.value(&cluster_roles.store.resource)).collect();
+        concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
     let writes =
         stale(concerned).into_iter().map(|(name, rules)| write(cluster_roles, name, rules));
     futures_util::future::join_all(writes).await.into_iter().collect::<Result<(), _>>()?;

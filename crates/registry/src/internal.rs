@@ -56,3 +56,9 @@ pub async fn create_copy(
 ) -> Result<(), storage::Error> {
     store.create_copy(model, name, content).await
 }
+
+/// Whether a text occurs in an object's JSON, which is cheaper to find out than to parse it.
+#[must_use]
+pub fn mentions(object: &Object, text: &str) -> bool {
+    object.mentions(text)
+}

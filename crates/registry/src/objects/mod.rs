@@ -212,6 +212,10 @@ impl Object {
         self.json.len() + self.version_at.map_or(0, |_| version)
     }
 
+    pub(crate) fn mentions(&self, text: &str) -> bool {
+        std::str::from_utf8(&self.json).is_ok_and(|json| json.contains(text))
+    }
+
     /// The value of [`Self::item_json`].
     pub(crate) fn item_value(&self) -> Value {
         api::json::parse(&self.with_head("{")).unwrap_or_default()
