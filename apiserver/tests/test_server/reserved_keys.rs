@@ -38,3 +38,18 @@ async fn it_changes_neither_a_schema_nor_a_list() {
         assert_eq!(list["items"][0]["spec"], json!({KEY: "[1]"}));
     }
 }
+
+#[tokio::test]
+async fn a_pod_that_has_it_gets_a_token() {
+    let server = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let volume = json!({"name": "v", "csi": {"driver": "d", "volumeAttributes": {KEY: "x"}}});
+    let spec = json!({"containers": [{"name": "c", "image": "i"}], "volumes": [volume]});
+    let pod = json!({"metadata": {"name": "a"}, "spec": spec});
+    assert_eq!(admin.call("POST", "/api/v1/namespaces/default/pods", &pod).await.0, 201);
+    let request =
+        json!({"spec": {"boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "a"}}});
+    let path = "/api/v1/namespaces/default/serviceaccounts/default/token";
+    let (code, response) = admin.call("POST", path, &request).await;
+    assert_eq!(code, 201, "{response}");
+}
