@@ -22,7 +22,9 @@ use crate::watched::find_all;
 /// Creates or reconciles the default roles and bindings of a release.
 pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), String> {
     let clients = find_all(client, GROUP, &PLURALS)?;
-    if clients.iter().any(|each| !each.store.cache.peek_list().entries.is_empty()) {
+    // Copies pass no admission, so they would not be charged to a quota.
+    let quotas = ResourceClient::find(client, "", "resourcequotas").ok();
+    if clients.iter().chain(&quotas).any(|it| !it.store.cache.peek_list().entries.is_empty()) {
         return create_defaults(client, objects_for(features)).await;
     }
     let lines: Vec<_> =
