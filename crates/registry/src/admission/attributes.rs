@@ -45,6 +45,7 @@ pub trait Recorder: std::fmt::Debug + Send + Sync {
     fn annotate(&self, key: String, value: String);
     /// Called with `true` before a write takes its reservations, and with `false` once they have ended.
     /// A write that is dropped in between leaks quota, or lets a node port be allocated twice.
+    /// The calls come in pairs, which may nest.
     fn set_committing(&self, _is_committing: bool) {}
     /// Whether the request is a PATCH, for checks that authorize its verb again.
     fn is_patch(&self) -> bool {
