@@ -211,20 +211,22 @@ mod tests {
         assert!(stale(vec![one, two]).len() <= 2);
     }
 
-    #[test]
-    fn only_aggregated_and_selected_roles_cause_a_pass() {
-        let role = |role: Value| Role::deserialize(role).unwrap();
+    #[tokio::test]
+    async fn only_aggregated_and_selected_roles_cause_a_pass() {
+        let registry = registry::testing::TestCluster::start().await.registry;
+        let client = Client::new(registry.into(), Default::default());
+        let store = ResourceClient::find(&client, GROUP, "clusterroles").unwrap().store;
+        let role = async |name: &str, role: Value| {
+            store.create(&store.resource.key("", name), &role, Default::default()).await.unwrap()
+        };
         let rule = json!({ "clusterRoleSelectors": [{ "matchLabels": { "part": "true" } }] });
-        let aggregated = role(json!({ "aggregationRule": rule }));
-        let selectors = aggregated.aggregation_rule.clone().unwrap().cluster_role_selectors;
+        let aggregated = role("a", json!({ "metadata": {}, "aggregationRule": rule })).await;
+        let selectors = aggregation_rule(&aggregated).unwrap().cluster_role_selectors;
         assert!(is_concerned(&aggregated, &[]));
-        assert!(is_concerned(
-            &role(json!({ "metadata": { "labels": { "part": "true" } } })),
-            &selectors
-        ));
-        assert!(!is_concerned(
-            &role(json!({ "metadata": { "labels": { "a": "b" } } })),
-            &selectors
-        ));
+        let part = role("b", json!({ "metadata": { "labels": { "part": "true" } } })).await;
+        assert!(is_concerned(&part, &selectors));
+        let other =
+            role("c", json!({ "metadata": { "labels": { "aggregationRule": "b" } } })).await;
+        assert!(!is_concerned(&other, &selectors));
     }
 }
