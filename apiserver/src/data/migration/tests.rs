@@ -118,7 +118,7 @@ async fn a_manager_keeps_the_fields_that_it_wrote_through_any_version() {
         entry("one", "v2", 2, &["d"]),
     ];
     let after =
-        [of_status("v2"), entry("other", "v2", 1, &["b"]), entry("one", "v2", 3, &["a", "c", "d"])];
+        [entry("one", "v2", 3, &["a", "c", "d"]), entry("other", "v2", 1, &["b"]), of_status("v2")];
     let store = with_note(EARLY_NOTE).await;
     put(&store, "/registry/a.b/things/early", object("v1", &before).to_string()).await;
     run(&store).await;

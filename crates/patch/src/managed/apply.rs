@@ -56,7 +56,7 @@ pub fn apply(
         .type_def(endpoint.group_version)
         .ok_or_else(|| ApplyError::Internal(format!("{} is not served", endpoint.group_version)))?;
     let entries =
-        Entries::decode_stored(live.map(managed_fields).unwrap_or_default()).map_err(|error| {
+        Entries::decode(live.map(managed_fields).unwrap_or_default()).map_err(|error| {
             ApplyError::Internal(format!("failed to decode managed fields: {error}"))
         })?;
     let live = live.map_or_else(|| type_def.zero(), copy_without_managed_fields);

@@ -91,7 +91,7 @@ pub(super) enum EntryError {
 }
 
 impl Entries {
-    /// Decodes the entries of a request. Of two with the same identity the later wins.
+    /// Decodes all entries. Of two with the same identity the later wins.
     pub(super) fn decode(entries: &[Value]) -> Result<Self, EntryError> {
         entries
             .iter()
@@ -99,23 +99,6 @@ impl Entries {
             .map(|(index, entry)| decode_entry(index, entry))
             .collect::<Result<_, _>>()
             .map(Self)
-    }
-
-    /// Decodes the entries of a stored object. Updates with the same identity are joined: the
-    /// migration of release 9e75e8b7 left one for each version that a manager wrote through.
-    pub(super) fn decode_stored(entries: &[Value]) -> Result<Self, EntryError> {
-        let mut decoded = BTreeMap::<Identity, Owned>::new();
-        for (index, entry) in entries.iter().enumerate() {
-            let (identity, owned) = decode_entry(index, entry)?;
-            match decoded.get_mut(&identity) {
-                Some(joined) if identity.operation == Operation::Update => {
-                    joined.time = joined.time.max(owned.time);
-                    joined.fields.add(owned.fields);
-                }
-                _ => drop(decoded.insert(identity, owned)),
-            }
-        }
-        Ok(Self(decoded))
     }
 
     /// Encodes the entries: applies before updates, then oldest first.
@@ -243,14 +226,33 @@ pub fn decoding_error(object: &Value) -> Option<String> {
     Entries::decode(super::metadata::managed_fields(object)).err().map(|why| why.to_string())
 }
 
-/// Joins the `Update` entries that have one manager, version and subresource. Returns the entries
-/// as they are if there are no such, or if one is invalid.
+/// Joins the `Update` entries that have one manager, version and subresource, of which decoding
+/// would keep only the last. The first gets all their fields and the latest time.
 #[must_use]
 pub fn join_updates(entries: Vec<Value>) -> Vec<Value> {
-    match Entries::decode_stored(&entries) {
-        Ok(joined) if joined.0.len() < entries.len() => joined.encode(),
-        _ => entries,
+    let mut joined = Vec::with_capacity(entries.len());
+    let mut updates: BTreeMap<Identity, (usize, Vec<Owned>)> = BTreeMap::new();
+    for (index, entry) in entries.into_iter().enumerate() {
+        if let Ok((identity, owned)) = decode_entry(index, &entry)
+            && identity.operation == Operation::Update
+        {
+            let (_, alike) = updates.entry(identity).or_insert((joined.len(), Vec::new()));
+            alike.push(owned);
+            if alike.len() > 1 {
+                continue;
+            }
+        }
+        joined.push(entry);
     }
+    for (identity, (place, mut alike)) in updates {
+        let Some(mut all) = alike.pop().filter(|_| !alike.is_empty()) else { continue };
+        for owned in alike {
+            all.time = all.time.max(owned.time);
+            all.fields.add(owned.fields);
+        }
+        joined[place] = encode_entry(&identity, &all, all.fields.to_fields_v1());
+    }
+    joined
 }
 
 #[cfg(test)]

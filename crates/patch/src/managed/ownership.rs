@@ -154,13 +154,11 @@ pub(super) fn base_of_update(endpoint: &Endpoint<'_>, live: &Value, new: &Value)
             return Entries::default();
         }
         match Entries::decode(sent) {
-            // Duplicates that the client only sends back are joined like the stored ones.
-            Ok(entries) if entries.0.len() < sent.len() && sent == managed_fields(live) => {}
             Ok(entries) if !entries.0.is_empty() => return entries,
             _ => {}
         }
     }
-    Entries::decode_stored(managed_fields(live)).unwrap_or_default()
+    Entries::decode(managed_fields(live)).unwrap_or_default()
 }
 
 /// Whether the object is not stored yet.

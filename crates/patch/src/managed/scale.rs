@@ -18,7 +18,7 @@ pub struct ScaleParent {
 impl ScaleParent {
     /// `replicas` gives the path of the field in an API version, if that is scalable.
     pub fn of(parent: &Value, replicas: impl Fn(&str) -> Option<Path>) -> Self {
-        let entries = Entries::decode_stored(managed_fields(parent)).unwrap_or_default();
+        let entries = Entries::decode(managed_fields(parent)).unwrap_or_default();
         let owners = entries.0.iter().filter_map(|(identity, owned)| {
             let path =
                 replicas(&owned.group_version).filter(|path| owned.fields.contains(&path.0))?;

@@ -37,29 +37,6 @@ fn a_change_transfers_ownership_and_a_removal_clears_it() {
 }
 
 #[test]
-fn duplicate_entries_are_joined_if_stored_but_not_if_a_request_adds_them() {
-    let single = stored(&updated(None, zero_with_labels(json!({"a": "1", "b": "2"})), "one", 1));
-    let mut doubled = single.clone();
-    doubled["metadata"]["managedFields"] = Value::from_iter(["f:a", "f:b"].map(|label| {
-        let mut entry = single["metadata"]["managedFields"][0].clone();
-        entry["fieldsV1"] = json!({"f:metadata": {"f:labels": {label: {}}}});
-        entry
-    }));
-    for new in [doubled.clone(), labelled(&json!({"a": "1", "b": "2"}))] {
-        assert_eq!(
-            entries(&updated(Some(&doubled), new, "two", 2)),
-            [r#"one Update 1 {"f:metadata":{"f:labels":{"f:a":{},"f:b":{}}}}"#]
-        );
-    }
-    let applied = applied_labels(Some(&doubled), &json!({"a": "9"}), ("two", 2), false);
-    assert!(matches!(applied, Err(ApplyError::Conflict(_))), "{applied:?}");
-    assert_eq!(
-        entries(&updated(Some(&single), doubled, "two", 2)),
-        [r#"one Update 1 {"f:metadata":{"f:labels":{"f:b":{}}}}"#]
-    );
-}
-
-#[test]
 fn a_write_that_changes_nothing_leaves_entries_and_times_as_they_are() {
     let live = stored(&updated(None, zero_with_labels(json!({"a": "1"})), "one", 1));
     let before = entries(&live);
