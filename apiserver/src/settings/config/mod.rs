@@ -1,4 +1,4 @@
-//! The server's settings as plain data. [`crate::settings::flags`] builds them from the command line.
+//! The server's settings as plain data. `flags` builds them from the command line.
 
 mod audit;
 mod authentication;
