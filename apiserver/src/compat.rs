@@ -19,7 +19,7 @@ pub use https::webhook;
 pub use registry::{catalog, objects, resources};
 
 pub mod cli {
-    pub use crate::program::*;
+    pub use crate::program::main;
 }
 
 pub mod server {
