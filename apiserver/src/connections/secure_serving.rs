@@ -38,7 +38,7 @@ pub(crate) fn replace(listener: &Listener, settings: &Settings, pki: &Pki) -> Re
 fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
     let config = &settings.config;
     let authorities = Authorities {
-        clients: Some(&pki.client_authorities),
+        clients: pki.client_cas(),
         front_proxies: pki.front_proxy_authorities.as_ref(),
     };
     let provider = match config.bind_address.is_loopback() {

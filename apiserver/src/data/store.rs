@@ -50,6 +50,19 @@ pub(crate) enum Error {
     Panicked(#[from] tokio::task::JoinError),
 }
 
+impl Error {
+    /// Replaces the advice for a prefix with kube-apiserver's data. Under another prefix, the
+    /// running nodes would find an empty cluster.
+    pub(crate) fn in_real_cluster(self) -> Self {
+        match self.to_string().strip_suffix("choose another with --etcd-prefix") {
+            Some(cause) => Self::Unavailable(format!(
+                "{cause}only a new cluster can use this server, so put kube-apiserver back in this one"
+            )),
+            None => self,
+        }
+    }
+}
+
 /// A store that is opened at once if it exists, but created only when the start is to write.
 pub(crate) struct Store {
     place: Place,

@@ -9,4 +9,5 @@ pub mod nonresource;
 pub mod request;
 pub mod response;
 pub(crate) mod server;
+pub(crate) mod skew;
 pub(crate) mod watch_lag;

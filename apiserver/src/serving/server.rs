@@ -13,6 +13,7 @@ use crate::identity::access::{Access, TokenKeys};
 use crate::serving::draining::Draining;
 use crate::serving::flow_control::FlowControl;
 use crate::serving::health::Health;
+use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
 use crate::settings::config::Settings;
 use crate::telemetry::audit::Audit;
@@ -81,6 +82,8 @@ pub struct Server {
     pub(crate) strict_transport_security: Option<http::HeaderValue>,
     /// What the server was started with.
     pub(crate) settings: Settings,
+    /// In a real cluster without `--emulated-version`.
+    pub(crate) skew: Option<SkewWarning>,
     /// `--watch-lag`
     pub(crate) watch_lag: Option<Arc<WatchLag>>,
     /// `--log-creates`

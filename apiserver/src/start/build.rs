@@ -29,7 +29,7 @@ use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
 use crate::serving::nonresource::{AboutServer, build_info};
 use crate::serving::{draining::Draining, filters::Service, flow_control::FlowControl};
-use crate::serving::{health::Health, server::Server, watch_lag::WatchLag};
+use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_lag::WatchLag};
 use crate::settings::config::{Config, Settings};
 use crate::settings::files::outgoing;
 use crate::telemetry::metrics::{About, Counting};
@@ -75,7 +75,10 @@ pub(super) async fn build(
     let Parts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
     let (config, features) = (&settings.config, settings.config.features());
     let now = clock.timestamp().unix_seconds();
-    let about_server = AboutServer::new(&keys, &url(address), pki::reachable(address))
+    // In a real cluster the clients are on other machines.
+    let advertised = config.advertise_address.filter(|_| settings.cluster_mode.is_some());
+    let published = advertised.map_or(address, |ip| SocketAddr::new(ip, address.port()));
+    let about_server = AboutServer::new(&keys, &url(published), pki::reachable(published))
         .with_keys_at(settings.jwks_uri.as_deref());
     let is_new = store::note_installation(&*backend, now, features.release()).await?;
     let has_other_releases = store::note_release(&*backend, features.release()).await;
@@ -100,8 +103,8 @@ pub(super) async fn build(
     let metrics =
         counting.into_metrics(about(config, now), Arc::clone(in_flight), controller.cloned());
     let metrics = Arc::new(metrics.started_at(clock.now()));
-    let mut access =
-        Access::with(parts.access, config, &keys, &catalog, &Arc::new(metrics.tokens()));
+    let (has_kubeconfig, tokens) = (settings.cluster_mode.is_none(), Arc::new(metrics.tokens()));
+    let mut access = Access::with(parts.access, config, &keys, &catalog, &tokens, has_kubeconfig);
     access.authenticator.tokens.extend(parts.tokens);
     let dynamic = admission::internal::observed(parts.credentials, metrics.admission());
     let quota_locks =
@@ -128,6 +131,10 @@ pub(super) async fn build(
         registry: Arc::new(registry),
         watch_lag: WatchLag::start(&settings.watch_lag, &catalog, &shutdown.graceful),
         create_log,
+        skew: settings
+            .cluster_mode
+            .filter(|mode| !mode.names_release)
+            .map(|_| SkewWarning::new(features.release())),
         admission,
         dynamic,
         services,

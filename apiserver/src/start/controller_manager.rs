@@ -79,7 +79,8 @@ impl<'a> ControllerManager<'a> {
     }
 
     /// Lets the simulation issue tokens, and certificates of this CA.
-    pub(crate) fn signing_with(self, authority: Arc<Authority>) -> Self {
+    pub(crate) fn signing_with(self, authority: Option<Arc<Authority>>) -> Self {
+        let Some(authority) = authority else { return self };
         let (server, root_ca) = (Arc::clone(self.server), self.root_ca.to_owned());
         Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
@@ -94,13 +95,16 @@ impl<'a> ControllerManager<'a> {
         let client = self.client.clone();
         let flow_control = tokio::spawn(async move { producer::start(&client).await });
         // Some default roles are namespaced, so the namespaces come first.
-        let keeps_account = access::kubeconfig_account::is_created(self.config);
+        let has_kubeconfig = self.server.settings.cluster_mode.is_none();
+        let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created(self.config);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
         start_system_objects(&self.client, &self.cluster, optional, cas).await?;
         if self.server.access.rbac.is_some() {
             bootstrap_policy(&self.client, self.config.features()).await?;
-            rbac::create_defaults(&self.client, access::kubeconfig_policy().into_iter().map(Ok))
-                .await?;
+            if has_kubeconfig {
+                let policy = access::kubeconfig_policy().into_iter().map(Ok);
+                rbac::create_defaults(&self.client, policy).await?;
+            }
         }
         flow_control.await.map_err(|error| error.to_string())??;
         self.server.health.set_bootstrapped();

@@ -135,12 +135,16 @@ pub(crate) async fn start_with(
     // The controllers of a start that fails must not go on writing.
     let stopping = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
-    let authority = Arc::new(authority);
+    let authority = authority.map(Arc::new);
     let controllers = ControllerManager::new(&server, config, &pki, address.port(), false)
-        .signing_with(Arc::clone(&authority));
+        .signing_with(authority.clone());
     Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
-    let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
-    let kubeconfig = pki.kubeconfig(url(address), vec![(pki::SERVICE_ACCOUNT_CONTEXT, token)]);
+    let mut tokens = Vec::new();
+    if settings.cluster_mode.is_none() {
+        let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
+        tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token));
+    }
+    let kubeconfig = pki.kubeconfig(url(address), tokens);
     if config.writes_kubeconfig {
         write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
     }

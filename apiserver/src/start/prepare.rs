@@ -24,7 +24,7 @@ pub(super) struct Prepared {
     pub(super) encryption: Arc<Encryption>,
     /// `None` if there is no store yet.
     pub(super) unreadable: Option<Unreadable>,
-    pub(super) certificates: (Pki, Authority, Unsaved),
+    pub(super) certificates: (Pki, Option<Authority>, Unsaved),
     /// The keys for a new etcd. Another replica may store its own first.
     pub(super) offered_keys: Option<ClusterKeys>,
 }
@@ -50,13 +50,16 @@ pub(super) async fn prepare(
     let access = AccessFiles::read(config)?;
     let aggregator =
         files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
-    let store = Store::find(config).await?;
+    let is_real_cluster = settings.cluster_mode.is_some();
+    let store = Store::find(config).await;
+    let store =
+        store.map_err(|error| if is_real_cluster { error.in_real_cluster() } else { error })?;
     let (mut unreadable, mut stored_keys) = (None, None);
     if let Some(raw) = store.existing() {
         unreadable = Some(encryption.check(&**raw).await?);
         stored_keys = store::cluster_keys(&*encryption.wrap(raw)).await?;
     }
-    let offers_keys = stored_keys.is_none() && config.etcd.is_some();
+    let offers_keys = stored_keys.is_none() && config.etcd.is_some() && !is_real_cluster;
     let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
     let now = setup.clock.timestamp().unix_seconds();
     let certificates = certificates(settings, now, stored_keys.or(offered_keys.clone())).await?;
@@ -107,12 +110,25 @@ pub(super) async fn certificates(
     settings: &Settings,
     now: i64,
     shared: Option<ClusterKeys>,
-) -> Result<(Pki, Authority, Unsaved), String> {
+) -> Result<(Pki, Option<Authority>, Unsaved), String> {
+    if settings.cluster_mode.is_some() {
+        if shared.is_some() {
+            tracing::warn!(
+                "the store was used outside a real cluster: its generated keys are not used here, \
+                 but their CA stays in the ConfigMap extension-apiserver-authentication, and the \
+                 ClusterRoleBindings apiserver:* stay, until you delete them"
+            );
+        }
+        let pki = Pki::of_flags(&settings.config).map_err(|error| error.to_string())?;
+        return Ok((pki, None, Unsaved::default()));
+    }
     let (config, mut hosts) = (settings.config.clone(), settings.server_names.clone());
     aside(move || {
         hosts.extend(pki::hostname());
         let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
-        Pki::prepare_with(&config, &hosts, now, shared).map_err(|error| error.to_string())
+        let (pki, authority, unsaved) =
+            Pki::prepare_with(&config, &hosts, now, shared).map_err(|error| error.to_string())?;
+        Ok((pki, Some(authority), unsaved))
     })
     .await
 }

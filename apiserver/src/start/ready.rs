@@ -27,7 +27,8 @@ pub struct Ready {
     /// Where it can be reached.
     pub url: String,
     pub(crate) kubeconfig: Kubeconfig,
-    pub(crate) authority: Arc<pki::Authority>,
+    /// The generated CA; a real cluster has none.
+    pub(crate) authority: Option<Arc<pki::Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
 }
 

@@ -19,6 +19,7 @@ mod paths;
 mod pipes;
 mod process;
 mod random;
+mod real_cluster;
 mod releases;
 mod run;
 mod run_environment;

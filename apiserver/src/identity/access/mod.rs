@@ -83,15 +83,17 @@ impl Access {
     ///
     /// A one-line message if the token file or a configuration file is invalid.
     pub fn new(config: &Config, keys: &TokenKeys, catalog: &Arc<Catalog>) -> Result<Self, String> {
-        Ok(Self::with(AccessFiles::read(config)?, config, keys, catalog, &Arc::default()))
+        Ok(Self::with(AccessFiles::read(config)?, config, keys, catalog, &Arc::default(), true))
     }
 
+    /// `has_kubeconfig` says whether the server generates one, whose token it must then accept.
     pub(crate) fn with(
         files: AccessFiles,
         config: &Config,
         keys: &TokenKeys,
         catalog: &Arc<Catalog>,
         metrics: &Arc<TokenMetrics>,
+        has_kubeconfig: bool,
     ) -> Self {
         let constrained = config.features().on(Gate::ConstrainedImpersonation);
         let AccessFiles { authorizers, external, reload, anonymous, tokens, token_webhook } = files;
@@ -104,7 +106,15 @@ impl Access {
         let authenticator = Authenticator {
             external: Some(issuers.tokens()),
             anonymous,
-            ..authenticator(config, keys, catalog, tokens, secret_tokens.clone(), metrics)
+            ..authenticator(
+                config,
+                keys,
+                catalog,
+                tokens,
+                secret_tokens.clone(),
+                metrics,
+                has_kubeconfig,
+            )
         };
         Self {
             authenticator,
@@ -181,6 +191,7 @@ fn authenticator(
     file: Option<TokenFile>,
     secret_tokens: Option<Arc<SecretTokens>>,
     metrics: &Arc<TokenMetrics>,
+    has_kubeconfig: bool,
 ) -> Authenticator {
     let audiences = || config.api_audiences.clone();
     let mut tokens: Vec<Box<dyn TokenAuthenticator>> = Vec::new();
@@ -192,7 +203,7 @@ fn authenticator(
         objects: Arc::new(StoredObjects(Arc::clone(catalog))),
     };
     let unstored = UnstoredAccountTokens::new(config, &authenticator, catalog);
-    tokens.extend(unstored.map(|it| Box::new(it) as _));
+    tokens.extend(unstored.filter(|_| has_kubeconfig).map(|it| Box::new(it) as _));
     tokens.push(Box::new(Counted { authenticator, secrets: None, metrics: Arc::clone(metrics) }));
     let authenticator = LegacyTokens {
         keys: keys.verifying.clone(),

@@ -163,6 +163,16 @@ pub(super) fn make_authority() -> Result<Pair, Error> {
     Ok(Pair { certificate: params.self_signed(&CertificateSigner::new(key))?.pem(), key: pem })
 }
 
+/// A certificate that only names the server as a user, for its requests to itself. No CA has
+/// signed it and its key is dropped, so nobody can present it.
+pub(super) fn name_of_server() -> Result<Vec<u8>, Error> {
+    let subject =
+        Subject::Client { user: "system:apiserver", groups: &[auth::user::MASTERS_GROUP] };
+    let certificate =
+        parameters(&subject, 86_400)?.self_signed(&CertificateSigner::new(generate_key()?))?;
+    Ok(certificate.der().to_vec())
+}
+
 fn parameters(subject: &Subject<'_>, now: i64) -> Result<CertificateParams, Error> {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();

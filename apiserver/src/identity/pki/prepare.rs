@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use auth::authenticate::Holder;
 
+use super::authority::name_of_server;
 use super::home::{Home, Issued, client_files};
 use super::store::{self, PairFiles, Unsaved};
 use super::{
@@ -102,12 +103,43 @@ impl Pki {
         Ok((pki, authority, home.unsaved))
     }
 
+    /// Reads the files that flags name, and generates nothing: there is no CA and no client.
+    pub(crate) fn of_flags(config: &Config) -> Result<Self, Error> {
+        let missing =
+            |flag: &str| Error::Content { path: flag.into(), why: "is required".to_owned() };
+        let Issued { certificate, key } =
+            operators_serving_certificate(config)?.ok_or_else(|| missing("--tls-cert-file"))?;
+        if config.service_account_signing_key_file.is_none() {
+            return Err(missing("--service-account-signing-key-file"));
+        }
+        let (signing_key, token_keys) = token_keys(config, &mut Home::default(), None)?;
+        let pki = Self {
+            server_authority: certificate.public_text()?,
+            certificate,
+            key,
+            client_authorities: client_authorities("", config)?,
+            front_proxy_authorities: front_proxy_authorities(config)?,
+            signing_key,
+            token_keys,
+            clients: Vec::new(),
+            made_authority: String::new(),
+        };
+        pki.check_front_proxies(config)?;
+        pki.warn_of_broken_blocks();
+        Ok(pki)
+    }
+
+    /// The client CAs, unless there is neither a file nor a generated one.
+    pub(crate) fn client_cas(&self) -> Option<&PemFile> {
+        Some(&self.client_authorities).filter(|file| !file.text.is_empty())
+    }
+
     /// Rejects CAs with which every client could name any user in a header.
     pub(crate) fn check_front_proxies(&self, config: &Config) -> Result<(), Error> {
         let takes_any =
             config.front_proxy.as_ref().is_some_and(|it| it.proxy.allowed_names.is_empty());
-        match &self.front_proxy_authorities {
-            Some(proxies) if takes_any && self.client_authorities.is_covered_by(proxies)? => {
+        match self.client_cas().zip(self.front_proxy_authorities.as_ref()) {
+            Some((clients, proxies)) if takes_any && clients.is_covered_by(proxies)? => {
                 let why = "--requestheader-client-ca-file and --client-ca-file contain overlapping \
                     certificates; --requestheader-allowed-names must be specified to ensure regular \
                     client certificates cannot set authenticating proxy headers for arbitrary users";
@@ -157,9 +189,12 @@ impl Pki {
         Ok(self)
     }
 
-    /// The identity in the kubeconfig's first certificate, which is in `system:masters`.
+    /// The identity in the kubeconfig's first certificate, or else the server's own. Both are in
+    /// `system:masters`.
     pub(crate) fn administrator(&self) -> Option<Holder> {
-        let (_, pair) = self.clients.first()?;
+        let Some((_, pair)) = self.clients.first() else {
+            return Some(Holder::of(&name_of_server().ok()?));
+        };
         Some(Holder::of(certificates(&pair.certificate).first()?))
     }
 

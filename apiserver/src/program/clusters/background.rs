@@ -72,8 +72,10 @@ impl Background {
     pub(crate) async fn announce(self, ready: &Ready) -> Result<(), Error> {
         let (mut kubeconfig, config) = (ready.kubeconfig.clone(), &ready.server.settings.config);
         let is_in_memory = !config.keeps_pki && config.etcd.is_none();
+        let own = ready.authority.as_ref();
         let unique = Unique {
-            authority: is_in_memory && kubeconfig.authority == ready.authority.certificate,
+            authority: is_in_memory
+                && own.is_some_and(|own| own.certificate == kubeconfig.authority),
             user: is_in_memory,
         };
         if let Some(topology) = &self.record.topology {

@@ -39,6 +39,8 @@ pub(crate) enum Error {
     InState(PathBuf),
     #[error("{0}\nThe cluster has stopped. Mend or remove that file, and run the command again.")]
     EntriesStay(kubeconfig::Error),
+    #[error("the server has no CA to issue the certificate of a user")]
+    NoAuthority,
     #[error(transparent)]
     Certificate(#[from] crate::identity::pki::Error),
 }

@@ -59,7 +59,8 @@ pub(crate) enum Invocation {
 /// [`Exit`] where there is nothing to do but to say something, and for what only
 /// [`crate::program::main`] carries out: `run`, `apf`, `cluster` and `kind-assets`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
-    let name = match invocation(arguments.into_iter().collect(), None)? {
+    // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
+    let name = match invocation_with(arguments.into_iter().collect(), None, None)? {
         Invocation::Serve(settings) => {
             let config = flags::into_config(*settings);
             return Ok(Command::Serve(Box::new(config)));
@@ -77,6 +78,16 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, E
 pub(crate) fn invocation(
     arguments: Vec<OsString>,
     added: Option<&OsStr>,
+) -> Result<Invocation, Exit> {
+    invocation_with(arguments, added, Some(Etcd::answers_at))
+}
+
+/// `is_stub` says whether an item of `--etcd-servers` is the stand-in for etcd. Without it there is
+/// no cluster mode.
+pub(crate) fn invocation_with(
+    arguments: Vec<OsString>,
+    added: Option<&OsStr>,
+    is_stub: Option<fn(&str) -> bool>,
 ) -> Result<Invocation, Exit> {
     let persona = arguments.first().map_or(Persona::Own, |program| Persona::of(program));
     if persona == Persona::Etcd {
@@ -120,8 +131,10 @@ pub(crate) fn invocation(
         Some((parser::VERSION, _)) => Err(version()),
         _ if matches.get_flag(parser::VERSION) => Err(version()),
         _ => {
-            let settings = variable::interpret(&matches, added, Mode::Program(persona))
-                .map_err(Exit::failure)?;
+            let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
+                flags::mode_of_program(persona, &matches, added, is_stub)
+            });
+            let settings = variable::interpret(&matches, added, mode).map_err(Exit::failure)?;
             Ok(Invocation::Serve(Box::new(settings)))
         }
     }

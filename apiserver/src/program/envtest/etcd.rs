@@ -2,6 +2,9 @@
 //! server has its own store.
 
 use std::ffi::OsString;
+use std::io::{ErrorKind, Read as _, Write as _};
+use std::net::{TcpStream, ToSocketAddrs as _};
+use std::time::Duration;
 
 use axum::Router;
 use axum::http::header::CONTENT_TYPE;
@@ -13,6 +16,13 @@ use crate::system::exit::Exit;
 
 /// etcd's default for `--listen-client-urls`.
 const CLIENT_URL: &str = "http://localhost:2379";
+/// The path at which the stand-in says what it is, and its answer. A real etcd has no such path.
+const STAND_IN: (&str, &str) = ("/stand-in", "the etcd stand-in of apiserver");
+/// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
+const CONNECT_TRIES: u32 = 30;
+const CONNECT_PAUSE: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_BYTES_MAX: u64 = 1024;
 /// Lists the only flag with an effect, and `--unsafe-no-fsync`, which tests look for in the help.
 const HELP: &str = "\
 Usage: etcd [flags]
@@ -58,6 +68,40 @@ impl Etcd {
         let listen = urls.split(',').map(authority).collect::<Result<Vec<_>, _>>()?;
         Ok(Self { listen })
     }
+
+    /// Whether a stand-in answers at an item of `--etcd-servers`. It has no TLS and no Unix socket.
+    pub(crate) fn answers_at(server: &str) -> bool {
+        let (scheme, rest) = server.split_once("://").unwrap_or(("http", server));
+        let address = rest.trim_end_matches('/');
+        let Some(mut stream) = (scheme == "http").then(|| connect(address)).flatten() else {
+            return false;
+        };
+        let request = format!("GET {} HTTP/1.0\r\n\r\n", STAND_IN.0);
+        let mut answer = String::new();
+        stream.set_read_timeout(Some(TIMEOUT)).is_ok()
+            && stream.write_all(request.as_bytes()).is_ok()
+            && stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).is_ok()
+            && answer.ends_with(STAND_IN.1)
+    }
+}
+
+/// Connects to `host:port`, and tries again only while the port is closed.
+fn connect(address: &str) -> Option<TcpStream> {
+    let addresses: Vec<_> = address.to_socket_addrs().ok()?.collect();
+    for _ in 0..CONNECT_TRIES {
+        let mut is_closed = false;
+        for address in &addresses {
+            match TcpStream::connect_timeout(address, TIMEOUT) {
+                Ok(stream) => return Some(stream),
+                Err(error) => is_closed |= error.kind() == ErrorKind::ConnectionRefused,
+            }
+        }
+        if !is_closed {
+            break;
+        }
+        std::thread::sleep(CONNECT_PAUSE);
+    }
+    None
 }
 
 /// Host and port of a URL such as `http://127.0.0.1:2379`.
@@ -108,6 +152,7 @@ impl Bound {
                 ([(CONTENT_TYPE, "application/json")], r#"{"health":"true","reason":""}"#)
             }),
         );
+        let router = router.route(STAND_IN.0, get(|| async { STAND_IN.1 }));
         let mut served = tokio::task::JoinSet::new();
         for listener in self.listeners {
             served.spawn(axum::serve(listener, router.clone()).into_future());

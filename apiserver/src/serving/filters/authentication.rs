@@ -82,6 +82,9 @@ pub(super) async fn authenticate(
             Failure::Text { code: 500, text }
         })?;
     }
+    if let Some(skew) = &server.skew {
+        skew.observe(&user, &received.parts.headers);
+    }
     Ok(Authenticated { request, user })
 }
 

@@ -5,6 +5,13 @@ use std::time::Duration;
 
 use super::{AuditWebhookFlags, Config, Lags};
 
+/// The settings of a real cluster's API server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct ClusterMode {
+    /// Whether `--emulated-version` was given.
+    pub(crate) names_release: bool,
+}
+
 /// The released [`Config`], which can gain no field, and every setting added since.
 /// The defaults are in the flag tables of `settings::flags`.
 #[derive(Debug, Clone, PartialEq)]
@@ -12,6 +19,8 @@ pub(crate) struct Settings {
     pub(crate) config: Config,
     /// The flags that set the fields below, and so are lost if only `config` is kept.
     pub(crate) beyond_config: Vec<&'static str>,
+    /// Set if this is the API server of a real cluster, which has only the credentials of its flags.
+    pub(crate) cluster_mode: Option<ClusterMode>,
     /// Whether privileged containers and Windows host processes are allowed.
     pub(crate) allows_privileged: bool,
     pub(crate) audit_webhook: Option<AuditWebhookFlags>,

@@ -26,6 +26,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
     Settings {
         config,
         beyond_config: Vec::new(),
+        cluster_mode: None,
         keeps_endpoints: reader.text("endpoint-reconciler-type") != "none",
         renews_identity: true,
         event_ttl: reader.duration("event-ttl"),

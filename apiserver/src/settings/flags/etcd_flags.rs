@@ -1,7 +1,7 @@
 //! The flags of etcd.
 
 use super::flag::{Flag, Kind, STORAGE, flag};
-use super::reader::Reader;
+use super::reader::{Mode, Reader};
 use crate::settings::config::EtcdFlags;
 
 pub(super) static ETCD_FLAGS: &[Flag] = &[
@@ -18,8 +18,8 @@ pub(super) static ETCD_FLAGS: &[Flag] = &[
     flag(STORAGE, "etcd-keyfile", Kind::Text, "", "The key of --etcd-certfile"),
 ];
 
-fn uses_etcd(reader: &Reader<'_>) -> bool {
-    reader.text("storage-backend") == "etcd"
+pub(super) fn uses_etcd(reader: &Reader<'_>) -> bool {
+    reader.mode == Mode::Cluster || reader.text("storage-backend") == "etcd"
 }
 
 /// The flags that were given without `--storage-backend=etcd`, as envtest gives `--etcd-servers`.

@@ -19,8 +19,8 @@ use validation::text::go_quote;
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
 use super::{
-    audit_flags, beyond_config, delegation_flags, etcd_flags, identity_flags, serving_flags,
-    shutdown_flags,
+    audit_flags, beyond_config, cluster_mode, delegation_flags, etcd_flags, identity_flags,
+    serving_flags, shutdown_flags,
 };
 use crate::settings::config::{Config, FeatureGates, ManifestSource, Settings};
 
@@ -37,7 +37,8 @@ const GOAWAY_CHANCE_MAX: f64 = 0.02;
 /// Everything that is wrong, a line each.
 pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings, Vec<String>> {
     let mut reader = Reader::new(sources, mode);
-    let config = config(&mut reader);
+    let mut config = config(&mut reader);
+    let cluster_mode = cluster_mode::complete(&mut reader, &mut config);
     if config.storage_backend != BackendKind::Memory && !reader.writes_to("data-dir") {
         reader.refuse("a temporary server needs --data-dir to store objects on disk");
     }
@@ -48,7 +49,7 @@ pub(super) fn interpret(sources: &[&ArgMatches], mode: Mode) -> Result<Settings,
              they must add up to something positive",
         );
     }
-    let settings = beyond_config::settings(&mut reader, config);
+    let settings = Settings { cluster_mode, ..beyond_config::settings(&mut reader, config) };
     if reader.errors.is_empty() { Ok(settings) } else { Err(reader.errors) }
 }
 
@@ -230,10 +231,10 @@ fn tls(reader: &mut Reader<'_>) -> Option<(PathBuf, PathBuf)> {
 
 fn storage_backend(reader: &mut Reader<'_>) -> BackendKind {
     match reader.text("storage-backend") {
+        // Nothing is on this server's disk then.
+        _ if etcd_flags::uses_etcd(reader) => BackendKind::Memory,
         // kube-apiserver's, for which ours on disk stands in.
         "etcd3" | "" => BackendKind::Sled,
-        // Nothing is on this server's disk then.
-        "etcd" => BackendKind::Memory,
         name => BackendKind::from_name(name).unwrap_or_else(|| {
             reader.wrong("storage-backend", name, "must be sled, memory or etcd");
             BackendKind::Memory

@@ -5,6 +5,7 @@
 
 mod audit_flags;
 mod beyond_config;
+mod cluster_mode;
 mod delegation_flags;
 mod etcd_flags;
 mod flag;
@@ -25,6 +26,7 @@ use std::ffi::{OsStr, OsString};
 use clap::Command;
 
 pub(crate) use self::beyond_config::into_config;
+pub(crate) use self::cluster_mode::mode_of_program;
 pub(crate) use self::flag::{OUTPUT, temporary_default};
 pub(crate) use self::reader::Mode;
 pub(crate) use self::spelling::canonical;

@@ -10,7 +10,7 @@ use validation::text::go_quote;
 
 use super::flag::{self, Kind};
 use super::persona::Persona;
-use super::{table, values};
+use super::{cluster_mode, table, values};
 
 /// How a server was started, which decides the defaults of some flags.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -19,6 +19,8 @@ pub(crate) enum Mode {
     Program(Persona),
     /// By `apiserver run` or as a `TestServer`: it writes only the files that flags name.
     Temporary,
+    /// As the API server of a real cluster: it generates nothing, and writes only to etcd and logs.
+    Cluster,
 }
 
 /// The flags as they were given. What is wrong is noted and read as something harmless, so that
@@ -79,6 +81,7 @@ impl<'a> Reader<'a> {
         match self.mode {
             _ if !self.sees(name) => None,
             Mode::Program(persona) => persona.default(name),
+            Mode::Cluster => cluster_mode::default(name),
             // Whoever names a data directory expects the objects there.
             Mode::Temporary if name == "storage-backend" && self.path("data-dir").is_some() => None,
             Mode::Temporary => flag::temporary_default(name),
@@ -100,7 +103,11 @@ impl<'a> Reader<'a> {
 
     /// Whether the server may write where this flag, or else `--data-dir`, says.
     pub(super) fn writes_to(&self, name: &str) -> bool {
-        self.mode != Mode::Temporary || self.path(name).or_else(|| self.path("data-dir")).is_some()
+        match self.mode {
+            Mode::Program(_) => true,
+            Mode::Temporary => self.path(name).or_else(|| self.path("data-dir")).is_some(),
+            Mode::Cluster => false,
+        }
     }
 
     /// Every value of every occurrence, split at commas.

@@ -44,7 +44,7 @@ pub(crate) fn administrator(
 ) -> Result<(&'static str, Identity), Error> {
     let (user, now) = ("kubernetes-admin", ready.server.clock.timestamp().unix_seconds());
     let subject = Subject::Client { user, groups: &[ADMINISTRATORS] };
-    let pair = ready.authority.issue_rsa(&subject, key, now)?;
+    let pair = ready.authority.as_ref().ok_or(Error::NoAuthority)?.issue_rsa(&subject, key, now)?;
     Ok((user, Identity::Certificate(pair)))
 }
 

@@ -1,0 +1,75 @@
+//! Warns once if a real cluster's components do not fit the release that is served.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use auth::User;
+use auth::user::NODES_GROUP;
+use features::Release;
+use http::HeaderMap;
+use http::header::USER_AGENT;
+
+/// Compares the version in the `User-Agent` of kubelets and the controller manager with a release.
+pub(crate) struct SkewWarning {
+    release: Release,
+    has_warned: AtomicBool,
+}
+
+impl SkewWarning {
+    pub(crate) fn new(release: Release) -> Self {
+        Self { release, has_warned: AtomicBool::new(false) }
+    }
+
+    pub(super) fn observe(&self, user: &User, headers: &HeaderMap) {
+        if !self.has_warned.load(Ordering::Relaxed)
+            && let Some(agent) = headers.get(USER_AGENT).and_then(|agent| agent.to_str().ok())
+            && let Some((program, minor)) = outside_skew(self.release, user, agent)
+            && !self.has_warned.swap(true, Ordering::Relaxed)
+        {
+            tracing::warn!(
+                "{program} 1.{minor} is outside the version skew of Kubernetes {}, which is \
+                 served: name the cluster's release with --emulated-version",
+                self.release
+            );
+        }
+    }
+}
+
+/// The program and its minor version, if that is newer than `release` or too old for it.
+fn outside_skew<'a>(release: Release, user: &User, agent: &'a str) -> Option<(&'a str, u64)> {
+    let (program, version) = agent.split_once("/v1.")?;
+    // Anybody can send such a header, so the user must fit it.
+    let older_max = match program {
+        "kubelet" if user.is_in(NODES_GROUP) => 3,
+        "kube-controller-manager" if user.name == "system:kube-controller-manager" => 1,
+        _ => return None,
+    };
+    let minor: u64 = version.split('.').next()?.parse().ok()?;
+    let behind = release.cap(u64::MAX).checked_sub(minor);
+    behind.is_none_or(|behind| behind > older_max).then_some((program, minor))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kubelets_may_be_three_releases_older_and_the_controller_manager_one() {
+        let node = User::new("system:node:a").with_groups([NODES_GROUP]);
+        let (manager, other) = (User::new("system:kube-controller-manager"), User::new("alice"));
+        for (user, agent, minor) in [
+            (&node, "kubelet/v1.37.0 (linux/amd64) kubernetes/abc", None),
+            (&node, "kubelet/v1.34.3", None),
+            (&node, "kubelet/v1.33.9", Some(33)),
+            (&node, "kubelet/v1.38.0", Some(38)),
+            (&node, "kubelet/v0.0.0", None),
+            (&node, "kubectl/v1.20.0", None),
+            (&manager, "kube-controller-manager/v1.36.1", None),
+            (&manager, "kube-controller-manager/v1.35.1", Some(35)),
+            (&other, "kubelet/v1.20.0", None),
+            (&other, "kube-controller-manager/v1.20.0", None),
+        ] {
+            let found = outside_skew(Release::default(), user, agent);
+            assert_eq!(found.map(|(_, minor)| minor), minor, "{agent}");
+        }
+    }
+}

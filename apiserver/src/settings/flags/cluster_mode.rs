@@ -1,0 +1,223 @@
+//! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
+
+use std::ffi::OsStr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+
+use clap::ArgMatches;
+
+use super::persona::Persona;
+use super::reader::{Mode, Reader};
+use super::variable;
+use crate::settings::config::{ClusterMode, Config};
+
+/// kubeadm passes it, and test frameworks do not.
+const SWITCH: &str = "kubelet-client-certificate";
+
+/// The flags that kube-apiserver requires besides `--etcd-servers`, with its errors.
+const REQUIRED: [(&str, &str); 3] = [
+    ("service-account-issuer", "service-account-issuer is a required flag"),
+    (
+        "service-account-key-file",
+        "either `--service-account-key-file` or `--service-account-signing-endpoint` must be set",
+    ),
+    (
+        "service-account-signing-key-file",
+        "--service-account-signing-key-file and --service-account-issuer are required flags",
+    ),
+];
+
+/// The only place that decides on cluster mode. `added` is the value of `APISERVER_FLAGS`, and
+/// `is_stub` says whether an item of `--etcd-servers` is this program's stand-in for etcd.
+pub(crate) fn mode_of_program(
+    persona: Persona,
+    command_line: &ArgMatches,
+    added: Option<&OsStr>,
+    is_stub: fn(&str) -> bool,
+) -> Mode {
+    let usual = Mode::Program(persona);
+    // What is wrong with the variable is reported when the flags are read.
+    let added = added.and_then(|value| variable::parse(value).ok());
+    let sources: Vec<_> = [command_line].into_iter().chain(&added).collect();
+    let reader = Reader::new(&sources, usual);
+    let is_cluster = persona == Persona::KubeApiserver
+        && reader.optional(SWITCH).is_some()
+        && !reader.list("etcd-servers").into_iter().next().is_some_and(is_stub);
+    if is_cluster { Mode::Cluster } else { usual }
+}
+
+/// The default of a flag, where kube-apiserver's differs from the usual one.
+pub(super) fn default(flag: &str) -> Option<&'static str> {
+    match flag {
+        "bind-address" => Some("0.0.0.0"),
+        "storage-backend" => Some("etcd"),
+        "data-dir" => Some(""),
+        "allow-privileged" => Some("false"),
+        "controllers" => Persona::KubeApiserver.default(flag),
+        _ => None,
+    }
+}
+
+/// Checks the flags of cluster mode, and completes `config` as kube-apiserver would.
+pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<ClusterMode> {
+    if reader.mode != Mode::Cluster {
+        return None;
+    }
+    for (flag, error) in REQUIRED {
+        if reader.optional(flag).is_none() {
+            reader.refuse(error);
+        }
+    }
+    let backend = reader.text("storage-backend");
+    let only_etcd = "objects are stored in --etcd-servers";
+    let no_keys = "no certificate or key is generated";
+    for (flag, is_set, why) in [
+        ("storage-backend", !["etcd", "etcd3", ""].contains(&backend), only_etcd),
+        ("data-dir", reader.path("data-dir").is_some(), only_etcd),
+        ("kubeconfig-out", config.writes_kubeconfig, no_keys),
+        ("simulate-nodes", config.controllers.simulates(), "the nodes are real"),
+    ] {
+        if is_set {
+            reader.refuse(format!("--{flag}: with --{SWITCH} this is a real cluster, where {why}"));
+        }
+    }
+    if config.tls.is_none() {
+        let files = reader
+            .path("cert-dir")
+            .map(|directory| (directory.join("apiserver.crt"), directory.join("apiserver.key")));
+        if files.is_none() {
+            reader.refuse(format!(
+                "--tls-cert-file is required: with --{SWITCH} this is a real cluster, where {no_keys}"
+            ));
+        }
+        config.tls = files;
+    }
+    // To kube-apiserver 0.0.0.0 includes IPv6, and kubeadm relies on that.
+    if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
+        && config.advertise_address.is_some_and(|address| address.is_ipv6())
+    {
+        config.bind_address = Ipv6Addr::UNSPECIFIED.into();
+    }
+    Some(ClusterMode { names_release: !reader.given("emulated-version").is_empty() })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+    use crate::program::command_line::{Command, Invocation, invocation_with, parse};
+    use crate::settings::config::Settings;
+    use crate::system::exit::Exit;
+
+    const KUBELET: &str = "--kubelet-client-certificate=k.crt --kubelet-client-key=k.key";
+    const FILES: &str = "--tls-cert-file=a.crt --tls-private-key-file=a.key \
+        --service-account-issuer=https://a --service-account-key-file=sa.pub \
+        --service-account-signing-key-file=sa.key";
+
+    fn words(line: &str) -> Vec<OsString> {
+        line.split_whitespace().map(Into::into).collect()
+    }
+
+    fn read(line: &str, variable: &str) -> Result<Settings, String> {
+        let is_stub: fn(&str) -> bool = |server| server == "stub:1";
+        match invocation_with(words(line), Some(variable.as_ref()), Some(is_stub)) {
+            Ok(Invocation::Serve(settings)) => Ok(*settings),
+            Ok(Invocation::Run(run)) => Ok(*run.settings),
+            Err(Exit::Failure(text)) => Err(text),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn cluster(flags: &str) -> Result<Settings, String> {
+        read(&format!("kube-apiserver {KUBELET} {FILES} --etcd-servers=etcd:1 {flags}"), "")
+    }
+
+    #[test]
+    fn the_defaults_are_those_of_kube_apiserver() {
+        let settings = cluster("").unwrap();
+        let config = &settings.config;
+        assert_eq!(settings.cluster_mode, Some(ClusterMode { names_release: false }));
+        assert_eq!(config.bind_address.to_string(), "0.0.0.0");
+        assert_eq!(config.etcd.as_ref().unwrap().servers, ["etcd:1"]);
+        assert!(!config.without_effect.contains(&"etcd-servers"));
+        assert_eq!(
+            config.controllers,
+            read("apiserver --controllers=", "").unwrap().config.controllers
+        );
+        assert!(settings.pod_deletion_pause.is_zero() && settings.write_response_pause.is_zero());
+        assert!(!settings.allows_privileged && !config.ends_with_parent);
+        assert!(!config.keeps_pki && !config.writes_kubeconfig);
+    }
+
+    #[test]
+    fn given_flags_override_the_defaults() {
+        let flags = "--allow-privileged --storage-backend=etcd3 --emulated-version=1.34";
+        let settings = cluster(flags).unwrap();
+        assert!(settings.allows_privileged && settings.config.etcd.is_some());
+        assert_eq!(settings.cluster_mode, Some(ClusterMode { names_release: true }));
+        for (flags, bound) in [
+            ("--advertise-address=2001:db8::1", "::"),
+            ("--advertise-address=192.0.2.1", "0.0.0.0"),
+            ("--advertise-address=2001:db8::1 --bind-address=127.0.0.1", "127.0.0.1"),
+        ] {
+            assert_eq!(cluster(flags).unwrap().config.bind_address.to_string(), bound);
+        }
+        let in_directory = cluster("--tls-cert-file= --tls-private-key-file= --cert-dir=/c");
+        let files = ("/c/apiserver.crt".into(), "/c/apiserver.key".into());
+        assert_eq!(in_directory.unwrap().config.tls, Some(files));
+    }
+
+    #[test]
+    fn it_takes_the_name_the_flag_and_a_real_etcd() {
+        let real = format!("{FILES} --etcd-servers=etcd:1");
+        for (line, variable, is_cluster) in [
+            (format!("/bin/kube-apiserver {real} {KUBELET}"), "", true),
+            (format!("kube-apiserver {real}"), KUBELET, true),
+            (format!("kube-apiserver {real}"), "", false),
+            (format!("kube-apiserver {real} --kubelet-client-certificate="), "", false),
+            (format!("kube-apiserver {KUBELET} --etcd-servers=stub:1"), "", false),
+            (format!("apiserver {real} {KUBELET}"), "", false),
+            (format!("kube-apiserver run {real} {KUBELET} -- true"), "", false),
+        ] {
+            let settings = read(&line, variable).unwrap();
+            assert_eq!(settings.cluster_mode.is_some(), is_cluster, "{line}");
+            assert_eq!(settings.config.etcd.is_some(), is_cluster, "{line}");
+            assert_eq!(settings.config.bind_address.is_loopback(), !is_cluster, "{line}");
+        }
+    }
+
+    #[test]
+    fn kind_and_the_released_parser_never_choose_it() {
+        let flags = format!("{FILES} {KUBELET} --etcd-servers=etcd:1");
+        let of_kind = super::super::parse_cluster(&words(&flags), "".as_ref()).unwrap();
+        assert!(of_kind.cluster_mode.is_none() && of_kind.config.controllers.simulates());
+        let Ok(Command::Serve(config)) = parse(words(&format!("kube-apiserver {flags}"))) else {
+            panic!("no server")
+        };
+        assert!(config.etcd.is_none() && config.bind_address.is_loopback());
+        assert!(parse(words(&format!("kube-apiserver {KUBELET}"))).is_ok());
+    }
+
+    #[test]
+    fn all_missing_flags_are_reported() {
+        let error = read(&format!("kube-apiserver {KUBELET}"), "").unwrap_err();
+        let others = ["--etcd-servers must be specified", "--tls-cert-file is required"];
+        for expected in REQUIRED.map(|(_, error)| error).into_iter().chain(others) {
+            assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+
+    #[test]
+    fn flags_that_write_files_or_need_generated_keys_are_refused() {
+        for (flag, value) in [
+            ("storage-backend", "sled"),
+            ("storage-backend", "memory"),
+            ("data-dir", "d"),
+            ("kubeconfig-out", "k"),
+            ("simulate-nodes", "1"),
+        ] {
+            let error = cluster(&format!("--{flag}={value}")).unwrap_err();
+            assert!(error.starts_with(&format!("Error: --{flag}: with --{SWITCH}")), "{error}");
+        }
+    }
+}

@@ -1,0 +1,228 @@
+//! Cluster mode: the program as `kube-apiserver`, with `--kubelet-client-certificate`. Every server
+//! here is bound to 127.0.0.1; the unit tests of the flags check the default address.
+
+use std::fs;
+use std::io::{BufReader, Write as _};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::http::{Introduction, Timeouts, read_response};
+use e2e::server::{Backend, Launch, Server};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+const BINDING: &str =
+    "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings/apiserver:administrators";
+
+/// An etcd, and the files that kubeadm would have made.
+struct Cluster {
+    etcd: Child,
+    url: String,
+    folder: TempDir,
+}
+
+impl Drop for Cluster {
+    fn drop(&mut self) {
+        let _ended = self.etcd.kill().and_then(|()| self.etcd.wait());
+    }
+}
+
+impl Cluster {
+    /// With the stub, or else with the etcd on the `PATH`.
+    fn new(has_stub: bool) -> Self {
+        let (folder, program) = (tempfile::tempdir().unwrap(), binary::server().unwrap());
+        let program = std::path::absolute(program).unwrap();
+        for name in ["kube-apiserver", "etcd"] {
+            std::os::unix::fs::symlink(&program, folder.path().join(name)).unwrap();
+        }
+        // Its generated files serve as the operator's.
+        drop(Launch::new(&program, folder.path(), Backend::Memory).start().unwrap());
+        let listeners = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+        let [url, peer] = listeners.map(|it| format!("http://{}", it.local_addr().unwrap()));
+        let mut etcd =
+            Command::new(if has_stub { folder.path().join("etcd") } else { "etcd".into() });
+        etcd.args(["--data-dir=member", "--listen-peer-urls", &peer]);
+        etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
+        etcd.current_dir(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
+        let cluster = Self { etcd: etcd.spawn().unwrap(), url, folder };
+        let is_up = || std::net::TcpStream::connect(&cluster.url["http://".len()..]).ok();
+        poll(Duration::from_secs(60), Duration::from_millis(20), is_up).unwrap();
+        cluster
+    }
+
+    fn file(&self, name: &str) -> PathBuf {
+        self.folder.path().join("data/pki").join(name)
+    }
+
+    fn directory(&self, name: &str) -> PathBuf {
+        let directory = self.folder.path().join(name);
+        fs::create_dir_all(&directory).unwrap();
+        directory
+    }
+
+    /// A server with its own working directory, and without `--client-ca-file`.
+    fn launch(&self, name: &str) -> Launch {
+        let program = self.folder.path().join("kube-apiserver");
+        let mut launch = Launch::new(&program, &self.directory(name), Backend::Memory);
+        for (flag, file) in [
+            ("tls-cert-file", "apiserver.crt"),
+            ("tls-private-key-file", "apiserver.key"),
+            ("kubelet-client-certificate", "client-admin.crt"),
+            ("kubelet-client-key", "client-admin.key"),
+            ("service-account-key-file", "sa.key"),
+            ("service-account-signing-key-file", "sa.key"),
+        ] {
+            launch = launch.flag(format!("--{flag}={}", self.file(file).display()));
+        }
+        launch
+            .flag("--service-account-issuer=https://kubernetes.default.svc.cluster.local")
+            .flag("--advertise-address=192.0.2.7")
+            .flag(format!("--etcd-servers={}", self.url))
+    }
+}
+
+fn get(server: &Server, path: &str) -> Value {
+    serde_json::from_slice(&server.target().call(&Call::of("GET", path)).unwrap().body).unwrap()
+}
+
+#[test]
+fn with_the_stub_for_etcd_the_test_defaults_stay() {
+    let cluster = Cluster::new(true);
+    let launch = cluster.launch("server");
+    let server = launch.start().unwrap();
+    assert!(launch.kubeconfig().exists());
+    assert_eq!(get(&server, BINDING)["kind"], "ClusterRoleBinding");
+}
+
+/// etcd and etcdctl must be on the `PATH`.
+mod etcd {
+    use super::*;
+
+    const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
+
+    /// Takes back the flags that a [`Launch`] has and kubeadm does not pass.
+    fn as_kubeadm(cluster: &Cluster, name: &str) -> Launch {
+        cluster
+            .launch(name)
+            .flag("--data-dir=")
+            .flag("--kubeconfig-out=")
+            .flag("--storage-backend=")
+    }
+
+    fn etcdctl(cluster: &Cluster, arguments: &[&str]) -> String {
+        let mut command = Command::new("etcdctl");
+        let output = command.args(["--endpoints", &cluster.url]).args(arguments).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    }
+
+    fn create(server: &Server, name: &str) {
+        let body = Body::Json(json!({ "metadata": { "name": name } }));
+        let response = server.target().call(&Call::of("POST", CONFIG_MAPS).with_body(body));
+        assert_eq!(response.unwrap().head.status, 201);
+    }
+
+    fn has(server: &Server, name: &str) -> bool {
+        get(server, &format!("{CONFIG_MAPS}/{name}"))["kind"] == "ConfigMap"
+    }
+
+    /// The status of a request with a client certificate and its key.
+    fn status_with(server: &Server, identity: (String, String), agent: &str) -> u16 {
+        let client = Introduction { protocols: Vec::new(), identity: Some(identity) };
+        let address = &server.target().address;
+        let mut connection = address.connect_as(Timeouts::of_seconds(60), &client).unwrap();
+        write!(connection, "GET /api HTTP/1.1\r\nHost: a\r\nUser-Agent: {agent}\r\n\r\n").unwrap();
+        connection.flush().unwrap();
+        read_response(&mut BufReader::new(connection), "GET").unwrap().head.status
+    }
+
+    fn user(cluster: &Cluster, context: &str) -> (String, String) {
+        let read = |end| fs::read_to_string(cluster.file(&format!("client-{context}.{end}")));
+        (read("crt").unwrap(), read("key").unwrap())
+    }
+
+    fn log(directory: &Path) -> String {
+        fs::read_to_string(directory.join("stderr.log")).unwrap()
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn a_cluster_has_only_the_credentials_of_its_flags_and_outlives_its_servers() {
+        let cluster = Cluster::new(false);
+        let manifest = cluster.folder.path().join("loaded.yaml");
+        let loaded =
+            "{apiVersion: v1, kind: ConfigMap, metadata: {name: loaded, namespace: kube-system}}";
+        fs::write(&manifest, loaded).unwrap();
+        let first = as_kubeadm(&cluster, "first")
+            .flag(format!("--client-ca-file={}", cluster.file("ca.crt").display()))
+            .flag(format!("--load={}", manifest.display()));
+        let server = first.start().unwrap();
+        create(&server, "kept");
+        assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 200);
+        let published = get(&server, &format!("{CONFIG_MAPS}/extension-apiserver-authentication"));
+        let ca = fs::read_to_string(cluster.file("ca.crt")).unwrap();
+        assert_eq!(published["data"]["client-ca-file"], ca);
+        let address = &get(&server, "/api")["serverAddressByClientCIDRs"][0]["serverAddress"];
+        assert!(address.as_str().unwrap().starts_with("192.0.2.7:"), "{address}");
+        for _ in 0..2 {
+            assert_eq!(status_with(&server, user(&cluster, "node"), "kubelet/v1.20.0"), 200);
+        }
+        let count = || log(first.folder()).matches("outside the version skew").count();
+        poll(Duration::from_secs(60), Duration::from_millis(20), || (count() > 0).then_some(()));
+
+        let second = as_kubeadm(&cluster, "second").start().unwrap();
+        assert!(has(&second, "kept") && has(&second, "loaded"));
+        assert_eq!(status_with(&second, user(&cluster, "admin"), "a"), 401, "it has no client CA");
+        assert_eq!(count(), 1);
+        drop((server, second));
+        assert!(has(&first.start().unwrap(), "kept"));
+
+        let keys = etcdctl(&cluster, &["get", "--prefix", "--keys-only", "/"]);
+        assert!(keys.contains("clusterrolebindings/cluster-admin"), "{keys}");
+        for generated in ["apiserver/keys", "/apiserver:", "/serviceaccounts/"] {
+            assert!(!keys.contains(generated), "{generated}");
+        }
+        let files = fs::read_dir(first.folder()).unwrap().map(|file| file.unwrap().file_name());
+        assert_eq!(files.collect::<Vec<_>>(), ["stderr.log"]);
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn a_store_with_generated_keys_opens_and_they_are_not_trusted() {
+        let cluster = Cluster::new(false);
+        // The CA that this server moves into etcd is the one in `data/pki`.
+        let earlier =
+            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
+                .flag("--storage-backend=etcd")
+                .flag(format!("--etcd-servers={}", cluster.url));
+        let server = earlier.start().unwrap();
+        create(&server, "kept");
+        assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 200);
+        drop(server);
+
+        let launch = as_kubeadm(&cluster, "server");
+        let server = launch.start().unwrap();
+        assert!(has(&server, "kept"));
+        assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 401);
+        assert!(log(launch.folder()).contains("its generated keys are not used here"));
+        drop(server);
+        assert_eq!(status_with(&earlier.start().unwrap(), user(&cluster, "admin"), "a"), 200);
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn the_data_of_kube_apiserver_is_refused_and_untouched() {
+        let cluster = Cluster::new(false);
+        etcdctl(&cluster, &["put", "/registry/pods/a/b", "k8s"]);
+        let all = || etcdctl(&cluster, &["get", "--prefix", "", "--write-out=json"]);
+        let before = all();
+        let Err(error) = as_kubeadm(&cluster, "server").start() else { panic!("it started") };
+        assert!(error.to_string().contains("only a new cluster can use this server"), "{error}");
+        assert_eq!(all(), before);
+    }
+}
