@@ -21,7 +21,7 @@ const CRATES: &[&str] = &[
     "auth custom",
     "audit kinds",
     "codec insight simulation",
-    "https",
+    "https relay",
     "delegation registry",
     "admission rehearsal",
     "controllers",

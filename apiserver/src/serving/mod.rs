@@ -6,6 +6,7 @@ pub mod flow_control;
 pub(crate) mod handlers;
 pub(crate) mod health;
 pub mod nonresource;
+pub(crate) mod relayed;
 pub mod request;
 pub mod response;
 pub(crate) mod server;

@@ -13,6 +13,7 @@ use crate::identity::access::{Access, TokenKeys};
 use crate::serving::draining::Draining;
 use crate::serving::flow_control::FlowControl;
 use crate::serving::health::Health;
+use crate::serving::relayed::Relays;
 use crate::serving::skew::SkewWarning;
 use crate::serving::watch_lag::WatchLag;
 use crate::settings::config::Settings;
@@ -77,6 +78,8 @@ pub struct Server {
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     /// The aggregated API servers.
     pub(crate) aggregator: Arc<delegation::aggregation::Aggregator>,
+    /// The connections to kubelets and pods, and the upgraded ones to aggregated API servers.
+    pub(crate) relays: Relays,
     pub(crate) backend: Arc<dyn Backend>,
     /// The value of that header in all responses.
     pub(crate) strict_transport_security: Option<http::HeaderValue>,

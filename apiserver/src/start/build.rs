@@ -28,6 +28,7 @@ use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
 use crate::serving::nonresource::{AboutServer, build_info};
+use crate::serving::relayed::Relays;
 use crate::serving::{draining::Draining, filters::Service, flow_control::FlowControl};
 use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_lag::WatchLag};
 use crate::settings::config::{Config, Settings};
@@ -157,6 +158,7 @@ pub(super) async fn build(
         stop: shutdown.refusing.child_token(),
         rehearsal,
         aggregator,
+        relays: Relays::new(shutdown.refusing.child_token()),
         backend,
         strict_transport_security: parts.strict_transport_security,
         settings: settings.clone(),

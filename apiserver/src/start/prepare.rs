@@ -50,6 +50,9 @@ pub(super) async fn prepare(
     let access = AccessFiles::read(config)?;
     let aggregator =
         files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
+    if let Some(Err(why)) = settings.kubelet.as_ref().map(files::outgoing::kubelet) {
+        tracing::warn!("no kubelet can be reached: {why}");
+    }
     let is_real_cluster = settings.cluster_mode.is_some();
     let store = Store::find(config).await;
     let store =

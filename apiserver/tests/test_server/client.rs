@@ -51,7 +51,7 @@ impl Client {
         let connector = TlsConnector::from(Arc::new(config));
         let stream = connector.connect("127.0.0.1".try_into().unwrap(), socket).await.unwrap();
         let (sender, connection) = handshake(TokioIo::new(stream)).await.unwrap();
-        tokio::spawn(connection);
+        tokio::spawn(connection.with_upgrades());
         Self { sender, token, headers: Vec::new() }
     }
 

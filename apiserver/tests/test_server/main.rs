@@ -6,6 +6,7 @@ mod apf;
 mod audit_events;
 mod audit_webhook;
 mod client;
+mod connections;
 mod control_plane;
 mod default_account;
 mod delegation;

@@ -1,6 +1,10 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
-use crate::aggregation::Aggregator;
+use http::Request;
+use https::webhook::Services;
+use relay::internal::Backend;
+
+use crate::aggregation::{Aggregator, ForwardError, Remote, Sender};
 
 /// The plural of a kind on an available aggregated API server, and whether it is namespaced.
 #[must_use]
@@ -10,4 +14,18 @@ pub fn resource_of_kind(
     is_kind: &dyn Fn(&str) -> bool,
 ) -> Option<(String, bool)> {
     aggregator.listing().remote(api_service)?.resource_of_kind(is_kind)
+}
+
+/// Gives a request for an upgrade the target and headers for an aggregated API server.
+///
+/// # Errors
+///
+/// [`ForwardError`]
+pub fn prepare_upgrade(
+    remote: &Remote,
+    services: &dyn Services,
+    sender: Sender<'_>,
+    request: &mut Request<()>,
+) -> Result<Backend, ForwardError> {
+    remote.prepare_upgrade(services, sender, request)
 }

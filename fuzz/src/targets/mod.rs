@@ -18,6 +18,7 @@ mod request_info;
 mod scalars;
 mod schema;
 mod selectors;
+mod spdy;
 mod strategic_patch;
 mod validation;
 mod yaml;
@@ -26,7 +27,7 @@ mod yaml;
 pub type Target = fn(&[u8]);
 
 /// All targets by their names.
-const ALL: [(&str, Target); 21] = [
+const ALL: [(&str, Target); 22] = [
     ("accept", accept::run),
     ("admission_review", admission_review::run),
     ("apply", apply::run),
@@ -45,6 +46,7 @@ const ALL: [(&str, Target); 21] = [
     ("scalars", scalars::run),
     ("schema", schema::run),
     ("selectors", selectors::run),
+    ("spdy", spdy::run),
     ("strategic_patch", strategic_patch::run),
     ("validation", validation::run),
     ("yaml", yaml::run),

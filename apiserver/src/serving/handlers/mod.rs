@@ -135,7 +135,7 @@ pub(crate) async fn serve(
             if let Some(produces) = action.produces() {
                 call.check_accept(produces)?;
             }
-            Ok(Box::pin(action::serve(call, action)).await?)
+            Box::pin(action::serve(call, action)).await
         }
         (route::Kind::Watch, &Method::GET) => {
             call.check_accept(&LIST_TYPES)?;

@@ -8,7 +8,8 @@ use std::time::Duration;
 use api::json::Fields as _;
 use api::status::Status;
 use axum::body::Body;
-use delegation::aggregation::{ForwardError, Listing, Sender};
+use delegation::aggregation::{ForwardError, Listing, Remote, Sender};
+use delegation::internal::prepare_upgrade;
 use features::Gate;
 use futures_util::{StreamExt as _, stream};
 use http::Request;
@@ -18,10 +19,12 @@ use hyper::body::Incoming;
 use registry::documents::Aggregated;
 use registry::internal::serving;
 use registry::resources::custom::version_order;
+use relay::internal::has_dot_segment;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::serving::handlers::{Place, Route};
+use crate::serving::relayed::Upgrading;
 use crate::serving::request::{Authorized, read_body};
 use crate::serving::response::{Failure, Reply};
 use crate::serving::server::Server;
@@ -155,18 +158,21 @@ pub(super) async fn forward(
         .cloned()
         .ok_or_else(|| failure(&ForwardError::Unavailable))?;
     let body = read_body(&mut request.body).await?;
-    let Authorized { record, parts, mut user, connection, info, deadline, .. } = request;
     if !server.catalog.features().on(Gate::RemoteRequestHeaderUID) {
-        Arc::make_mut(&mut user).uid.clear();
+        Arc::make_mut(&mut request.user).uid.clear();
     }
-    if info.verb == "watch" {
+    if request.info.verb == "watch" {
         // When its initial events end is not known here, and they are the other server's work.
-        drop(record.take_seats());
+        drop(request.record.take_seats());
     }
+    request.record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
+    if let Some(upgrading) = Upgrading::of(&mut request) {
+        return Box::pin(upgrade(server, request, upgrading, &remote)).await;
+    }
+    let Authorized { record, parts, user, connection, info, deadline, .. } = request;
     let sender = Sender { user: &user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
-    record.audit.waits_for(Waiting::AggregatedServer, Instant::now());
     let forwarding = remote.forward(&*server.catalog, sender, Request::from_parts(*parts, body));
     let response = tokio::select! {
         response = forwarding => response,
@@ -184,10 +190,21 @@ pub(super) async fn forward(
     Ok(Reply::Raw(Box::new(http::Response::from_parts(head, body))))
 }
 
-/// Whether a server that normalizes paths could take this one for another. Some also end a segment
-/// at `\` or `;`.
-fn has_dot_segment(path: &str) -> bool {
-    path.split(['/', '\\', ';']).any(|segment| matches!(segment, "." | ".."))
+/// Passes on a request for an upgrade. The stream has neither seats nor a deadline.
+async fn upgrade(
+    server: &Server,
+    mut request: Authorized,
+    upgrading: Upgrading,
+    remote: &Remote,
+) -> Result<Reply, Failure> {
+    let slot = server.relays.slot()?;
+    let Authorized { record, parts, user, connection, .. } = &request;
+    let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
+    let mut outgoing = Request::from_parts((**parts).clone(), ());
+    let backend = prepare_upgrade(remote, &*server.catalog, sender, &mut outgoing)
+        .map_err(|error| failure(&error))?;
+    let reply = slot.upgrade(&mut request, upgrading, &backend, outgoing).await;
+    reply.map_err(|why| failure(&ForwardError::Unreachable(why.to_string())))
 }
 
 /// A body that fails at the deadline, so that the client does not take a part for the whole.

@@ -27,6 +27,11 @@ impl RequestBody {
         Self { incoming, record }
     }
 
+    /// The body as a stream of any length, to be passed on.
+    pub(crate) fn unread(self) -> Arriving {
+        self.incoming
+    }
+
     /// The body size that the client declared.
     pub(crate) fn announced_bytes(&self) -> Option<usize> {
         self.incoming.size_hint().exact()?.try_into().ok()

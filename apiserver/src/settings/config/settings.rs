@@ -31,6 +31,8 @@ pub(crate) struct Settings {
     pub(crate) pod_deletion_pause: Duration,
     /// `--write-response-pause`
     pub(crate) write_response_pause: Duration,
+    /// Without it, no kubelet, pod or Service is dialled for a client.
+    pub(crate) kubelet: Option<KubeletFlags>,
     /// `--watch-lag`
     pub(crate) watch_lag: Lags,
     /// `--log-creates`
@@ -50,6 +52,18 @@ pub(crate) struct Settings {
     pub(crate) extends_tokens: bool,
     /// A file with an `EgressSelectorConfiguration`.
     pub(crate) egress_selectors: Option<PathBuf>,
+}
+
+/// `--kubelet-*`
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct KubeletFlags {
+    pub(crate) certificate: PathBuf,
+    pub(crate) key: Option<PathBuf>,
+    pub(crate) authority: Option<PathBuf>,
+    /// In order of preference.
+    pub(crate) address_types: Vec<String>,
+    pub(crate) port: i64,
+    pub(crate) timeout: Option<Duration>,
 }
 
 /// `--encryption-provider-config*`

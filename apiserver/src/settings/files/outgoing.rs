@@ -1,4 +1,4 @@
-//! Sets up the connections to etcd and to aggregated API servers, and reads the files that they need.
+//! Sets up the connections to etcd, kubelets and aggregated API servers, and reads the files that they need.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use https::client::{Identity, Roots, client_config};
 use registry::internal::serving::{Discovery, Mapping};
 use storage::etcd::{Settings, socket_member};
 
-use crate::settings::config::{AggregationFlags, EtcdFlags};
+use crate::settings::config::{AggregationFlags, EtcdFlags, KubeletFlags};
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
@@ -19,6 +19,8 @@ pub(crate) enum Error {
     Server(String),
     #[error("--etcd-certfile and --etcd-keyfile go together")]
     HalfIdentity,
+    #[error("--kubelet-client-certificate needs --kubelet-client-key")]
+    NoKubeletKey,
     #[error(transparent)]
     Tls(#[from] rustls::Error),
 }
@@ -39,6 +41,23 @@ fn identity(
         .map_err(|why| in_file(flag, chain, &why))
 }
 
+fn roots(flag: &'static str, path: &Path) -> Result<Roots, Error> {
+    Roots::from_pem(&pem(flag, path)?).ok_or_else(|| in_file(flag, path, &"it has no certificate"))
+}
+
+pub(crate) fn kubelet(flags: &KubeletFlags) -> Result<rustls::ClientConfig, Error> {
+    let key = flags.key.as_ref().ok_or(Error::NoKubeletKey)?;
+    let identity = identity([
+        ("kubelet-client-certificate", &flags.certificate),
+        ("kubelet-client-key", key),
+    ])?;
+    let roots = match &flags.authority {
+        Some(path) => roots("kubelet-certificate-authority", path)?,
+        None => Roots::Unverified,
+    };
+    Ok(client_config(roots, Some(identity))?)
+}
+
 pub(crate) fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
     let identity = match (&flags.cert_file, &flags.key_file) {
         (Some(chain), Some(key)) => {
@@ -47,11 +66,7 @@ pub(crate) fn etcd(flags: &EtcdFlags) -> Result<Settings, Error> {
         (None, None) => None,
         _ => return Err(Error::HalfIdentity),
     };
-    let roots = match &flags.ca_file {
-        None => Roots::System,
-        Some(path) => Roots::from_pem(&pem("etcd-cafile", path)?)
-            .ok_or_else(|| in_file("etcd-cafile", path, &"it has no certificate"))?,
-    };
+    let roots = flags.ca_file.as_ref().map_or(Ok(Roots::System), |it| roots("etcd-cafile", it))?;
     let scheme = if identity.is_some() || flags.ca_file.is_some() { "https" } else { "http" };
     let members = members(&flags.servers, scheme)?;
     Ok(Settings { members, prefix: flags.prefix.clone(), tls: client_config(roots, identity)? })

@@ -1,7 +1,7 @@
 //! Reads the flags whose meaning a [`Config`] cannot hold.
 
 use super::reader::Reader;
-use super::{audit_flags, table};
+use super::{audit_flags, kubelet_flags, table};
 use crate::settings::config::{Config, EncryptionFlags, Lag, Lags, Settings};
 
 const ENCRYPTION: &str = "encryption-provider-config";
@@ -9,6 +9,7 @@ const RELOAD: &str = "encryption-provider-config-automatic-reload";
 
 pub(super) fn settings(reader: &mut Reader<'_>, mut config: Config) -> Settings {
     config.without_effect.extend(audit_flags::without_effect(reader));
+    config.without_effect.extend(kubelet_flags::without_effect(reader));
     // `read` reports a value that is no boolean.
     if reader.only(RELOAD).boolean(RELOAD) && reader.path(ENCRYPTION).is_none() {
         config.without_effect.push(RELOAD);
@@ -32,6 +33,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         event_ttl: reader.duration("event-ttl"),
         pod_deletion_pause: reader.duration("pod-deletion-pause"),
         write_response_pause: reader.duration("write-response-pause"),
+        kubelet: kubelet_flags::kubelet(reader),
         watch_lag: watch_lag(reader),
         create_log: reader.path("log-creates"),
         audit_webhook: audit_flags::webhook(reader),

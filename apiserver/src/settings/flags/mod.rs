@@ -11,6 +11,7 @@ mod etcd_flags;
 mod flag;
 mod identity_flags;
 mod interpret;
+mod kubelet_flags;
 pub(crate) mod persona;
 mod reader;
 mod serving_flags;

@@ -10,6 +10,7 @@ use super::flag::{
     SERVING, STORAGE, accepted, flag,
 };
 use super::identity_flags::IDENTITY_FLAGS;
+use super::kubelet_flags::KUBELET_FLAGS;
 use super::serving_flags::SERVING_FLAGS;
 use super::shutdown_flags::SHUTDOWN_FLAGS;
 
@@ -390,6 +391,7 @@ pub(super) fn ours() -> impl Iterator<Item = &'static Flag> {
         IDENTITY_FLAGS,
         ETCD_FLAGS,
         DELEGATION_FLAGS,
+        KUBELET_FLAGS,
         AUDIT_FLAGS,
     ];
     groups.into_iter().flatten()

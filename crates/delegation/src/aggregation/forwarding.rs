@@ -1,43 +1,23 @@
 //! Proxies a request to an aggregated API server, with the user in front proxy headers.
 
 use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
 
 use auth::User;
 use bytes::Bytes;
-use http::header::{
-    CONNECTION, CONTENT_LENGTH, EXPECT, HOST, InvalidHeaderValue, LOCATION, UPGRADE,
-};
-use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Version};
+use http::header::{HOST, InvalidHeaderValue, LOCATION, UPGRADE};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, Version};
 use https::client::Address;
 use https::webhook::Services;
 use hyper::body::Incoming;
 use percent_encoding::utf8_percent_encode;
+use relay::internal::{Backend, RESERVED, Reach, Tls, remove_from_request, remove_hop_by_hop};
 
 use super::Remote;
-use super::target::{RESERVED, path_and_query};
+use super::target::path_and_query;
 
-const HOP_BY_HOP: [&str; 9] = [
-    "connection",
-    "keep-alive",
-    "proxy-authenticate",
-    "proxy-authorization",
-    "proxy-connection",
-    "te",
-    "trailer",
-    "transfer-encoding",
-    "upgrade",
-];
-/// The prefixes of the headers with which a client could claim another user, method or path than
-/// was authorized.
-const CLAIMS: [&str; 7] = [
-    "impersonate-",
-    "x-forwarded-",
-    "x-http-method",
-    "x-method-override",
-    "x-original-ur",
-    "x-remote-",
-    "x-rewrite-url",
-];
+const CONNECT_MAX: Duration = Duration::from_secs(30);
 
 /// The client of a proxied request.
 #[derive(Debug, Clone, Copy)]
@@ -62,8 +42,8 @@ pub enum ForwardError {
     /// The response is a redirect, which the client would follow with its credentials.
     #[error("the backend attempted to redirect this request, which is not permitted")]
     Redirect,
-    /// The request asks for WebSocket or SPDY.
-    #[error("this server does not pass upgraded connections on to aggregated API servers")]
+    /// The request has the header `Upgrade`, but its connection is not being upgraded.
+    #[error("this request cannot be upgraded")]
     Upgrade,
     /// The user's attributes are not valid header values.
     #[error("the user's name, groups or extras cannot stand in a header")]
@@ -91,12 +71,7 @@ impl Remote {
         if request.headers().contains_key(UPGRADE) {
             return Err(ForwardError::Upgrade);
         }
-        let path = path_and_query(request.uri()).map_err(|why| why.to_string());
-        let target = self.address(services).and_then(|address| self.target(&address, &path?));
-        let (url, address) = target.map_err(ForwardError::Unreachable)?;
-        (*request.uri_mut(), *request.version_mut()) = (url, Version::HTTP_11);
-        let path = request.uri().path().to_owned();
-        rewrite(request.headers_mut(), sender, &address, &path)?;
+        let address = self.readdress(services, sender, &mut request)?;
         let sent = client.stream(request, Some(&address)).await;
         let mut response = sent.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
         if self.rejects_redirects
@@ -108,6 +83,46 @@ impl Remote {
         remove_hop_by_hop(response.headers_mut());
         Ok(response)
     }
+
+    /// Makes a request for an upgrade ready to be sent, and returns where to.
+    pub(crate) fn prepare_upgrade(
+        &self,
+        services: &dyn Services,
+        sender: Sender<'_>,
+        request: &mut Request<()>,
+    ) -> Result<Backend, ForwardError> {
+        let config = self.tls.as_ref().filter(|_| self.is_available());
+        let config = Arc::clone(config.ok_or(ForwardError::Unavailable)?);
+        let Address(address) = self.readdress(services, sender, request)?;
+        let url = std::mem::take(request.uri_mut());
+        *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        if let Some(authority) = url.authority() {
+            request.headers_mut().insert(HOST, authority.as_str().parse()?);
+        }
+        Ok(Backend {
+            host: address.host().trim_matches(['[', ']']).to_owned(),
+            port: address.port_u16().unwrap_or(443),
+            reach: Reach::Any,
+            tls: Some(Tls { config, name: url.host().unwrap_or_default().to_owned() }),
+            connect_max: CONNECT_MAX,
+        })
+    }
+
+    /// Gives a request this server's URL and the front proxy's headers.
+    fn readdress<B>(
+        &self,
+        services: &dyn Services,
+        sender: Sender<'_>,
+        request: &mut Request<B>,
+    ) -> Result<Address, ForwardError> {
+        let path = path_and_query(request.uri()).map_err(|why| why.to_string());
+        let target = self.address(services).and_then(|address| self.target(&address, &path?));
+        let (url, address) = target.map_err(ForwardError::Unreachable)?;
+        (*request.uri_mut(), *request.version_mut()) = (url, Version::HTTP_11);
+        let path = request.uri().path().to_owned();
+        rewrite(request.headers_mut(), sender, &address, &path)?;
+        Ok(address)
+    }
 }
 
 fn rewrite(
@@ -116,16 +131,7 @@ fn rewrite(
     Address(address): &Address,
     path: &str,
 ) -> Result<(), InvalidHeaderValue> {
-    remove_hop_by_hop(headers);
-    let is_claim = |name: &&HeaderName| {
-        // Servers with a CGI-like interface do not tell `_` from `-`.
-        let name = name.as_str().replace('_', "-");
-        CLAIMS.iter().any(|prefix| name.starts_with(prefix))
-    };
-    let claimed: Vec<_> = headers.keys().filter(is_claim).cloned().collect();
-    for name in claimed.into_iter().chain([HOST, CONTENT_LENGTH, EXPECT]) {
-        headers.remove(name);
-    }
+    remove_from_request(headers);
     headers.insert("x-forwarded-for", peer.to_string().parse()?);
     headers.insert("x-forwarded-host", address.as_str().parse()?);
     headers.insert("x-forwarded-proto", HeaderValue::from_static("https"));
@@ -163,15 +169,6 @@ pub(super) fn identify(headers: &mut HeaderMap, user: &User) -> Result<(), Inval
 /// HTTP drops the blanks around a header's value, which would then name another user or group.
 fn arrives_unchanged(name: &str) -> bool {
     name.trim_matches([' ', '\t']) == name
-}
-
-fn remove_hop_by_hop(headers: &mut HeaderMap) {
-    let listed = headers.get_all(CONNECTION).iter().filter_map(|value| value.to_str().ok());
-    let listed: Vec<_> =
-        listed.flat_map(|names| names.split(',')).map(|name| name.trim().to_owned()).collect();
-    for name in listed.iter().map(String::as_str).chain(HOP_BY_HOP) {
-        headers.remove(name);
-    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! One aggregated API server, and the check that it responds.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api::json::Fields as _;
@@ -9,6 +10,7 @@ use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
+use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use serde_json::Value;
 use tokio::time::Instant;
@@ -27,6 +29,8 @@ pub struct Remote {
     pub(super) spec: Value,
     pub(super) rejects_redirects: bool,
     pub(super) client: Result<Client, String>,
+    /// The client's, for upgraded connections.
+    pub(super) tls: Option<Arc<ClientConfig>>,
     checked: Mutex<Option<Checked>>,
 }
 
@@ -47,10 +51,13 @@ impl Remote {
                 webhook::roots(&spec)?
             };
             let name = ServerName::try_from(host(&spec))?;
-            Ok(Client::for_service(client_config(roots, identity)?, name, DISCOVERY_BYTES_MAX))
+            let tls = client_config(roots, identity)?;
+            Ok((Client::for_service(tls.clone(), name, DISCOVERY_BYTES_MAX), Arc::new(tls)))
         };
+        let made = client().map_err(|why| why.to_string());
         Self {
-            client: client().map_err(|why| why.to_string()),
+            tls: made.as_ref().ok().map(|(_, tls)| Arc::clone(tls)),
+            client: made.map(|(client, _)| client),
             spec,
             rejects_redirects,
             checked: Mutex::default(),

@@ -4,40 +4,20 @@ use std::collections::BTreeSet;
 
 use api::query::{BadEscape, decode_path, pairs};
 use http::Uri;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use relay::internal::with_query;
 
-/// All but the unreserved characters of URIs.
-pub(super) const RESERVED: &AsciiSet =
-    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
-/// The characters that Go escapes in a path.
-const ESCAPED_IN_PATH: &AsciiSet = &RESERVED
-    .remove(b'/')
-    .remove(b'$')
-    .remove(b'&')
-    .remove(b'+')
-    .remove(b',')
-    .remove(b':')
-    .remove(b';')
-    .remove(b'=')
-    .remove(b'@');
 /// Authorization reads the first value of these, and some servers read the last.
 const AUTHORIZED_PARAMETERS: [&str; 3] = ["fieldSelector", "labelSelector", "watch"];
 
 /// Decodes the path and query as authorization does, and encodes them again as kube-apiserver does.
 /// So an escaped slash becomes a slash, and parameters that were ignored here are left out.
 pub(super) fn path_and_query(uri: &Uri) -> Result<String, BadEscape> {
-    let mut target = utf8_percent_encode(&decode_path(uri.path())?, ESCAPED_IN_PATH).to_string();
     let mut parameters = Vec::from_iter(pairs(uri.query().unwrap_or_default()));
     let mut seen = BTreeSet::new();
     parameters
         .retain(|(name, _)| !AUTHORIZED_PARAMETERS.contains(&&**name) || seen.insert(name.clone()));
-    parameters.sort_by(|(one, _), (other, _)| one.cmp(other));
-    let encode = |text| utf8_percent_encode(text, RESERVED).to_string().replace("%20", "+");
-    for (index, (name, value)) in parameters.iter().enumerate() {
-        target.push(if index == 0 { '?' } else { '&' });
-        target.push_str(&format!("{}={}", encode(name), encode(value)));
-    }
-    Ok(target)
+    let parameters = parameters.iter().map(|(name, value)| (&**name, &**value));
+    Ok(with_query(&decode_path(uri.path())?, parameters.collect()))
 }
 
 #[cfg(test)]

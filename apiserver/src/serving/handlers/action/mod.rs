@@ -15,7 +15,7 @@ use serde_json::Value;
 use super::options::{Write, WriteQuery};
 use super::{Call, OBJECT_TYPES, body_type};
 use crate::serving::request::read_body;
-use crate::serving::response::Reply;
+use crate::serving::response::{Failure, Reply};
 use codec::accept::{self, Accepted};
 use codec::body;
 use codec::json;
@@ -69,21 +69,21 @@ impl Action {
     }
 }
 
-pub(super) async fn serve(call: Call<'_>, action: Action) -> Result<Reply, Status> {
+pub(super) async fn serve(call: Call<'_>, action: Action) -> Result<Reply, Failure> {
     let is_old_binding = action == Action::Bind && !call.namespace.is_empty();
     if action.takes(&call.request.parts.method) && !is_old_binding {
         call.check_place()?;
     }
-    match (action, &call.request.parts.method) {
+    Ok(match (action, &call.request.parts.method) {
         (Action::Scale, &Method::GET) => scale::get(call).await,
         (Action::Scale, &Method::PUT) => scale::update(call).await,
         (Action::Scale, &Method::PATCH) => scale::patch(call).await,
         (Action::Token, &Method::POST) => token::create(call).await,
         (Action::Bind, &Method::POST) => binding::bind(call).await,
         (Action::Evict, &Method::POST) => eviction::evict(call).await,
-        (Action::Connect(connect), _) => connect::serve(call, connect).await,
+        (Action::Connect(connect), _) => return Box::pin(connect::serve(call, connect)).await,
         _ => Err(Status::method_not_allowed()),
-    }
+    }?)
 }
 
 /// A decoded request to a subresource: its body, options and accepted response type.

@@ -1,0 +1,50 @@
+//! `exec`, `attach` and `portforward`: upgrades that are passed on to a pod's kubelet.
+
+use api::json::Fields as _;
+use api::status::Status;
+use features::Gate;
+use relay::internal::{Backend, Streams, with_query};
+use serde_json::Value;
+
+use super::{Call, Connect, outgoing};
+use crate::serving::relayed::Upgrading;
+use crate::serving::response::{Failure, Reply};
+
+/// The names of the streams in the options, and for a kubelet.
+const STREAMS: [(&str, &str); 4] =
+    [("stdin", "input"), ("stdout", "output"), ("stderr", "error"), ("tty", "tty")];
+
+/// The kubelet gets only `options`, which admission has seen, and nothing else of the query.
+pub(super) async fn serve(
+    call: &mut Call<'_>,
+    connect: Connect,
+    kubelet: &Backend,
+    container: &str,
+    options: &Value,
+) -> Result<Reply, Failure> {
+    let upgrading = Upgrading::of(&mut call.request);
+    let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
+    let (features, pod) =
+        (call.server.catalog.features(), format!("{}/{}", call.namespace, call.name));
+    let target = if connect == Connect::PortForward {
+        if features.on(Gate::PortForwardWebsockets) {
+            upgrading.upgrade.unwrap_tunnel();
+        }
+        let ports = Vec::from_iter(options.items("ports").iter().map(Value::to_string)).join(",");
+        let parameters = Vec::from_iter((!ports.is_empty()).then_some(("port", ports.as_str())));
+        with_query(&format!("/portForward/{pod}"), parameters)
+    } else {
+        if features.on(Gate::TranslateStreamCloseWebsocketRequests) {
+            let [stdin, stdout, stderr, tty] = STREAMS.map(|(name, _)| options.flag(name));
+            upgrading.upgrade.translate(Streams { stdin, stdout, stderr, tty });
+        }
+        let streams = STREAMS.into_iter().filter(|(name, _)| options.flag(name));
+        let command = options.items("command").iter().filter_map(Value::as_str);
+        let parameters =
+            streams.map(|(_, name)| (name, "1")).chain(command.map(|it| ("command", it)));
+        with_query(&format!("/{}/{pod}/{container}", connect.subresource()), parameters.collect())
+    };
+    let (slot, outgoing) = (call.server.relays.slot()?, outgoing(&call.request, &target)?);
+    let reply = slot.upgrade(&mut call.request, upgrading, kubelet, outgoing).await;
+    Ok(reply.map_err(|why| Status::other(format!("error dialing backend: {why}")))?)
+}

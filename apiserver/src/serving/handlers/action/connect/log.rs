@@ -1,0 +1,131 @@
+//! Streams a container's log from its kubelet.
+
+use std::future::ready;
+
+use api::status::{Details, Status};
+use axum::body::Body;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use futures_util::{StreamExt as _, stream};
+use http::header::{CONTENT_TYPE, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
+use http::{HeaderValue, Request, Response};
+use http_body_util::Empty;
+use relay::internal::{Backend, Chunks, chunks, with_query};
+use validation::text::go_quote;
+
+use super::Call;
+use crate::serving::handlers::web_socket::{self, Form};
+use crate::serving::request::Authorized;
+use crate::serving::request::query::Query;
+use crate::serving::response::{Failure, Reply};
+
+/// How much of a kubelet's error is read.
+const ERROR_BYTES_MAX: usize = 50_000;
+const BINARY: &str = "binary.k8s.io";
+const BASE64: &str = "base64.binary.k8s.io";
+
+pub(super) async fn serve(
+    call: &mut Call<'_>,
+    kubelet: &Backend,
+    container: &str,
+) -> Result<Reply, Failure> {
+    let slot = call.server.relays.slot()?;
+    let path = format!("/containerLogs/{}/{}/{container}", call.namespace, call.name);
+    let target = with_query(&path, parameters(&call.request.query));
+    let url = go_quote(&format!("https://{}{target}", kubelet.authority()));
+    let failed = |why: String| Status::other(format!("Get {url}: {why}"));
+    let request = Request::get(target).body(Empty::<Bytes>::new());
+    let request = request.map_err(|why| failed(why.to_string()))?;
+    let response = Box::pin(kubelet.send(request)).await.map_err(|why| failed(why.to_string()))?;
+    let (head, body) = chunks(response).into_parts();
+    match head.status.as_u16() {
+        200..=206 => {}
+        300..=399 => return Err(failed("redirects forbidden".to_owned()).into()),
+        code => return Err(refusal(code, &beginning(body).await, &call.name).into()),
+    }
+    let body = slot.body(body);
+    if web_socket::is_requested(&call.request.parts.headers) {
+        return Ok(over_web_socket(&mut call.request, body));
+    }
+    let mut response = Response::new(body);
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain"));
+    Ok(Reply::Raw(Box::new(response)))
+}
+
+/// The options that a kubelet knows. They have been validated.
+fn parameters(query: &Query) -> Vec<(&str, &str)> {
+    let flags = ["follow", "previous", "timestamps"].into_iter();
+    let flags = flags.filter(|name| query.flag(name) == Some(true)).map(|name| (name, "true"));
+    let values = ["limitBytes", "sinceSeconds", "sinceTime", "stream", "tailLines"].into_iter();
+    let values = values.map(|name| (name, query.text(name)));
+    flags.chain(values.filter(|(_, value)| !value.is_empty())).collect()
+}
+
+async fn beginning(mut body: Chunks) -> String {
+    let mut text = Vec::new();
+    while text.len() < ERROR_BYTES_MAX
+        && let Some(Ok(chunk)) = body.next().await
+    {
+        text.extend_from_slice(&chunk);
+    }
+    text.truncate(ERROR_BYTES_MAX);
+    String::from_utf8_lossy(&text).into_owned()
+}
+
+/// The Status for a kubelet's error.
+fn refusal(code: u16, text: &str, pod: &str) -> Status {
+    let (reason, message) = match code {
+        400 => return Status::bad_request(text),
+        500 => return Status::internal_error(text),
+        401 => {
+            ("Unauthorized", "the server has asked for the client to provide credentials".into())
+        }
+        403 => ("Forbidden", text.to_owned()),
+        404 => ("NotFound", "the server could not find the requested resource".into()),
+        429 => (
+            "TooManyRequests",
+            "the server has received too many requests and has asked us to try again later".into(),
+        ),
+        503 => {
+            ("ServiceUnavailable", "the server is currently unable to handle the request".into())
+        }
+        501.. => {
+            let text = go_quote(text);
+            let why = format!(
+                "an error on the server ({text}) has prevented the request from succeeding"
+            );
+            ("InternalError", why)
+        }
+        _ => {
+            let why = format!(
+                "the server responded with the status code {code} but did not return more information"
+            );
+            ("", why)
+        }
+    };
+    let details =
+        Details { name: pod.to_owned(), kind: "pods/log".to_owned(), ..Details::default() };
+    let code = if code < 400 { 500 } else { code };
+    Status::relayed(code, reason, format!("{message} ( pods/log {pod})")).with_details(details)
+}
+
+/// Sends the log as messages, of which the first is empty.
+fn over_web_socket(request: &mut Authorized, log: Body) -> Reply {
+    let offered = request.header(&SEC_WEBSOCKET_PROTOCOL).split(',').map(str::trim);
+    let chosen =
+        offered.filter_map(|name| [BINARY, BASE64].into_iter().find(|it| *it == name)).next();
+    // The handshake of a watch requires an origin and echoes any protocol; that of a log does neither.
+    let headers = &mut request.parts.headers;
+    headers.insert(ORIGIN, HeaderValue::from_static("/"));
+    headers.insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static(chosen.unwrap_or_default()));
+    let form = if chosen == Some(BASE64) { Form::Text } else { Form::Binary };
+    let parts = log.into_data_stream().scan((), move |(), part| {
+        ready(part.ok().map(|part| match form {
+            Form::Text => Bytes::from(STANDARD.encode(part)),
+            Form::Binary => part,
+        }))
+    });
+    let messages = stream::iter([Bytes::new()]).chain(parts);
+    Reply::Handshake(Box::new(web_socket::answer(request, messages, form)))
+}

@@ -1,0 +1,331 @@
+//! The `exec`, `attach`, `portforward`, `log` and `proxy` subresources. Nothing is dialled without
+//! `--kubelet-client-certificate`, nor in a simulation: a test's invented addresses can be real hosts.
+
+mod command;
+mod log;
+mod node;
+mod proxy;
+
+use api::json::Fields as _;
+use api::status::Status;
+use auth::authorize::{Attributes, Forbidden, decide};
+use axum::body::Body;
+use features::Gate;
+use http::{Method, Request, Response, StatusCode};
+use registry::admission::Operation;
+use registry::resources::GroupVersionKind;
+use serde_json::{Value, json};
+use storage::cache::Freshness;
+
+use self::node::Node;
+use super::super::Call;
+use super::super::admission::SubresourceRequest;
+use crate::serving::request::Authorized;
+use crate::serving::request::query::parse_uint;
+use crate::serving::response::{Failure, Reply};
+use crate::settings::config::KubeletFlags;
+
+const NO_CONNECTIONS: &str = "this server connects to no nodes";
+
+/// The target of a connect request.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Connect {
+    /// A command in a container.
+    Exec,
+    /// A container's own process.
+    Attach,
+    /// Ports of a pod.
+    PortForward,
+    /// A container's log.
+    Log,
+    /// A pod's, service's or node's server.
+    Proxy,
+}
+
+impl Connect {
+    pub(super) fn find(subresource: &str) -> Option<Self> {
+        match subresource {
+            "exec" => Some(Self::Exec),
+            "attach" => Some(Self::Attach),
+            "portforward" => Some(Self::PortForward),
+            "log" => Some(Self::Log),
+            "proxy" => Some(Self::Proxy),
+            _ => None,
+        }
+    }
+
+    fn subresource(self) -> &'static str {
+        match self {
+            Self::Exec => "exec",
+            Self::Attach => "attach",
+            Self::PortForward => "portforward",
+            Self::Log => "log",
+            Self::Proxy => "proxy",
+        }
+    }
+
+    /// The kind of the options object that admission sees.
+    fn options_kind(self, of: &str) -> GroupVersionKind {
+        let name = match self {
+            Self::Exec => "Exec",
+            Self::Attach => "Attach",
+            Self::PortForward => "PortForward",
+            Self::Log => "Log",
+            Self::Proxy => "Proxy",
+        };
+        GroupVersionKind::new("", "v1", &format!("{of}{name}Options"))
+    }
+
+    /// Builds the options object from the request.
+    fn options(self, kind: &GroupVersionKind, call: &Call<'_>) -> Result<Value, Status> {
+        let query = &call.request.query;
+        let mut options = json!({ "kind": kind.kind, "apiVersion": "v1" });
+        match self {
+            Self::Exec | Self::Attach => {
+                for stream in ["stdin", "stdout", "stderr", "tty"] {
+                    if query.flag(stream) == Some(true) {
+                        options[stream] = json!(true);
+                    }
+                }
+                if !query.text("container").is_empty() {
+                    options["container"] = json!(query.text("container"));
+                }
+                if self == Self::Exec {
+                    options["command"] = query.all("command").collect();
+                }
+            }
+            Self::PortForward => {
+                let ports = query.all("ports").flat_map(|ports| ports.split(',')).map(port);
+                options["ports"] = ports.collect::<Result<_, _>>()?;
+            }
+            Self::Proxy => options["path"] = json!(proxy::split_path(call).1),
+            Self::Log => options["container"] = json!(query.text("container")),
+        }
+        Ok(options)
+    }
+
+    fn takes(self, method: &Method) -> bool {
+        match self {
+            Self::Exec | Self::Attach | Self::PortForward => {
+                matches!(*method, Method::GET | Method::POST)
+            }
+            Self::Log => *method == Method::GET,
+            Self::Proxy => matches!(
+                *method,
+                Method::GET
+                    | Method::POST
+                    | Method::PUT
+                    | Method::PATCH
+                    | Method::DELETE
+                    | Method::HEAD
+                    | Method::OPTIONS
+            ),
+        }
+    }
+}
+
+fn port(text: &str) -> Result<u16, Status> {
+    let number = parse_uint(text).map_err(Status::bad_request)?;
+    u16::try_from(number).map_err(|_| {
+        Status::bad_request(format!("strconv.ParseUint: parsing \"{text}\": value out of range"))
+    })
+}
+
+pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Failure> {
+    if !connect.takes(&call.request.parts.method) {
+        return Err(Status::method_not_allowed().into());
+    }
+    call.check_place()?;
+    let options = admitted_options(&call, connect).await?;
+    let server = call.server;
+    let serving = async {
+        if connect == Connect::Proxy {
+            // A backend may take as long as its client waits.
+            return Box::pin(proxy::serve(call)).await;
+        }
+        let serving = Box::pin(to_pod(call, connect, &options));
+        let served = tokio::time::timeout(server.request_timeout, serving).await;
+        served.unwrap_or_else(|_| Err(Status::timeout("the kubelet did not respond").into()))
+    };
+    let served = server.stop.run_until_cancelled(serving).await;
+    served.unwrap_or_else(|| Err(Status::service_unavailable("apiserver is shutting down").into()))
+}
+
+/// The request's options, as admission has left them.
+async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Failure> {
+    let (kind, features) =
+        (connect.options_kind(&call.resource.kind.kind), call.server.catalog.features());
+    if connect == Connect::Log {
+        super::log_options::check(&call.request.query, &call.name, features)?;
+        return Ok(connect.options(&kind, call)?);
+    }
+    if call.request.query.first("dryRun").is_some() {
+        // The backend would not honour a dry run.
+        return Err(Status::bad_request("dryRun is not supported").into());
+    }
+    let options = connect.options(&kind, call)?;
+    let request = SubresourceRequest::create(connect.subresource(), &kind, &options);
+    let request = SubresourceRequest { operation: Operation::Connect, ..request };
+    let changed = call.admit(&request, false).await?;
+    if connect != Connect::Proxy && features.on(Gate::AuthorizePodWebsocketUpgradeCreatePermission)
+    {
+        check_may_create(call).await?;
+    }
+    Ok(changed.unwrap_or(options))
+}
+
+/// A WebSocket begins with a GET, but can do all that a POST can.
+async fn check_may_create(call: &Call<'_>) -> Result<(), Failure> {
+    let Authorized { user, info, .. } = &call.request;
+    if info.verb == "create" {
+        return Ok(());
+    }
+    let attributes = Attributes { verb: "create", ..Attributes::of_request(user, info) };
+    let verdict = decide(&*call.server.access.chain, &attributes).await;
+    if verdict.authorization.is_allowed() {
+        return Ok(());
+    }
+    Err(match verdict.failure {
+        Some(why) => Status::internal_error(&why).into(),
+        None => Forbidden::new(&attributes, &verdict.authorization.reason).into(),
+    })
+}
+
+/// The settings for kubelets, if anything may be dialled.
+fn kubelet_flags<'a>(call: &Call<'a>) -> Option<&'a KubeletFlags> {
+    call.server.settings.kubelet.as_ref().filter(|_| !call.server.catalog.is_simulated())
+}
+
+async fn to_pod(mut call: Call<'_>, connect: Connect, options: &Value) -> Result<Reply, Failure> {
+    let pod = object(&call, &call.name).await?;
+    let mut container = options.text("container");
+    if connect != Connect::PortForward {
+        check_container(&pod, &call.name, container)?;
+    }
+    if container.is_empty() {
+        container = pod["spec"]["containers"][0].text("name");
+    }
+    let is_simulated = call.server.catalog.is_simulated();
+    let node = match (pod["spec"].text("nodeName"), connect) {
+        // As in kube-apiserver, an unscheduled pod has an empty log.
+        ("", Connect::Log) => return Ok(nothing()),
+        ("", _) => {
+            let why = format!("pod {} does not have a host assigned", call.name);
+            return Err(Status::bad_request(why).into());
+        }
+        (_, Connect::Log) if is_simulated => return Ok(super::simulated_log::of(&call, pod)?),
+        // For a log, kube-apiserver reports the missing node as a pod.
+        (node, _) => Node::find(&call, node).map_err(|status| match (status.code, connect) {
+            (404, Connect::Log) => Status::not_found(call.resource.group_resource(), node),
+            _ => status,
+        })?,
+    };
+    let flags = kubelet_flags(&call).ok_or_else(|| match is_simulated {
+        true => no_container("pod", &call.name, connect),
+        false => Status::other(format!("error dialing backend: {NO_CONNECTIONS}")),
+    })?;
+    let kubelet = node.kubelet(flags).await?;
+    match connect {
+        Connect::Log => log::serve(&mut call, &kubelet, container).await,
+        _ => command::serve(&mut call, connect, &kubelet, container, options).await,
+    }
+}
+
+/// The request for a backend, without the client's credentials and claims.
+fn outgoing(request: &Authorized, target: &str) -> Result<Request<()>, Status> {
+    let mut headers = request.parts.headers.clone();
+    relay::internal::remove_from_request(&mut headers);
+    let mut builder = Request::builder().method(&request.parts.method).uri(target);
+    if let Some(empty) = builder.headers_mut() {
+        *empty = headers;
+    }
+    let builder = builder.header("x-forwarded-for", request.connection.peer.ip().to_string());
+    builder.body(()).map_err(|why| Status::bad_request(why.to_string()))
+}
+
+/// A 400, because clients repeat a request after a server error, and this one can never succeed.
+fn no_container(kind: &str, name: &str, connect: Connect) -> Status {
+    let subresource = connect.subresource();
+    Status::bad_request(format!(
+        "no container runs for {kind} {name}: this cluster is a simulation, and has no {subresource}"
+    ))
+}
+
+/// Gets an object by name, in the request's resource and namespace.
+async fn object(call: &Call<'_>, name: &str) -> Result<Value, Status> {
+    let key = call.resource.key(&call.namespace, name);
+    let found = call.store.cache.get(&key, Freshness::Consistent).await;
+    let found = found.map_err(|error| registry::errors::read(&error))?;
+    let found = found.ok_or_else(|| Status::not_found(call.resource.group_resource(), name))?;
+    Ok(found.object.value(&call.resource))
+}
+
+/// Checks that the pod has the container. The name may be omitted if there is only one.
+fn check_container(pod: &Value, pod_name: &str, container: &str) -> Result<(), Status> {
+    let names = |list: &str| -> Vec<String> {
+        let containers = pod["spec"][list].as_array().into_iter().flatten();
+        containers.filter_map(|container| container["name"].as_str().map(str::to_owned)).collect()
+    };
+    let containers = names("containers");
+    if !container.is_empty() {
+        let lists = ["initContainers", "ephemeralContainers"];
+        let known = containers.into_iter().chain(lists.into_iter().flat_map(names));
+        return match known.into_iter().any(|known| known == container) {
+            true => Ok(()),
+            false => Err(Status::bad_request(format!(
+                "container {container} is not valid for pod {pod_name}"
+            ))),
+        };
+    }
+    let must = format!("a container name must be specified for pod {pod_name}");
+    match containers.as_slice() {
+        [_] => Ok(()),
+        [] => Err(Status::bad_request(must)),
+        several => {
+            let mut text = format!("{must}, choose one of: [{}]", several.join(" "));
+            let init = names("initContainers");
+            if !init.is_empty() {
+                text.push_str(&format!(" or one of the init containers: [{}]", init.join(" ")));
+            }
+            Err(Status::bad_request(text))
+        }
+    }
+}
+
+fn nothing() -> Reply {
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() = StatusCode::NO_CONTENT;
+    Reply::Raw(Box::new(response))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn refusal(pod: &Value, container: &str) -> String {
+        check_container(pod, "p", container).unwrap_err().message
+    }
+
+    #[test]
+    fn the_only_container_need_not_be_named() {
+        let one = json!({ "spec": { "containers": [{ "name": "a" }] } });
+        assert!(check_container(&one, "p", "").is_ok() && check_container(&one, "p", "a").is_ok());
+        assert_eq!(refusal(&one, "b"), "container b is not valid for pod p");
+        let none = json!({ "spec": {} });
+        assert_eq!(refusal(&none, ""), "a container name must be specified for pod p");
+    }
+
+    #[test]
+    fn a_container_name_is_required_if_there_are_several() {
+        let pod = json!({ "spec": {
+            "containers": [{ "name": "a" }, { "name": "b" }],
+            "initContainers": [{ "name": "i" }],
+        }});
+        assert_eq!(
+            refusal(&pod, ""),
+            "a container name must be specified for pod p, choose one of: [a b] or one of the init \
+             containers: [i]"
+        );
+        assert!(check_container(&pod, "p", "i").is_ok());
+    }
+}

@@ -1,0 +1,278 @@
+//! `proxy` of pods, Services and nodes.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use api::json::Fields as _;
+use api::status::Status;
+use axum::body::Body;
+use http::header::{HOST, LOCATION};
+use http::uri::Authority;
+use http::{HeaderValue, Method, Response, StatusCode};
+use https::client::{Roots, client_config};
+use relay::internal::{
+    Backend, Error, Mount, Reach, Tls, escape_path, has_dot_segment, is_global_unicast,
+};
+use serde_json::Value;
+use validation::text::go_quote;
+
+use super::node::{CONNECT_MAX, Node};
+use super::{Call, Connect, NO_CONNECTIONS, kubelet_flags, no_container, object, outgoing};
+use crate::serving::relayed::Upgrading;
+use crate::serving::response::{Failure, Reply};
+
+/// `name`, `name:port` or `scheme:name:port`.
+#[derive(Debug, PartialEq, Eq)]
+struct Target<'a> {
+    is_https: bool,
+    name: &'a str,
+    port: &'a str,
+}
+
+impl<'a> Target<'a> {
+    fn parse(id: &'a str, kind: &str) -> Result<Self, Status> {
+        let parts: Vec<&str> = id.split(':').collect();
+        let target = match parts[..] {
+            [name] => Some(Self { is_https: false, name, port: "" }),
+            [name, port] => Some(Self { is_https: false, name, port }),
+            [scheme @ ("" | "http" | "https"), name, port] => {
+                Some(Self { is_https: scheme == "https", name, port })
+            }
+            _ => None,
+        };
+        target
+            .filter(|target| !target.name.is_empty())
+            .ok_or_else(|| Status::bad_request(format!("invalid {kind} request {}", go_quote(id))))
+    }
+
+    /// A backend that is not a kubelet: it is not verified, and does not see this server's certificate.
+    fn backend(&self, call: &Call<'_>, host: &str, port: Option<i64>) -> Result<Backend, Status> {
+        kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
+        let port = port.and_then(|port| u16::try_from(port).ok());
+        let port = port
+            .ok_or_else(|| Status::bad_request(format!("invalid port {}", go_quote(self.port))))?;
+        let config = self.is_https.then(|| client_config(Roots::Unverified, None)).transpose();
+        let config = config.map_err(|why| Status::internal_error(&why.to_string()))?;
+        Ok(Backend {
+            host: host.to_owned(),
+            port,
+            reach: Reach::GlobalUnicast,
+            tls: config.map(|config| Tls { config: Arc::new(config), name: host.to_owned() }),
+            connect_max: CONNECT_MAX,
+        })
+    }
+}
+
+/// The request's decoded path, up to `/proxy` and after it.
+pub(super) fn split_path<'a>(call: &'a Call<'_>) -> (&'a str, &'a str) {
+    let path = call.request.info.path.as_str();
+    let segments = if call.resource.described.namespaced { 7 } else { 5 };
+    path.split_at(path.match_indices('/').nth(segments).map_or(path.len(), |(at, _)| at))
+}
+
+pub(super) async fn serve(call: Call<'_>) -> Result<Reply, Failure> {
+    let backend = match call.resource.described.plural.as_str() {
+        "nodes" => node(&call).await,
+        "services" => service(&call).await,
+        _ => pod(&call).await,
+    };
+    forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }).await
+}
+
+async fn forward(mut call: Call<'_>, backend: &Backend) -> Result<Reply, Failure> {
+    let upgrading = Upgrading::of(&mut call.request);
+    let ((prefix, path), parts) = (split_path(&call), &call.request.parts);
+    if has_dot_segment(path) {
+        return Err(
+            Status::bad_request("a path with the segment \".\" or \"..\" is not proxied").into()
+        );
+    }
+    let query = parts.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let prefix = escape_path(prefix);
+    if path.is_empty() && upgrading.is_none() && matches!(parts.method, Method::GET | Method::HEAD)
+    {
+        // The backend's relative links need the slash.
+        return Ok(moved(&format!("{prefix}/{query}")));
+    }
+    let path = escape_path(if path.is_empty() { "/" } else { path });
+    let host =
+        parts.uri.authority().map_or(call.request.header(&HOST), Authority::as_str).to_owned();
+    let mut outgoing = outgoing(&call.request, &format!("{path}{query}"))?;
+    for (name, value) in [("host", &host), ("x-forwarded-uri", &format!("{prefix}{path}"))] {
+        if let Some(value) = HeaderValue::from_str(value).ok().filter(|value| !value.is_empty()) {
+            outgoing.headers_mut().insert(name, value);
+        }
+    }
+    let slot = call.server.relays.slot()?;
+    let reply = match upgrading {
+        Some(upgrading) => slot.upgrade(&mut call.request, upgrading, backend, outgoing).await,
+        None => {
+            let (mount, body) =
+                (Mount { host: &host, prefix: &prefix }, call.request.body.unread());
+            let response = Box::pin(mount.forward(backend, outgoing.map(|()| body))).await;
+            response.map(|response| slot.reply(response))
+        }
+    };
+    Ok(reply.map_err(|error| match error {
+        Error::AddressNotAllowed => Status::bad_request(error.to_string()),
+        _ => unreachable(&error.to_string()),
+    })?)
+}
+
+fn moved(location: &str) -> Reply {
+    let mut response = Response::new(Body::empty());
+    *response.status_mut() = StatusCode::MOVED_PERMANENTLY;
+    response.headers_mut().extend(HeaderValue::from_str(location).ok().map(|it| (LOCATION, it)));
+    Reply::Raw(Box::new(response))
+}
+
+fn unreachable(why: &str) -> Status {
+    Status::service_unavailable(format!("error trying to reach service: {why}"))
+}
+
+fn is_simulated(call: &Call<'_>, address: &Value) -> bool {
+    let address = address.text("ip").parse().ok();
+    call.server.catalog.is_simulated() && address.is_some_and(simulation::is_simulated_address)
+}
+
+async fn node(call: &Call<'_>) -> Result<Backend, Status> {
+    let target = Target::parse(&call.name, "node")?;
+    let node = Node::find(call, target.name)?;
+    let flags = kubelet_flags(call).ok_or_else(|| unreachable(NO_CONNECTIONS))?;
+    if target.port.is_empty() || target.port == node.port(flags).to_string() {
+        return node.kubelet(flags).await;
+    }
+    target.backend(call, &node.host, target.port.parse().ok())
+}
+
+async fn pod(call: &Call<'_>) -> Result<Backend, Status> {
+    let target = Target::parse(&call.name, "pod")?;
+    let pod = object(call, target.name).await?;
+    let address = &pod["status"]["podIPs"][0];
+    if is_simulated(call, address) {
+        return Err(no_container("pod", target.name, Connect::Proxy));
+    }
+    if !address.text("ip").parse().is_ok_and(is_global_unicast) {
+        return Err(Status::bad_request(Error::AddressNotAllowed.to_string()));
+    }
+    target.backend(call, address.text("ip"), port_of_pod(&pod, &target))
+}
+
+/// Without a port in the request, the first that a container declares, or else the scheme's.
+fn port_of_pod(pod: &Value, target: &Target<'_>) -> Option<i64> {
+    let containers = pod.member("spec").items("containers").iter();
+    let mut ports = containers.flat_map(|container| container.items("ports"));
+    if target.port.is_empty() {
+        let declared = ports.next().and_then(|port| port.int("containerPort"));
+        return declared.or(Some(if target.is_https { 443 } else { 80 }));
+    }
+    let named = || ports.find(|port| port.text("name") == target.port)?.int("containerPort");
+    target.port.parse().ok().or_else(named)
+}
+
+async fn service(call: &Call<'_>) -> Result<Backend, Status> {
+    let target = Target::parse(&call.name, "service")?;
+    let (name, mut port_name) = (target.name, target.port.to_owned());
+    if let Ok(number) = target.port.parse::<i64>() {
+        let service = object(call, name).await?;
+        let mut ports = service.member("spec").items("ports").iter();
+        let found = ports.find(|known| known["port"] == number).ok_or_else(|| {
+            let name = go_quote(name);
+            Status::service_unavailable(format!(
+                "no service port {number} found for service {name}"
+            ))
+        })?;
+        found.text("name").clone_into(&mut port_name);
+    }
+    let served = call.server.served();
+    let endpoints = served.object("", "endpoints", &call.namespace, name).unwrap_or_default();
+    let subsets = endpoints.items("subsets");
+    let mut ready = Vec::new();
+    for subset in subsets {
+        let Some(port) = subset.items("ports").iter().find(|port| port.text("name") == port_name)
+        else {
+            continue;
+        };
+        ready.extend(subset.items("addresses").iter().map(|address| (address, port.int("port"))));
+    }
+    match ready.first() {
+        Some((address, _)) if is_simulated(call, address) => {
+            return Err(no_container("service", name, Connect::Proxy));
+        }
+        Some(_) if kubelet_flags(call).is_none() => return Err(unreachable(NO_CONNECTIONS)),
+        _ => {}
+    }
+    let random = uuid::Uuid::new_v4().as_fields().0 as usize;
+    let first = random.checked_rem(ready.len()).unwrap_or_default();
+    ready.rotate_left(first);
+    let pod = |name: &str| served.object("", "pods", &call.namespace, name);
+    match ready.into_iter().find(|(address, _)| is_of_pod(address, &call.namespace, pod)) {
+        Some((address, port)) => target.backend(call, address.text("ip"), port),
+        None => {
+            let asked = go_quote(if subsets.is_empty() { name } else { &call.name });
+            Err(Status::service_unavailable(format!("no endpoints available for service {asked}")))
+        }
+    }
+}
+
+/// Whether an endpoint has the address of the pod that it names, in its own namespace. Whoever may
+/// write Endpoints could otherwise reach any host.
+fn is_of_pod(endpoint: &Value, namespace: &str, pod: impl Fn(&str) -> Option<Value>) -> bool {
+    let target = endpoint.member("targetRef");
+    let Ok(address) = endpoint.text("ip").parse::<IpAddr>() else { return false };
+    let has_address = |pod: Value| {
+        pod.member("status").items("podIPs").iter().any(|it| it.text("ip").parse() == Ok(address))
+    };
+    target.text("namespace") == namespace && pod(target.text("name")).is_some_and(has_address)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn targets_have_a_name_and_may_have_a_scheme_and_a_port() {
+        let parse = |id| Target::parse(id, "pod").map_err(|status| status.message);
+        for (id, is_https, port) in
+            [("a", false, ""), ("a:80", false, "80"), ("https:a:x", true, "x"), (":a:", false, "")]
+        {
+            assert_eq!(parse(id), Ok(Target { is_https, name: "a", port }), "{id}");
+        }
+        for id in ["", ":80", "ftp:a:80", "a:b:c:d"] {
+            assert_eq!(parse(id), Err(format!("invalid pod request \"{id}\"")));
+        }
+    }
+
+    #[test]
+    fn a_pods_port_is_a_number_a_name_or_its_first() {
+        let ports = json!([{ "containerPort": 1 }, { "name": "web", "containerPort": 2 }]);
+        let pod = json!({ "spec": { "containers": [{}, { "ports": ports }] } });
+        let port = |pod, id| port_of_pod(pod, &Target::parse(id, "pod").unwrap());
+        assert_eq!(
+            ["a", "a:web", "a:3", "a:x"].map(|id| port(&pod, id)),
+            [Some(1), Some(2), Some(3), None]
+        );
+        assert_eq!(["a", "https:a:"].map(|id| port(&Value::Null, id)), [Some(80), Some(443)]);
+    }
+
+    /// CVE-2020-8555
+    #[test]
+    fn an_endpoint_counts_only_with_the_address_of_a_pod_in_its_namespace() {
+        let pod = |name: &str| {
+            (name == "a").then(|| json!({ "status": { "podIPs": [{ "ip": "192.0.2.1" }] } }))
+        };
+        for (ip, namespace, name, counts) in [
+            ("192.0.2.1", "own", "a", true),
+            ("192.0.2.2", "own", "a", false),
+            ("192.0.2.1", "other", "a", false),
+            ("192.0.2.1", "own", "b", false),
+            ("192.0.2.1", "", "", false),
+        ] {
+            let endpoint =
+                json!({ "ip": ip, "targetRef": { "namespace": namespace, "name": name } });
+            assert_eq!(is_of_pod(&endpoint, "own", pod), counts, "{endpoint}");
+        }
+    }
+}

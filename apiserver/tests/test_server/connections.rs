@@ -1,0 +1,456 @@
+//! `log`, `exec`, `attach`, `portforward` and `proxy`, with a kubelet of the test's own on loopback.
+
+use std::time::Duration;
+
+use apiserver::{TestServer, TestServerBuilder};
+use futures_util::{SinkExt as _, StreamExt as _};
+use http::Response;
+use http_body_util::BodyExt as _;
+use https::testing::{Mock, Seen, response};
+use hyper::body::Incoming;
+use hyper::upgrade::Upgraded;
+use hyper_util::rt::TokioIo;
+use serde_json::{Value, json};
+use tempfile::TempDir;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio_tungstenite::WebSocketStream;
+use tokio_tungstenite::tungstenite::Message;
+use tokio_tungstenite::tungstenite::protocol::Role;
+
+use crate::client::Client;
+use crate::delegation::{ROOT, aggregating, file};
+use crate::settings::flag;
+use crate::wait_for_code;
+
+const PODS: &str = "/api/v1/namespaces/default/pods";
+const LOG: &str = "/api/v1/namespaces/default/pods/p/log";
+const EXEC: &str = "/api/v1/namespaces/default/pods/p/exec?command=id&stdout=true";
+const SPDY: [(&str, &str); 2] = [("connection", "Upgrade"), ("upgrade", "SPDY/3.1")];
+const WEB_SOCKET: [(&str, &str); 4] = [
+    ("connection", "Upgrade"),
+    ("upgrade", "websocket"),
+    ("sec-websocket-version", "13"),
+    ("sec-websocket-key", "dGhlIHNhbXBsZSBub25jZQ=="),
+];
+/// What a test sends on an upgraded connection. The mock takes it for the head of a request.
+const PING: &str = "ping /ping\r\n\r\n";
+
+/// A server with the pod `p` on the node `n`, whose kubelet is a mock.
+struct Cluster {
+    server: TestServer,
+    kubelet: Mock,
+    files: TempDir,
+}
+
+impl Cluster {
+    async fn start(respond: impl Fn(&Seen) -> String + Send + Sync + 'static) -> Self {
+        Self::with(TestServer::builder(), respond).await
+    }
+
+    async fn with(
+        mut builder: TestServerBuilder,
+        respond: impl Fn(&Seen) -> String + Send + Sync + 'static,
+    ) -> Self {
+        let (kubelet, files) = (Mock::start(respond).await, TempDir::new().unwrap());
+        let client = rcgen::generate_simple_self_signed(["client".to_owned()]).unwrap();
+        for (name, pem) in [
+            ("client-certificate", client.cert.pem()),
+            ("client-key", client.signing_key.serialize_pem()),
+            ("certificate-authority", kubelet.certificate.clone()),
+        ] {
+            std::fs::write(files.path().join(name), pem).unwrap();
+            builder = builder.flag(format!("--kubelet-{name}")).flag(files.path().join(name));
+        }
+        let server = builder.start().await.unwrap();
+        populate(&server, kubelet.port).await;
+        Self { server, kubelet, files }
+    }
+
+    async fn admin(&self, headers: &[(&'static str, &'static str)]) -> Client {
+        let mut client = Client::connect(self.server.kubeconfig()).await;
+        client.headers.extend(headers);
+        client
+    }
+
+    fn targets(&self) -> Vec<String> {
+        self.kubelet.seen.lock().iter().map(|seen| seen.target().to_owned()).collect()
+    }
+}
+
+async fn populate(server: &TestServer, port: u16) {
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let node = json!({"metadata": {"name": "n"}, "status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": port}},
+        "addresses": [{"type": "InternalIP", "address": "127.0.0.1"}]}});
+    let pod = json!({"metadata": {"name": "p"}, "spec": {"nodeName": "n", "containers": [{"name": "c", "image": "i"}]}});
+    for (path, object) in [("/api/v1/nodes", node), (PODS, pod)] {
+        let (code, created) = admin.call("POST", path, &object).await;
+        assert_eq!(code, 201, "{created}");
+    }
+}
+
+/// Switches to any protocol, answers [`PING`] and then closes.
+fn switching(seen: &Seen) -> String {
+    let (Some(protocol), inner) =
+        (seen.header("Upgrade"), seen.header("X-Stream-Protocol-Version"))
+    else {
+        return if seen.head == PING { "pong".to_owned() } else { response("200 OK", "{}") };
+    };
+    let inner = inner.unwrap_or("none");
+    format!(
+        "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: {protocol}\r\nX-Stream-Protocol-Version: {inner}\r\n\r\n"
+    )
+}
+
+async fn upgraded(response: Response<Incoming>) -> TokioIo<Upgraded> {
+    assert_eq!(response.status(), 101);
+    TokioIo::new(hyper::upgrade::on(response).await.unwrap())
+}
+
+async fn web_socket(
+    response: Response<Incoming>,
+    protocol: &str,
+) -> WebSocketStream<TokioIo<Upgraded>> {
+    assert_eq!(response.headers()["sec-websocket-protocol"], protocol);
+    assert_eq!(response.headers()["sec-websocket-accept"], "s3pPLMBiTxaQ9kYGzzhZRbK+xOo=");
+    WebSocketStream::from_raw_socket(upgraded(response).await, Role::Client, None).await
+}
+
+/// Sends [`PING`], closes its half, and reads the answer.
+async fn ping(response: Response<Incoming>) -> String {
+    let (mut stream, mut answer) = (upgraded(response).await, String::new());
+    stream.write_all(PING.as_bytes()).await.unwrap();
+    stream.shutdown().await.unwrap();
+    stream.read_to_string(&mut answer).await.unwrap();
+    answer
+}
+
+async fn failure(client: &mut Client, path: &str) -> (u16, String) {
+    let (code, status) = client.get(path).await;
+    (code, status["message"].as_str().unwrap_or_default().to_owned())
+}
+
+#[tokio::test]
+async fn a_log_gets_its_options_and_is_streamed() {
+    let unfinished = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\none\n\r\n";
+    let cluster = Cluster::start(|_| unfinished.to_owned()).await;
+    let path = format!(
+        "{LOG}?follow=1&previous=false&timestamps&tailLines=2&limitBytes=9&sinceSeconds=3&other=1"
+    );
+    let mut admin = cluster.admin(&[]).await;
+    let mut log = admin.send("GET", &path, &Value::Null).await;
+    assert_eq!(log.headers()["content-type"], "text/plain");
+    assert_eq!(log.frame().await.unwrap().unwrap().into_data().unwrap(), "one\n");
+    let query = "follow=true&limitBytes=9&sinceSeconds=3&tailLines=2&timestamps=true";
+    assert_eq!(cluster.targets(), [format!("/containerLogs/default/p/c?{query}")]);
+
+    for (protocol, expected) in [("binary.k8s.io", "one\n"), ("base64.binary.k8s.io", "b25lCg==")] {
+        let mut client = cluster.admin(&WEB_SOCKET).await;
+        client.headers.push(("sec-websocket-protocol", protocol));
+        let mut socket = web_socket(client.send("GET", LOG, &Value::Null).await, protocol).await;
+        for expected in ["", expected] {
+            assert_eq!(socket.next().await.unwrap().unwrap().into_data(), expected);
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_kubelets_error_for_a_log_is_a_status() {
+    let cluster = Cluster::start(|seen| {
+        response(&format!("{} Error", seen.target().rsplit('=').next().unwrap()), "why")
+    })
+    .await;
+    let mut admin = cluster.admin(&[]).await;
+    for (code, message) in [
+        (400, "why"),
+        (403, "why ( pods/log p)"),
+        (404, "the server could not find the requested resource ( pods/log p)"),
+        (500, "Internal error occurred: why"),
+    ] {
+        let path = format!("{LOG}?tailLines={code}");
+        assert_eq!(failure(&mut admin, &path).await, (code, message.to_owned()));
+    }
+}
+
+#[tokio::test]
+async fn upgrades_pass_as_bytes_with_only_their_options_and_no_credentials() {
+    let cluster = Cluster::start(switching).await;
+    let kubeconfig = cluster.server.kubeconfig_as("root", &["system:masters"]);
+    let claims = [
+        ("impersonate-user", "a"),
+        ("impersonate-group", "system:masters"),
+        ("x-remote-user", "a"),
+    ];
+    let old = [&WEB_SOCKET[..], &[("sec-websocket-protocol", "v4.channel.k8s.io")]].concat();
+    for (method, headers, path, target) in [
+        (
+            "POST",
+            &SPDY[..],
+            "exec?command=a+b&command=%26&stdin=True&cmd=x",
+            "/exec/default/p/c?command=a+b&command=%26&input=1",
+        ),
+        (
+            "GET",
+            &old[..],
+            "attach?stdout=1&stderr=0&tty=1&command=x",
+            "/attach/default/p/c?output=1&tty=1",
+        ),
+        (
+            "GET",
+            &old[..],
+            "portforward?ports=1,2&ports=3&port=4",
+            "/portForward/default/p?port=1%2C2%2C3",
+        ),
+    ] {
+        let mut client = Client::connect(&kubeconfig).await;
+        client.headers.extend(headers.iter().chain(&claims));
+        let response = client.send(method, &format!("{PODS}/p/{path}"), &Value::Null).await;
+        assert_eq!(response.headers()["upgrade"], headers[1].1);
+        assert_eq!(ping(response).await, "pong");
+        let head = std::mem::take(&mut *cluster.kubelet.seen.lock()).remove(0).head;
+        assert!(head.starts_with(&format!("{method} {target} ")), "{head}");
+        for name in ["authorization", "impersonate", "x-remote"] {
+            assert!(!head.to_lowercase().contains(name), "{head}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn the_newer_web_socket_protocols_reach_the_kubelet_as_spdy() {
+    let cluster = Cluster::start(switching).await;
+    let open = async |path: &str, protocol| {
+        let mut client = cluster.admin(&WEB_SOCKET).await;
+        client.headers.push(("sec-websocket-protocol", protocol));
+        web_socket(client.send("GET", path, &Value::Null).await, protocol).await
+    };
+    let mut tunnel = open(&format!("{PODS}/p/portforward"), "SPDY/3.1+portforward.k8s.io").await;
+    tunnel.send(Message::binary(PING.as_bytes())).await.unwrap();
+    assert_eq!(tunnel.next().await.unwrap().unwrap().into_data(), "pong");
+    let mut channels = open(EXEC, "v5.channel.k8s.io").await;
+    assert_eq!(channels.next().await.unwrap().unwrap().into_data(), "\x01");
+    let seen = cluster.kubelet.seen.lock();
+    for (seen, protocol) in [(&seen[0], "portforward.k8s.io"), (&seen[2], "v4.channel.k8s.io")] {
+        assert!(seen.head.starts_with("POST ") && !seen.head.contains("Sec-"), "{}", seen.head);
+        assert_eq!(seen.header("Upgrade"), Some("SPDY/3.1"));
+        assert_eq!(seen.header("X-Stream-Protocol-Version"), Some(protocol));
+    }
+}
+
+/// CVE-2018-1002105
+#[tokio::test]
+async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {
+    for (answer, code) in [("400 Bad Request", 400), ("200 OK", 500)] {
+        let cluster = Cluster::start(move |_| response(answer, "no")).await;
+        let mut client = cluster.admin(&SPDY).await;
+        assert_eq!(client.call("POST", EXEC, &json!("GET /body HTTP/1.1")).await.0, code);
+        client.headers.clear();
+        assert_eq!(client.get("/runningpods/").await.0, 404);
+        assert_eq!(cluster.targets(), ["/exec/default/p/c?command=id&output=1"]);
+        assert_eq!(cluster.kubelet.seen.lock()[0].body, "");
+    }
+}
+
+#[tokio::test]
+async fn a_protocol_that_carries_requests_is_not_offered_to_a_kubelet() {
+    let cluster = Cluster::start(switching).await;
+    let mut client = cluster.admin(&[("connection", "Upgrade"), ("upgrade", "h2c")]).await;
+    assert!(failure(&mut client, EXEC).await.1.contains("only WebSocket and SPDY/3.1"));
+    let plain = failure(&mut cluster.admin(&[]).await, EXEC).await;
+    assert_eq!(plain, (400, "Upgrade request required".to_owned()));
+    assert!(cluster.targets().is_empty());
+}
+
+/// CVE-2020-8559
+#[tokio::test]
+async fn a_kubelets_redirect_is_neither_followed_nor_passed_on() {
+    let other = Mock::start(switching).await;
+    let head = format!("302 Found\r\nLocation: {}", other.url("/exec/other/p/c"));
+    let cluster = Cluster::start(move |_| response(&head, "")).await;
+    for (headers, path) in [(&SPDY[..], EXEC), (&[], LOG)] {
+        let response = cluster.admin(headers).await.send("GET", path, &Value::Null).await;
+        assert_eq!(response.status(), 500);
+        assert!(!response.headers().contains_key("location"));
+    }
+    assert_eq!((cluster.targets().len(), other.seen.lock().len()), (2, 0));
+}
+
+/// CVE-2020-8555, CVE-2020-8562 and CVE-2022-3294
+#[tokio::test]
+async fn the_proxy_reaches_no_local_address_by_any_name_or_port() {
+    let (cluster, other) = (Cluster::start(switching).await, Mock::start(switching).await);
+    let mut admin = cluster.admin(&[]).await;
+    let (own, other_port) = (cluster.kubelet.port, other.port);
+    let mut targets = vec![format!("{PODS}/https:p:{other_port}")];
+    let (_, mut pod) = admin.get(&format!("{PODS}/p")).await;
+    pod["status"] = json!({"podIPs": [{"ip": "127.0.0.1"}]});
+    assert_eq!(admin.call("PUT", &format!("{PODS}/p/status"), &pod).await.0, 200);
+    for (index, address) in ["127.0.0.1", "localhost", "::ffff:127.0.0.1"].iter().enumerate() {
+        // The name is a harmless address, and not the one that would be dialled.
+        let name = format!("192.0.2.{index}");
+        let node = json!({"metadata": {"name": name}, "status": {"daemonEndpoints": {"kubeletEndpoint": {"Port": own}},
+            "addresses": [{"type": "Hostname", "address": address}]}});
+        assert_eq!(admin.call("POST", "/api/v1/nodes", &node).await.0, 201);
+        let ids = [format!("{name}:{own}"), format!("https:{name}:{other_port}"), name];
+        targets.extend(ids.map(|id| format!("/api/v1/nodes/{id}")));
+    }
+    for target in targets {
+        for headers in [&[], &SPDY[..]] {
+            let refused =
+                failure(&mut cluster.admin(headers).await, &format!("{target}/proxy/pods")).await;
+            assert_eq!(refused, (400, "address not allowed".to_owned()), "{target}");
+        }
+    }
+    assert!(cluster.targets().is_empty() && other.seen.lock().is_empty());
+
+    let moved = admin.send("GET", "/api/v1/nodes/n/proxy?a", &Value::Null).await;
+    assert_eq!(moved.headers()["location"], "/api/v1/nodes/n/proxy/?a");
+    let dots = failure(&mut cluster.admin(&[]).await, "/api/v1/nodes/n/proxy/a/%2e%2e/b").await;
+    assert!(dots.0 == 400 && dots.1.contains("segment"), "{dots:?}");
+}
+
+#[tokio::test]
+async fn authorization_and_admission_come_before_the_dial() {
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["pods/exec", "nodes/proxy"]});
+    let denial = "has(object.path) ? object.path != '/denied' : !('denied' in object.command)";
+    let (rbac, admission) = ("rbac.authorization.k8s.io", "admissionregistration.k8s.io/v1");
+    let metadata = json!({"name": "a"});
+    let objects = [
+        json!({"apiVersion": admission, "kind": "ValidatingAdmissionPolicy", "metadata": metadata,
+            "spec": {"matchConstraints": {"resourceRules": [rule]}, "validations": [{"expression": denial}]}}),
+        json!({"apiVersion": admission, "kind": "ValidatingAdmissionPolicyBinding", "metadata": metadata,
+            "spec": {"policyName": "a", "validationActions": ["Deny"]}}),
+        json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRole", "metadata": metadata,
+            "rules": [{"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]}]}),
+        json!({"apiVersion": format!("{rbac}/v1"), "kind": "ClusterRoleBinding", "metadata": metadata,
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": "a"}, "subjects": [{"kind": "User", "name": "reader"}]}),
+    ];
+    let builder =
+        objects.iter().fold(TestServer::builder(), |all, it| all.manifest_text(it.to_string()));
+    let cluster = Cluster::with(builder, switching).await;
+    for (user, path, verb) in
+        [("other", LOG, "get"), ("other", EXEC, "get"), ("reader", EXEC, "create")]
+    {
+        let mut client = Client::connect(&cluster.server.kubeconfig_as(user, &[])).await;
+        client.headers.extend(WEB_SOCKET);
+        let (code, message) = failure(&mut client, path).await;
+        assert!(code == 403 && message.contains(&format!("cannot {verb} ")), "{message}");
+    }
+    let denied = format!("{EXEC}&command=denied");
+    wait_for_code(&mut cluster.admin(&[]).await, &denied, 422).await;
+    for path in [denied.as_str(), "/api/v1/nodes/n/proxy/denied?path=/allowed"] {
+        assert_eq!(cluster.admin(&SPDY).await.get(path).await.0, 422, "{path}");
+    }
+    assert!(cluster.targets().is_empty());
+}
+
+#[tokio::test]
+async fn nothing_is_dialled_without_the_certificate_or_in_a_simulation() {
+    let simulated =
+        Cluster::with(TestServer::builder().flag("--simulate-nodes=1"), switching).await;
+    let plain = TestServer::builder().flag("--kubelet-timeout=1s").start().await.unwrap();
+    populate(&plain, simulated.kubelet.port).await;
+    for (server, codes) in [(&plain, [500, 500, 503]), (&simulated.server, [200, 400, 503])] {
+        for (path, code) in [LOG, EXEC, "/api/v1/nodes/n/proxy/"].into_iter().zip(codes) {
+            let mut admin = Client::connect(server.kubeconfig()).await;
+            admin.headers.extend(SPDY);
+            assert_eq!(admin.get(path).await.0, code, "{path}");
+        }
+    }
+    assert!(simulated.targets().is_empty());
+}
+
+#[tokio::test]
+async fn a_given_ca_is_always_verified_and_is_read_again() {
+    let cluster = Cluster::start(switching).await;
+    let (mut admin, ca) =
+        (cluster.admin(&[]).await, cluster.files.path().join("certificate-authority"));
+    let path = format!("{LOG}?insecureSkipTLSVerifyBackend=true");
+    for (pem, why) in [
+        (Mock::start(switching).await.certificate, "failed to verify certificate"),
+        (String::new(), "it has no certificate"),
+    ] {
+        std::fs::write(&ca, pem).unwrap();
+        let (code, message) = failure(&mut admin, &path).await;
+        assert!(code == 500 && message.contains(why), "{message}");
+    }
+    assert!(cluster.targets().is_empty());
+    std::fs::write(&ca, &cluster.kubelet.certificate).unwrap();
+    assert_eq!(admin.get(&path).await.0, 200);
+}
+
+#[tokio::test]
+async fn a_kubelet_that_hangs_or_sends_endless_headers_costs_one_request() {
+    let cluster = Cluster::start(|seen| match seen.target().rsplit('=').next().unwrap() {
+        "1" => "HTTP/1.1 200 OK\r\n".to_owned(),
+        "2" => format!("HTTP/1.1 200 OK\r\nA: {}", "a".repeat(1 << 20)),
+        _ => response("200 OK", "fine"),
+    })
+    .await;
+    let mut waiting = cluster.admin(&[]).await;
+    let hanging = tokio::spawn(async move {
+        waiting.try_send("GET", &format!("{LOG}?tailLines=1"), &Value::Null).await
+    });
+    while cluster.targets().is_empty() {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let mut admin = cluster.admin(&[]).await;
+    let (code, message) = failure(&mut admin, &format!("{LOG}?tailLines=2")).await;
+    assert!(code == 500 && message.contains("too large"), "{message}");
+    assert_eq!(admin.get(LOG).await.0, 200);
+    assert!(!hanging.is_finished());
+}
+
+#[tokio::test]
+async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() {
+    let policy = file(&json!({"apiVersion": "audit.k8s.io/v1", "kind": "Policy",
+        "rules": [{"level": "Metadata", "resources": [{"resources": ["pods/exec"]}]}]}));
+    let log = tempfile::NamedTempFile::new().unwrap();
+    let builder = TestServer::builder()
+        .flags([flag("audit-policy-file", &policy), flag("audit-log-path", &log)])
+        .flags(["--enable-priority-and-fairness=false", "--max-mutating-requests-inflight=1"]);
+    let cluster = Cluster::with(builder, switching).await;
+    let (kubeconfig, mut streams) =
+        (cluster.server.kubeconfig_as("a", &["apiserver:administrators"]), vec![]);
+    for _ in 0..2 {
+        let mut client = Client::connect(&kubeconfig).await;
+        client.headers.extend(SPDY);
+        streams.push(upgraded(client.send("POST", EXEC, &Value::Null).await).await);
+    }
+    let mut admin = cluster.admin(&[]).await;
+    let metrics =
+        admin.send("GET", "/metrics", &Value::Null).await.collect().await.unwrap().to_bytes();
+    let is_gauge = |line: &&str| {
+        line.starts_with("apiserver_longrunning_requests{") && line.contains("\"exec\"")
+    };
+    let gauge = str::from_utf8(&metrics).unwrap().lines().find(is_gauge).unwrap();
+    assert!(gauge.ends_with(" 2"), "{gauge}");
+
+    let Cluster { server, .. } = cluster;
+    tokio::task::spawn_blocking(move || drop(server)).await.unwrap();
+    for mut stream in streams {
+        assert!(!stream.read(&mut [0]).await.is_ok_and(|read| read > 0));
+    }
+    let log = std::fs::read_to_string(&log).unwrap();
+    for stage in ["ResponseStarted", "ResponseComplete"] {
+        let is_event = |line: &&str| line.contains(stage) && line.contains("\"code\":101");
+        assert_eq!(log.lines().filter(is_event).count(), 2, "{log}");
+    }
+}
+
+#[tokio::test]
+async fn an_aggregated_server_gets_upgrades_with_the_front_proxys_headers() {
+    let mock = Mock::start(|seen| match seen.target().rsplit('/').next().unwrap() {
+        "refused" => response("403 Forbidden", ""),
+        _ => switching(seen),
+    })
+    .await;
+    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
+    let mut client = Client::connect(&server.kubeconfig_as("root", &["system:masters"])).await;
+    wait_for_code(&mut client, ROOT, 200).await;
+    client.headers.extend(SPDY.into_iter().chain([("x-remote-user", "claimed")]));
+    // CVE-2018-1002105: the connection is not the backend's yet.
+    assert_eq!(client.get(&format!("{ROOT}/as/a/refused")).await.0, 403);
+    let path = format!("{ROOT}/as/a/console?b=c");
+    assert_eq!(ping(client.send("GET", &path, &Value::Null).await).await, "pong");
+    let seen = mock.seen.lock().iter().find(|seen| seen.target() == path).unwrap().clone();
+    assert_eq!((seen.header("X-Remote-User"), seen.header("Authorization")), (Some("root"), None));
+}

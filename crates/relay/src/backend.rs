@@ -1,0 +1,211 @@
+//! Connects to another server, and sends it one request.
+
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::header::{CONTENT_LENGTH, HOST};
+use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
+use hyper::body::{Body, Incoming};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
+use rustls_pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio_rustls::TlsConnector;
+
+use crate::error::Error;
+
+/// The largest head of a response, and the size of the connection's buffers.
+const BUFFER_BYTES: usize = 64 * 1024;
+const HEADERS_MAX: usize = 256;
+
+/// A server that requests are passed on to.
+#[derive(Debug, Clone)]
+pub struct Backend {
+    /// A name or an IP address, without brackets.
+    pub host: String,
+    /// Its port.
+    pub port: u16,
+    /// The addresses that the host may have.
+    pub reach: Reach,
+    /// `None` for plain HTTP.
+    pub tls: Option<Tls>,
+    /// The time for the lookup, the connection and the TLS handshake.
+    pub connect_max: Duration,
+}
+
+/// The addresses that may be dialled.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Reach {
+    /// All.
+    Any,
+    /// Those of [`is_global_unicast`], for requests whose path and body a client chooses.
+    GlobalUnicast,
+}
+
+/// The TLS settings for a backend.
+#[derive(Debug, Clone)]
+pub struct Tls {
+    /// The trusted CAs, and this server's certificate.
+    pub config: Arc<ClientConfig>,
+    /// The name that the backend's certificate must have.
+    pub name: String,
+}
+
+trait Transport: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Transport for T {}
+
+impl Backend {
+    /// `host:port`
+    #[must_use]
+    pub fn authority(&self) -> String {
+        let Self { host, port, .. } = self;
+        if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+    }
+
+    /// Sends a request whose URI is a path and query. Returns when the head of the response arrives.
+    ///
+    /// # Errors
+    ///
+    /// [`Error`]
+    pub async fn send<B>(&self, request: Request<B>) -> Result<Response<Incoming>, Error>
+    where
+        B: Body<Data = Bytes> + Send + 'static,
+        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
+    {
+        let response = self.exchange(request).await?;
+        match response.status() {
+            StatusCode::SWITCHING_PROTOCOLS => Err(Error::Status(101)),
+            _ => Ok(response),
+        }
+    }
+
+    /// Whether the backend sees this server's identity on the connection.
+    pub(crate) fn is_authenticated(&self) -> bool {
+        self.tls.as_ref().is_some_and(|tls| tls.config.client_auth_cert_resolver.has_certs())
+    }
+
+    pub(crate) async fn exchange<B>(
+        &self,
+        mut request: Request<B>,
+    ) -> Result<Response<Incoming>, Error>
+    where
+        B: Body<Data = Bytes> + Send + 'static,
+        B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
+    {
+        *request.version_mut() = Version::HTTP_11;
+        let host = HeaderValue::try_from(self.authority()).map_err(http::Error::from)?;
+        request.headers_mut().entry(HOST).or_insert(host);
+        // Some servers require a length of these methods, and hyper writes none for an empty body.
+        if matches!(*request.method(), Method::POST | Method::PUT | Method::PATCH)
+            && request.body().is_end_stream()
+        {
+            request.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
+        }
+        let connecting = tokio::time::timeout(self.connect_max, Box::pin(self.connect()));
+        let stream = connecting.await.map_err(|_| Error::Timeout(self.authority()))??;
+        let mut builder = http1::Builder::new();
+        builder.title_case_headers(true).max_buf_size(BUFFER_BYTES).max_headers(HEADERS_MAX);
+        let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await?;
+        // It ends when the response, or the wait for it, is dropped.
+        tokio::spawn(connection.with_upgrades());
+        Ok(sender.send_request(request).await?)
+    }
+
+    async fn connect(&self) -> Result<Box<dyn Transport>, Error> {
+        let found = lookup_host((self.host.as_str(), self.port)).await;
+        let found: Vec<_> = found.into_iter().flatten().collect();
+        let socket = self.connect_to(&found).await?;
+        let Some(Tls { config, name }) = &self.tls else { return Ok(Box::new(socket)) };
+        let name =
+            ServerName::try_from(name.clone()).map_err(|why| Error::Tls(io::Error::other(why)))?;
+        let stream = TlsConnector::from(Arc::clone(config)).connect(name, socket).await;
+        Ok(Box::new(stream.map_err(Error::Tls)?))
+    }
+
+    /// Takes addresses, not a name: a second lookup could give others than those that were checked.
+    async fn connect_to(&self, addresses: &[SocketAddr]) -> Result<TcpStream, Error> {
+        self.reach.check(addresses)?;
+        let mut error = Error::NoSuchHost(self.host.clone());
+        for &address in addresses {
+            match dial(address).await {
+                Ok(socket) => return Ok(socket),
+                Err(why) => error = Error::Unreachable(address, why),
+            }
+        }
+        Err(error)
+    }
+}
+
+impl Reach {
+    fn check(self, addresses: &[SocketAddr]) -> Result<(), Error> {
+        let allows = |address: &SocketAddr| self == Self::Any || is_global_unicast(address.ip());
+        if addresses.iter().all(allows) { Ok(()) } else { Err(Error::AddressNotAllowed) }
+    }
+}
+
+async fn dial(address: SocketAddr) -> io::Result<TcpStream> {
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    socket.set_keepalive(true)?;
+    let stream = socket.connect(address).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+/// Whether an address is not loopback, link-local, unspecified, multicast or broadcast.
+#[must_use]
+pub fn is_global_unicast(address: IpAddr) -> bool {
+    let address = address.to_canonical();
+    let is_local = match address {
+        IpAddr::V4(address) => address.is_link_local() || address.is_broadcast(),
+        IpAddr::V6(address) => address.is_unicast_link_local(),
+    };
+    !(is_local || address.is_loopback() || address.is_unspecified() || address.is_multicast())
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    pub(crate) async fn listening() -> (TcpListener, Backend) {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (host, port) = ("127.0.0.1".to_owned(), listener.local_addr().unwrap().port());
+        let connect_max = Duration::from_secs(60);
+        (listener, Backend { host, port, reach: Reach::Any, tls: None, connect_max })
+    }
+
+    fn is_allowed(addresses: &[&str]) -> bool {
+        let parsed = addresses.iter().map(|it| SocketAddr::new(it.parse().unwrap(), 80));
+        Reach::GlobalUnicast.check(&Vec::from_iter(parsed)).is_ok()
+    }
+
+    /// CVE-2020-8555
+    #[test]
+    fn local_addresses_are_out_of_reach_in_every_spelling() {
+        let local = "127.0.0.1 127.9.9.9 ::1 ::ffff:127.0.0.1 0.0.0.0 :: ::ffff:0.0.0.0 169.254.1.1 \
+                     ::ffff:169.254.1.1 fe80::1 224.0.0.1 ff02::1 255.255.255.255";
+        for address in local.split(' ') {
+            assert!(!is_allowed(&[address]), "{address}");
+            assert!(!is_allowed(&["192.0.2.1", address]), "{address}");
+        }
+        assert!(is_allowed(&["192.0.2.1", "10.0.0.1", "fd00::1", "::ffff:10.0.0.1"]));
+    }
+
+    /// CVE-2020-8562
+    #[tokio::test]
+    async fn the_address_that_was_checked_is_dialled_without_another_lookup() {
+        let (listener, backend) = listening().await;
+        let (address, backend) =
+            (listener.local_addr().unwrap(), Backend { host: String::new(), ..backend });
+        assert_eq!(backend.connect_to(&[address]).await.unwrap().peer_addr().unwrap(), address);
+        let backend = Backend { reach: Reach::GlobalUnicast, ..backend };
+        assert!(matches!(backend.connect_to(&[address]).await, Err(Error::AddressNotAllowed)));
+    }
+}

@@ -1,0 +1,58 @@
+//! The headers that are not passed on.
+
+use http::header::{AUTHORIZATION, CONNECTION, CONTENT_LENGTH, EXPECT, HOST};
+use http::{HeaderMap, HeaderName};
+
+const HOP_BY_HOP: [&str; 9] = [
+    "connection",
+    "keep-alive",
+    "proxy-authenticate",
+    "proxy-authorization",
+    "proxy-connection",
+    "te",
+    "trailer",
+    "transfer-encoding",
+    "upgrade",
+];
+/// The prefixes of the headers with which a client could claim another user, method or path than
+/// was authorized.
+const CLAIMS: [&str; 7] = [
+    "impersonate-",
+    "x-forwarded-",
+    "x-http-method",
+    "x-method-override",
+    "x-original-ur",
+    "x-remote-",
+    "x-rewrite-url",
+];
+
+/// Removes a client's credentials and claims, and the headers that describe its connection.
+pub fn remove_from_request(headers: &mut HeaderMap) {
+    remove_hop_by_hop(headers);
+    let is_claim = |name: &&HeaderName| {
+        // Servers with a CGI-like interface do not tell `_` from `-`.
+        let name = name.as_str().replace('_', "-");
+        CLAIMS.iter().any(|prefix| name.starts_with(prefix))
+    };
+    let claimed: Vec<_> = headers.keys().filter(is_claim).cloned().collect();
+    for name in claimed.into_iter().chain([AUTHORIZATION, HOST, CONTENT_LENGTH, EXPECT]) {
+        headers.remove(name);
+    }
+}
+
+/// Removes the headers that describe one connection.
+pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
+    let named: Vec<_> = listed(headers, &CONNECTION).map(str::to_owned).collect();
+    for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
+        headers.remove(name);
+    }
+}
+
+/// The items of a header that is a list.
+pub(crate) fn listed<'a>(
+    headers: &'a HeaderMap,
+    name: &HeaderName,
+) -> impl Iterator<Item = &'a str> + use<'a> {
+    let lists = headers.get_all(name).into_iter().filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).map(str::trim)
+}

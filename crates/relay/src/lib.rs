@@ -1,0 +1,23 @@
+//! Passes requests and upgraded connections on to kubelets, pods and aggregated API servers. It
+//! knows no kinds: the caller has authorized the request, and says where it goes.
+//!
+//! Each request has a connection of its own, and no redirect is followed. A client's bytes reach
+//! that connection only through a `Switched`, which only a 101 response makes.
+
+mod backend;
+mod channels;
+mod error;
+mod headers;
+#[doc(hidden)]
+pub mod internal;
+mod links;
+mod proxy;
+mod spdy;
+mod splice;
+mod target;
+mod tunnel;
+mod upgrade;
+mod web_socket;
+
+/// How much a stream reads at once, in each direction.
+const CHUNK_BYTES: usize = 32 * 1024;

@@ -1,0 +1,129 @@
+//! Rewrites a backend's links, so that they lead through the proxy.
+
+use std::sync::LazyLock;
+
+use regex::bytes::Regex;
+
+/// Attributes that hold a URL, and the elements in which they do.
+const LINKS: [(&str, &str); 14] = [
+    ("action", "form"),
+    ("background", "body"),
+    ("cite", "blockquote del ins q"),
+    ("classid codebase data usemap", "object"),
+    ("codebase", "applet"),
+    ("formaction", "button input"),
+    ("href", "a area base link"),
+    ("icon", "command"),
+    ("longdesc", "frame iframe img"),
+    ("manifest", "html"),
+    ("poster", "video"),
+    ("profile", "head"),
+    ("src", "audio embed frame iframe img input script source video"),
+    ("usemap", "img input"),
+];
+
+/// A comment or a start tag. Each also matches if it is never closed, so no text is searched twice.
+static TAG: LazyLock<Regex> = LazyLock::new(|| {
+    regex(r#"(?is-u)<!--.*?(?:-->|\z)|<([a-z][a-z0-9-]*)((?:"[^"]*"?|'[^']*'?|[^'">])*)"#)
+});
+static ATTRIBUTE: LazyLock<Regex> =
+    LazyLock::new(|| regex(r#"(?s-u)([^\s=/]+)(?:\s*=\s*(?:"([^"]*)"?|'([^']*)'?|(\S*)))?"#));
+/// The elements whose content is not HTML, and their end.
+const RAW_TEXT: &str = "script style textarea title";
+static RAW_TEXT_END: LazyLock<Regex> =
+    LazyLock::new(|| regex("(?i-u)</(?:script|style|textarea|title)"));
+
+#[expect(clippy::expect_used, reason = "the patterns are constants, which the tests use")]
+fn regex(pattern: &str) -> Regex {
+    Regex::new(pattern).expect("a valid pattern")
+}
+
+/// Where a backend's links should lead.
+pub(crate) struct Links<'a> {
+    /// The escaped path under which clients reach the backend's root.
+    pub(crate) prefix: &'a str,
+    /// The host that the client asked for.
+    pub(crate) front: &'a str,
+    pub(crate) backend: &'a str,
+}
+
+impl Links<'_> {
+    /// `None` for a URL that stays: one that is relative, on another host, or has the prefix.
+    pub(crate) fn url(&self, url: &str) -> Option<String> {
+        let network = ["//", "http://", "https://"].into_iter().find_map(|it| url.strip_prefix(it));
+        let (origin, path) = match network {
+            None => ("", url),
+            Some(rest) => match rest.split_at(rest.find('/')?) {
+                (host, path) if host == self.front => (&url[..url.len() - path.len()], path),
+                (host, path) if host == self.backend => ("", path),
+                _ => return None,
+            },
+        };
+        let prefix = if path.starts_with(self.prefix) { "" } else { self.prefix };
+        Some(format!("{origin}{prefix}{path}")).filter(|new| path.starts_with('/') && new != url)
+    }
+
+    /// `None` if the page would grow beyond `bytes_max`.
+    pub(crate) fn page(&self, page: &[u8], bytes_max: usize) -> Option<Vec<u8>> {
+        let (mut rewritten, mut copied, mut at) = (Vec::new(), 0, 0);
+        while let Some(tag) = TAG.captures_at(page, at) {
+            at = tag.get(0)?.end();
+            let Some((element, attributes)) = tag.get(1).zip(tag.get(2)) else { continue };
+            for attribute in ATTRIBUTE.captures_iter(attributes.as_bytes()) {
+                let Some(value) = (2..=4).find_map(|group| attribute.get(group)) else { continue };
+                let is_link = LINKS.iter().any(|(names, elements)| {
+                    is_among(&attribute[1], names) && is_among(element.as_bytes(), elements)
+                });
+                let url = str::from_utf8(value.as_bytes()).ok().filter(|_| is_link);
+                let Some(url) = url.and_then(|url| self.url(url)) else { continue };
+                rewritten.extend_from_slice(&page[copied..attributes.start() + value.start()]);
+                rewritten.extend_from_slice(url.as_bytes());
+                copied = attributes.start() + value.end();
+                if rewritten.len() > bytes_max {
+                    return None;
+                }
+            }
+            if is_among(element.as_bytes(), RAW_TEXT) {
+                at = RAW_TEXT_END.find_at(page, at).map_or(page.len(), |end| end.end());
+            }
+        }
+        rewritten.extend_from_slice(&page[copied..]);
+        Some(rewritten)
+    }
+}
+
+fn is_among(name: &[u8], names: &str) -> bool {
+    names.split(' ').any(|known| known.as_bytes().eq_ignore_ascii_case(name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PROXY: Links<'static> = Links { prefix: "/p", front: "front:1", backend: "back:2" };
+
+    #[test]
+    fn only_absolute_paths_on_the_backend_get_the_prefix() {
+        for (url, expected) in [
+            ("/", "/p/"),
+            ("/a/?b#c", "/p/a/?b#c"),
+            ("http://back:2/a", "/p/a"),
+            ("//back:2/p/a", "/p/a"),
+            ("https://front:1/a", "https://front:1/p/a"),
+        ] {
+            assert_eq!(PROXY.url(url).as_deref(), Some(expected));
+        }
+        for url in ["", "a", "../a", "#a", "/p/a", "//other/a", "http://back:2", "mailto:a"] {
+            assert_eq!(PROXY.url(url), None, "{url}");
+        }
+    }
+
+    #[test]
+    fn links_are_rewritten_and_all_else_is_kept() {
+        let page = r#"<A title="a>b href=/x" HREF = '@/a'>/a</A><img alt src=@/b><p href="/c">
+            <!-- <a href="/d"> --><script src="@/e">"<a href='/f'>"</script><form action="@/">é<a "#;
+        let rewritten = PROXY.page(page.replace('@', "").as_bytes(), 999).unwrap();
+        assert_eq!(String::from_utf8(rewritten).unwrap(), page.replace('@', "/p"));
+        assert_eq!(PROXY.page(b"<a href=/a>", 9), None);
+    }
+}

@@ -1,0 +1,246 @@
+//! The frames of SPDY/3.1 that the client of a remote command needs.
+//!
+//! Kubernetes uses no flow control, and a reply's headers say nothing. So headers are written
+//! uncompressed and never read, and no frame is held whole.
+
+use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
+
+const HEAD_BYTES: usize = 8;
+const CONTROL: u32 = 1 << 31;
+const VERSION: u32 = 3;
+const FIN: u8 = 1;
+
+const SYN_STREAM: u32 = 1;
+const SYN_REPLY: u32 = 2;
+const RST_STREAM: u32 = 3;
+const PING: u32 = 6;
+const HEADERS: u32 = 8;
+
+/// What a backend has sent.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Event {
+    /// It accepts a stream.
+    Reply(u32),
+    /// Some bytes of a stream.
+    Data(u32, Bytes),
+    /// It has closed or reset a stream.
+    End(u32),
+    /// A ping with this ID.
+    Ping(u32),
+}
+
+/// A control frame of another version, or one that is too short for its type.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("malformed SPDY frame")]
+pub struct Malformed;
+
+/// Reads frames from bytes as they arrive.
+#[derive(Debug, Default)]
+pub struct Decoder {
+    /// The unread bytes of the current frame.
+    left: usize,
+    /// The stream that they belong to; without one they are skipped.
+    stream: Option<u32>,
+    /// The stream that ends with the current frame.
+    ends: Option<u32>,
+}
+
+impl Decoder {
+    /// Takes the next event from `input`. `None` asks for more, and leaves fewer than 12 bytes.
+    ///
+    /// # Errors
+    ///
+    /// [`Malformed`]
+    pub fn decode(&mut self, input: &mut BytesMut) -> Result<Option<Event>, Malformed> {
+        loop {
+            if self.left > 0 {
+                if input.is_empty() {
+                    return Ok(None);
+                }
+                let part = input.split_to(self.left.min(input.len()));
+                self.left -= part.len();
+                match self.stream {
+                    Some(stream) => return Ok(Some(Event::Data(stream, part.freeze()))),
+                    None => continue,
+                }
+            }
+            if let Some(stream) = self.ends.take() {
+                return Ok(Some(Event::End(stream)));
+            }
+            let Some((first, second)) = word(input, 0).zip(word(input, 1)) else { return Ok(None) };
+            let (is_last, length) =
+                (second.to_be_bytes()[0] & FIN != 0, (second & 0x00ff_ffff) as usize);
+            let kind = first & 0xffff;
+            let mut event = None;
+            if first & CONTROL == 0 {
+                (self.stream, self.ends) = (Some(first), is_last.then_some(first));
+            } else if (first & !CONTROL) >> 16 != VERSION {
+                return Err(Malformed);
+            } else if matches!(kind, SYN_REPLY | RST_STREAM | PING | HEADERS) {
+                if length < 4 {
+                    return Err(Malformed);
+                }
+                let Some(id) = word(input, 2) else { return Ok(None) };
+                let ends = kind == RST_STREAM || (is_last && kind != PING);
+                (self.stream, self.ends) = (None, ends.then_some(id & !CONTROL));
+                event = match kind {
+                    SYN_REPLY => Some(Event::Reply(id & !CONTROL)),
+                    PING => Some(Event::Ping(id)),
+                    _ => None,
+                };
+            } else {
+                self.stream = None;
+            }
+            input.advance(HEAD_BYTES);
+            self.left = length;
+            if event.is_some() {
+                return Ok(event);
+            }
+        }
+    }
+}
+
+fn word(input: &[u8], index: usize) -> Option<u32> {
+    input.get(4 * index..)?.first_chunk().copied().map(u32::from_be_bytes)
+}
+
+/// The payload must be shorter than 16 MiB.
+fn frame(first: u32, flags: u8, payload: &[u8]) -> Vec<u8> {
+    let mut frame = Vec::with_capacity(HEAD_BYTES + payload.len());
+    frame.put_u32(first);
+    frame.put_u8(flags);
+    frame.put_uint(payload.len() as u64, 3);
+    frame.put_slice(payload);
+    frame
+}
+
+fn control(kind: u32, payload: &[u8]) -> Vec<u8> {
+    frame(CONTROL | (VERSION << 16) | kind, 0, payload)
+}
+
+pub(crate) fn data(stream: u32, bytes: &[u8]) -> Vec<u8> {
+    frame(stream, 0, bytes)
+}
+
+pub(crate) fn end(stream: u32) -> Vec<u8> {
+    frame(stream, FIN, &[])
+}
+
+pub(crate) fn ping(id: u32) -> Vec<u8> {
+    control(PING, &id.to_be_bytes())
+}
+
+/// Opens all streams of a connection, each with its ID and its header `streamtype`.
+pub(crate) fn open<'a>(streams: impl Iterator<Item = (u32, &'a str)>) -> Vec<u8> {
+    let mut frames = Vec::new();
+    for (stream, kind) in streams {
+        let mut headers = Vec::new();
+        headers.put_u32(1);
+        for text in ["streamtype", kind] {
+            headers.put_uint(text.len() as u64, 4);
+            headers.put_slice(text.as_bytes());
+        }
+        let mut payload = Vec::new();
+        payload.put_u32(stream);
+        // No associated stream, priority or slot.
+        payload.put_bytes(0, 6);
+        // The headers of all frames are one zlib stream. Its blocks are stored, and an empty one flushes.
+        if frames.is_empty() {
+            payload.put_slice(&[0x78, 0x01]);
+        }
+        for block in [&headers[..], &[]] {
+            payload.put_u8(0);
+            payload.put_uint_le(block.len() as u64, 2);
+            payload.put_uint_le(!(block.len() as u64) & 0xffff, 2);
+            payload.put_slice(block);
+        }
+        frames.extend(control(SYN_STREAM, &payload));
+    }
+    frames
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use flate2::{Decompress, FlushDecompress};
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    pub(crate) fn reply(stream: u32) -> Vec<u8> {
+        control(SYN_REPLY, &[&stream.to_be_bytes()[..], b"headers"].concat())
+    }
+
+    /// The events with their data byte by byte, and whether the input was well formed.
+    fn decoded(bytes: &[u8], step: usize) -> (Vec<Event>, bool) {
+        let (mut decoder, mut input, mut events) = (Decoder::default(), BytesMut::new(), vec![]);
+        for part in bytes.chunks(step) {
+            input.extend_from_slice(part);
+            loop {
+                match decoder.decode(&mut input) {
+                    Ok(Some(Event::Data(stream, bytes))) => events.extend(single(stream, &bytes)),
+                    Ok(Some(event)) => events.push(event),
+                    Ok(None) => break,
+                    Err(Malformed) => return (events, false),
+                }
+            }
+            assert!(input.len() < 12);
+        }
+        (events, true)
+    }
+
+    fn single(stream: u32, bytes: &[u8]) -> Vec<Event> {
+        bytes.iter().map(|byte| Event::Data(stream, vec![*byte].into())).collect()
+    }
+
+    fn any_frame() -> impl Strategy<Value = (Vec<u8>, Vec<Event>)> {
+        (0..6, 1..9_u32, vec(any::<u8>(), 0..40)).prop_map(|(kind, id, bytes)| match kind {
+            0 => (data(id, &bytes), single(id, &bytes)),
+            1 => (end(id), vec![Event::End(id)]),
+            2 => (reply(id), vec![Event::Reply(id)]),
+            3 => (ping(id), vec![Event::Ping(id)]),
+            4 => (control(RST_STREAM, &[id.to_be_bytes(), [0; 4]].concat()), vec![Event::End(id)]),
+            _ => (control(9, &bytes), vec![]),
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn frames_are_read_however_they_are_cut(frames in vec(any_frame(), 0..9), step in 1..60_usize) {
+            let (bytes, events): (Vec<_>, Vec<_>) = frames.into_iter().unzip();
+            prop_assert_eq!(decoded(&bytes.concat(), step), (events.concat(), true));
+        }
+
+        #[test]
+        fn any_bytes_are_read_alike_however_they_are_cut(
+            bytes in vec(prop::sample::select(vec![0_u8, 0, 0, 1, 2, 3, 6, 8, 0x80]), 0..99),
+            step in 1..20_usize,
+        ) {
+            prop_assert_eq!(decoded(&bytes, step), decoded(&bytes, 99));
+        }
+    }
+
+    #[test]
+    fn other_versions_and_short_frames_are_malformed() {
+        assert!(!decoded(&[0x80, 2, 0, 6, 0, 0, 0, 4, 0, 0, 0, 1], 99).1);
+        assert!(!decoded(&control(PING, &[1]), 99).1);
+    }
+
+    #[test]
+    fn each_frame_that_opens_a_stream_inflates_to_its_headers() {
+        let (frames, mut zlib) =
+            (open([(1, "error"), (3, "stdin")].into_iter()), Decompress::new(true));
+        let mut rest = &frames[..];
+        for (stream, kind) in [(1, "error"), (3, "stdin")] {
+            assert_eq!((word(rest, 0), word(rest, 2)), (Some(0x8003_0001), Some(stream)));
+            let frame;
+            (frame, rest) = rest.split_at(HEAD_BYTES + word(rest, 1).unwrap() as usize);
+            let mut headers = Vec::with_capacity(99);
+            zlib.decompress_vec(&frame[18..], &mut headers, FlushDecompress::Sync).unwrap();
+            assert_eq!(
+                headers,
+                format!("\0\0\0\x01\0\0\0\x0astreamtype\0\0\0\x05{kind}").as_bytes()
+            );
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Copies bytes in both directions.
+
+use std::io::{self, ErrorKind};
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+
+use crate::CHUNK_BYTES;
+
+/// How long one direction may be silent once the other has ended. A peer that has left looks like
+/// one that has closed its half.
+const HALF_CLOSED_IDLE_MAX: Duration = Duration::from_secs(300);
+/// How long a client's input is discarded after the backend has left. Closing a socket with unread
+/// input resets it, and the client would lose the output that it has not read yet.
+pub(crate) const LINGER: Duration = Duration::from_secs(30);
+
+enum Broken {
+    Reader,
+    Writer,
+}
+
+/// Unlike tokio's `copy_bidirectional`, this delivers the backend's last output even if the backend
+/// takes no more input.
+pub(crate) async fn run(client: impl AsyncRead + AsyncWrite, backend: impl AsyncRead + AsyncWrite) {
+    let (mut from_client, mut to_client) = tokio::io::split(client);
+    let (mut from_backend, mut to_backend) = tokio::io::split(backend);
+    let half_closed = CancellationToken::new();
+    // An error means that the client has left.
+    let input = pin!(async {
+        match copy(&mut from_client, &mut to_backend, &half_closed).await {
+            Err(Broken::Reader) => return Err(()),
+            Err(Broken::Writer) => {
+                let mut sink = tokio::io::sink();
+                drop(timeout(LINGER, tokio::io::copy(&mut from_client, &mut sink)).await);
+            }
+            Ok(()) => {}
+        }
+        Ok(())
+    });
+    let output = pin!(async {
+        match copy(&mut from_backend, &mut to_client, &half_closed).await {
+            Err(Broken::Writer) => Err(()),
+            Err(Broken::Reader) | Ok(()) => Ok(()),
+        }
+    });
+    let _ended = tokio::try_join!(input, output);
+}
+
+/// Copies until the reader ends, and then closes the writer's half.
+async fn copy(
+    reader: &mut (impl AsyncRead + Unpin),
+    writer: &mut (impl AsyncWrite + Unpin),
+    half_closed: &CancellationToken,
+) -> Result<(), Broken> {
+    let _ends = half_closed.clone().drop_guard();
+    let mut buffer = Vec::with_capacity(CHUNK_BYTES);
+    let end = loop {
+        buffer.clear();
+        let idle = async {
+            half_closed.cancelled().await;
+            sleep(HALF_CLOSED_IDLE_MAX).await;
+        };
+        let read = tokio::select! {
+            biased;
+            read = reader.read_buf(&mut buffer) => read,
+            () = idle => Err(ErrorKind::TimedOut.into()),
+        };
+        match read {
+            Ok(0) => break Ok(()),
+            Ok(_) => write(writer, &buffer).await.map_err(|_| Broken::Writer)?,
+            // Many peers end TLS without `close_notify`.
+            Err(error) if error.kind() == ErrorKind::UnexpectedEof => break Ok(()),
+            Err(_) => break Err(Broken::Reader),
+        }
+    };
+    drop(timeout(HALF_CLOSED_IDLE_MAX, writer.shutdown()).await);
+    end
+}
+
+pub(crate) async fn write(writer: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+    writer.write_all(bytes).await?;
+    writer.flush().await
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::{DuplexStream, duplex};
+    use tokio::task::JoinHandle;
+
+    use super::*;
+
+    const PIPE_BYTES: usize = 1024;
+
+    fn spliced() -> (DuplexStream, DuplexStream, JoinHandle<()>) {
+        let ((client, near), (backend, far)) = (duplex(PIPE_BYTES), duplex(PIPE_BYTES));
+        (client, backend, tokio::spawn(run(near, far)))
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_reader_that_has_stopped_stops_the_writer() {
+        let (_client, mut backend, _task) = spliced();
+        let mut taken = 0;
+        while let Ok(written) = timeout(LINGER, backend.write(&[0; 100])).await {
+            taken += written.unwrap();
+            assert!(taken <= CHUNK_BYTES + 2 * PIPE_BYTES);
+        }
+        assert!(taken >= 2 * PIPE_BYTES);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_half_closed_stream_lasts_until_it_is_silent() {
+        let (mut client, mut backend, task) = spliced();
+        sleep(HALF_CLOSED_IDLE_MAX * 10).await;
+        client.shutdown().await.unwrap();
+        assert_eq!(backend.read(&mut [0]).await.unwrap(), 0);
+        for byte in 0..5 {
+            sleep(HALF_CLOSED_IDLE_MAX / 2).await;
+            backend.write_u8(byte).await.unwrap();
+            assert_eq!(client.read_u8().await.unwrap(), byte);
+        }
+        task.await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn the_last_output_arrives_although_input_is_refused() {
+        let (mut client, mut backend, _task) = spliced();
+        backend.write_all(&[1; 2 * PIPE_BYTES]).await.unwrap();
+        drop(backend);
+        client.write_all(&[0; 4 * PIPE_BYTES]).await.unwrap();
+        assert_eq!(client.read_to_end(&mut Vec::new()).await.unwrap(), 2 * PIPE_BYTES);
+    }
+}

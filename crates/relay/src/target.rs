@@ -1,0 +1,43 @@
+//! Writes paths and queries as Go does.
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
+/// All but the unreserved characters of URIs.
+pub const RESERVED: &AsciiSet =
+    &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+const ESCAPED_IN_PATH: &AsciiSet = &RESERVED
+    .remove(b'/')
+    .remove(b'$')
+    .remove(b'&')
+    .remove(b'+')
+    .remove(b',')
+    .remove(b':')
+    .remove(b';')
+    .remove(b'=')
+    .remove(b'@');
+
+/// Escapes a decoded path.
+#[must_use]
+pub fn escape_path(path: &str) -> String {
+    utf8_percent_encode(path, ESCAPED_IN_PATH).to_string()
+}
+
+/// A decoded path with parameters, escaped and sorted by name.
+#[must_use]
+pub fn with_query(path: &str, mut parameters: Vec<(&str, &str)>) -> String {
+    parameters.sort_by_key(|(name, _)| *name);
+    let encode = |text| utf8_percent_encode(text, RESERVED).to_string().replace("%20", "+");
+    let mut target = escape_path(path);
+    for (index, (name, value)) in parameters.into_iter().enumerate() {
+        target.push(if index == 0 { '?' } else { '&' });
+        target.push_str(&format!("{}={}", encode(name), encode(value)));
+    }
+    target
+}
+
+/// Whether a server that normalizes paths could take this one for another. Some also end a segment
+/// at `\` or `;`.
+#[must_use]
+pub fn has_dot_segment(path: &str) -> bool {
+    path.split(['/', '\\', ';']).any(|segment| matches!(segment, "." | ".."))
+}

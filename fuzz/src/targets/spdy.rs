@@ -1,0 +1,31 @@
+//! SPDY frames from a kubelet. The first byte says into which parts the rest is cut.
+
+use relay::internal::{Decoder, Event};
+
+use crate::bounded;
+
+/// The events with their data byte by byte, and whether the frames were well formed.
+fn decoded(frames: &[u8], step: usize) -> (Vec<Event>, bool) {
+    let (mut decoder, mut input, mut events) = (Decoder::default(), bytes::BytesMut::new(), vec![]);
+    for part in frames.chunks(step) {
+        input.extend_from_slice(part);
+        loop {
+            match decoder.decode(&mut input) {
+                Ok(Some(Event::Data(stream, data))) => {
+                    events
+                        .extend((0..data.len()).map(|at| Event::Data(stream, data.slice(at..=at))));
+                }
+                Ok(Some(event)) => events.push(event),
+                Ok(None) => break,
+                Err(_) => return (events, false),
+            }
+        }
+        assert!(input.len() < 12);
+    }
+    (events, true)
+}
+
+pub(super) fn run(data: &[u8]) {
+    let Some((step, frames)) = data.split_first() else { return };
+    bounded(|| assert_eq!(decoded(frames, usize::from(*step) + 1), decoded(frames, data.len())));
+}
