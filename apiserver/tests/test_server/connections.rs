@@ -124,6 +124,19 @@ async fn ping(response: Response<Incoming>) -> String {
     answer
 }
 
+/// The protocol that the kubelet is asked for, if a client offers this one over WebSocket.
+pub(crate) async fn upgrade_at_the_kubelet(
+    builder: TestServerBuilder,
+    subresource: &str,
+    protocol: &'static str,
+) -> Value {
+    let cluster = Cluster::with(builder, switching).await;
+    let mut client = cluster.admin(&WEB_SOCKET).await;
+    client.headers.push(("sec-websocket-protocol", protocol));
+    upgraded(client.send("GET", &format!("{PODS}/p/{subresource}"), &Value::Null).await).await;
+    json!(cluster.kubelet.seen.lock()[0].header("Upgrade"))
+}
+
 async fn failure(client: &mut Client, path: &str) -> (u16, String) {
     let (code, status) = client.get(path).await;
     (code, status["message"].as_str().unwrap_or_default().to_owned())

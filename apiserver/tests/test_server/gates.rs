@@ -15,6 +15,7 @@ use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, 
 use serde_json::{Value, json};
 
 use crate::client::Client;
+use crate::connections::upgrade_at_the_kubelet;
 use crate::delegation::{ROOT, WHO, aggregating, file};
 use crate::settings::flag;
 use crate::{CONFIG_MAPS, wait_for_code};
@@ -46,12 +47,16 @@ cases! {
     APIServerIdentity: "1.37", identity_leases, 1, 0;
     AllowParsingUserUIDFromCertAuth: "1.37", uid_of_a_certificate, "u", null;
     AnonymousAuthConfigurableEndpoints: "1.33", starts_with_anonymous_in_a_file, true, false;
+    AuthorizePodWebsocketUpgradeCreatePermission: "1.37", exec_with_get_alone, 403, 404;
     ConstrainedImpersonation: "1.37", constrained_impersonation, 200, 403;
     DRAResourceClaimGranularStatusAuthorization: "1.37", allocation_without_binding, 422, 200;
     KubeletServiceAccountTokenForCredentialProviders: "1.34", kubelet_reads_account, 200, 403;
+    PodLogsQuerySplitStreams: "1.34", log_of_one_stream, 404, 422;
+    PortForwardWebsockets: "1.34", upgrade_for_a_tunnel, "SPDY/3.1", "websocket";
     RemoteRequestHeaderUID: "1.37", forwarded_uid, "u", null;
     SizeBasedListCostEstimate: "1.37", large_object_takes_more_seats, true, false;
     StructuredAuthenticationConfiguration: "1.33", starts_with_authentication_file, true, false;
+    TranslateStreamCloseWebsocketRequests: "1.34", upgrade_for_channels, "SPDY/3.1", "websocket";
 }
 
 #[test]
@@ -214,4 +219,24 @@ async fn large_object_takes_more_seats(builder: TestServerBuilder) -> Value {
         line.rsplit_once(' ').unwrap().1.parse::<f64>().unwrap()
     });
     json!(sum > count)
+}
+
+async fn exec_with_get_alone(builder: TestServerBuilder) -> Value {
+    let rules = json!([{"apiGroups": [""], "resources": ["pods/exec"], "verbs": ["get"]}]);
+    let server = granting(builder, &rules).start().await.unwrap();
+    let mut client = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
+    json!(client.get("/api/v1/namespaces/default/pods/missing/exec").await.0)
+}
+
+async fn log_of_one_stream(builder: TestServerBuilder) -> Value {
+    let (_server, mut admin) = start(builder).await;
+    json!(admin.get("/api/v1/namespaces/default/pods/missing/log?stream=Stdout").await.0)
+}
+
+async fn upgrade_for_a_tunnel(builder: TestServerBuilder) -> Value {
+    upgrade_at_the_kubelet(builder, "portforward", "SPDY/3.1+portforward.k8s.io").await
+}
+
+async fn upgrade_for_channels(builder: TestServerBuilder) -> Value {
+    upgrade_at_the_kubelet(builder, "attach", "v5.channel.k8s.io").await
 }

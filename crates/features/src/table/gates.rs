@@ -58,7 +58,7 @@ gates! {
     AtomicFIFO: Other, 36 BETA;
     AtomicWriteVolumeUserFields: Acts, 37 ALPHA, 38 BETA;
     AuthorizeNodeWithSelectors: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
-    AuthorizePodWebsocketUpgradeCreatePermission: Missing, 35 BETA;
+    AuthorizePodWebsocketUpgradeCreatePermission: Acts, 35 BETA;
     AuthorizeWithSelectors: Restricts(false), 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     BtreeWatchCache: Other, 33 GA_LOCKED, 37 REMOVED;
     CBORServingAndStorage: Missing, 33 ALPHA;
@@ -238,13 +238,13 @@ gates! {
     PodLevelResourcesFixKubeletQOSClass: Acts, 37 BETA;
     PodLifecycleSleepAction: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
     PodLifecycleSleepActionAllowZero: Missing, 33 BETA, 34 GA_LOCKED, 37 REMOVED;
-    PodLogsQuerySplitStreams: Missing, 33 ALPHA;
+    PodLogsQuerySplitStreams: Acts, 33 ALPHA;
     PodObservedGenerationTracking: Acts, 33 ALPHA, 34 BETA, 35 GA_LOCKED;
     PodReadyToStartContainersCondition: Other, 33 BETA, 37 GA_LOCKED;
     PodSchedulingReadiness: Other, 33 GA_LOCKED, 38 REMOVED;
     PodTopologyLabelsAdmission: Acts, 33 ALPHA, 35 BETA;
     PodsAPI: Other, 36 ALPHA, 37 BETA;
-    PortForwardWebsockets: Missing, 33 BETA;
+    PortForwardWebsockets: Acts, 33 BETA;
     PreferSameTrafficDistribution: Acts, 33 ALPHA, 34 BETA, 35 GA_LOCKED;
     PreventStaticPodAPIReferences: Other, 34 BETA, 37 REMOVED;
     ProbeHostPodSecurityStandards: Other, 34 GA_LOCKED, 35 REMOVED;
@@ -319,7 +319,7 @@ gates! {
     TopologyManagerPolicyAlphaOptions: Other, 33 ALPHA;
     TopologyManagerPolicyBetaOptions: Other, 33 BETA;
     TopologyManagerPolicyOptions: Other, 33 GA, 36 GA_LOCKED;
-    TranslateStreamCloseWebsocketRequests: Missing, 33 BETA;
+    TranslateStreamCloseWebsocketRequests: Acts, 33 BETA;
     UnauthenticatedHTTP2DOSMitigation: Missing, 33 BETA;
     UnknownVersionInteroperabilityProxy: Missing, 33 ALPHA, 36 BETA;
     UnlockWhileProcessingFIFO: Other, 36 BETA;
