@@ -19,6 +19,9 @@ use crate::system::output_file;
 
 pub(crate) const INSTALLATION_KEY: &str = "/registry/apiserver/installation";
 pub(crate) const CLUSTER_KEYS_KEY: &str = "/registry/apiserver/keys";
+/// The ConfigMap from which aggregated API servers learn the CAs of clients.
+const PUBLISHED_CAS_KEY: &str =
+    "/registry/configmaps/kube-system/extension-apiserver-authentication";
 /// The prefix of the keys of CRDs.
 pub(crate) const CRDS: &str = "/registry/apiextensions.k8s.io/customresourcedefinitions/";
 /// Concurrent writes of a rewrite, so that they share a disk sync.
@@ -261,6 +264,26 @@ pub(crate) async fn update_note(
 pub(crate) async fn cluster_keys(backend: &dyn Backend) -> Result<Option<ClusterKeys>, Error> {
     let stored = backend.get(&Key::new(CLUSTER_KEYS_KEY), At::Latest).await?.value;
     Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
+}
+
+/// Deletes the published CAs if the store's generated CA is among them, because replicas only ever
+/// add to those. The start then publishes its own.
+pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), Error> {
+    let Some(keys) = cluster_keys(backend).await? else { return Ok(()) };
+    let has_ca = |value: &[u8]| {
+        let object: Value = serde_json::from_slice(value).unwrap_or_default();
+        object["data"]["client-ca-file"].as_str().is_some_and(|cas| keys.has_ca_in(cas))
+    };
+    loop {
+        let key = Key::new(PUBLISHED_CAS_KEY);
+        let stored = backend.get(&key, At::Latest).await?.value;
+        let Some(stored) = stored.filter(|stored| has_ca(&stored.value)) else { return Ok(()) };
+        match backend.commit(Change::Delete { key, expected: stored.modified }).await {
+            // Another replica is starting too.
+            Err(storage::Error::Conflict(_) | storage::Error::KeyNotFound) => {}
+            deleted => return Ok(deleted.map(drop)?),
+        }
+    }
 }
 
 /// Stores the keys and returns them. Of replicas that start together, all get those of the first.

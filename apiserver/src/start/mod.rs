@@ -123,6 +123,9 @@ pub(crate) async fn start_with(
     let raw = open_store(&mut store, &encryption, prepared.unreadable).await?;
     unsaved.save()?;
     let backend = encryption.wrap(&raw);
+    if settings.cluster_mode.is_some() {
+        store::withdraw_generated_ca(&*backend).await?;
+    }
     if let Some(offered) = prepared.offered_keys {
         let stored = store::set_cluster_keys(&*backend, &offered).await?;
         if stored != offered {

@@ -118,8 +118,7 @@ pub(super) async fn certificates(
         if shared.is_some() {
             tracing::warn!(
                 "the store was used outside a real cluster: its generated keys are not used here, \
-                 but their CA stays in the ConfigMap extension-apiserver-authentication, and the \
-                 ClusterRoleBindings apiserver:* stay, until you delete them"
+                 but the ClusterRoleBindings apiserver:* stay until you delete them"
             );
         }
         let pki = Pki::of_flags(&settings.config).map_err(|error| error.to_string())?;

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::home::Home;
-use super::{Error, Pair};
+use super::{Error, Pair, certificates};
 use crate::settings::config::Config;
 
 /// All fields are PEM.
@@ -21,6 +21,11 @@ impl ClusterKeys {
     pub(crate) fn offer(config: &Config) -> Result<Self, Error> {
         let (Pair { certificate, key }, token_key) = Home::of(config).keys_or_new()?;
         Ok(Self { ca_certificate: certificate, ca_key: key, token_key })
+    }
+
+    /// Whether a PEM text has the CA's certificate.
+    pub(crate) fn has_ca_in(&self, text: &str) -> bool {
+        certificates(&self.ca_certificate).iter().any(|ca| certificates(text).contains(ca))
     }
 
     pub(super) fn authority(&self) -> Pair {
