@@ -90,13 +90,30 @@ fn get(server: &Server, path: &str) -> Value {
     serde_json::from_slice(&server.target().call(&Call::of("GET", path)).unwrap().body).unwrap()
 }
 
-#[test]
-fn with_the_stub_for_etcd_the_test_defaults_stay() {
-    let cluster = Cluster::new(true);
-    let launch = cluster.launch("server");
+fn assert_test_defaults(launch: &Launch) {
     let server = launch.start().unwrap();
     assert!(launch.kubeconfig().exists());
     assert_eq!(get(&server, BINDING)["kind"], "ClusterRoleBinding");
+}
+
+#[test]
+fn with_the_stub_for_etcd_the_test_defaults_stay() {
+    let cluster = Cluster::new(true);
+    assert_test_defaults(&cluster.launch("server").flag("--storage-backend="));
+}
+
+#[test]
+fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
+    let mut cluster = Cluster::new(true);
+    cluster.etcd.kill().unwrap();
+    assert_test_defaults(&cluster.launch("in-memory").flag("--storage-backend=memory"));
+    let launch = |name| cluster.launch(name).flag("--storage-backend=");
+    assert_test_defaults(
+        &launch("envtest").flag("--tls-cert-file=").flag("--tls-private-key-file="),
+    );
+    // In doubt the start fails: this could be a cluster whose etcd is not up yet.
+    let Err(error) = launch("doubt").start() else { panic!("it started") };
+    assert!(error.to_string().contains("this is a real cluster"), "{error}");
 }
 
 /// etcd and etcdctl must be on the `PATH`.
@@ -209,6 +226,9 @@ mod etcd {
         let server = launch.start().unwrap();
         assert!(has(&server, "kept"));
         assert_eq!(status_with(&server, user(&cluster, "admin"), "a"), 401);
+        let published = get(&server, &format!("{CONFIG_MAPS}/extension-apiserver-authentication"));
+        assert_eq!(published["kind"], "ConfigMap");
+        assert_eq!(published["data"]["client-ca-file"], Value::Null);
         assert!(log(launch.folder()).contains("its generated keys are not used here"));
         drop(server);
         assert_eq!(status_with(&earlier.start().unwrap(), user(&cluster, "admin"), "a"), 200);

@@ -132,7 +132,7 @@ pub(crate) fn invocation_with(
         _ if matches.get_flag(parser::VERSION) => Err(version()),
         _ => {
             let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
-                flags::mode_of_program(persona, &matches, added, is_stub)
+                flags::mode_of_program(persona, &matches, is_stub)
             });
             let settings = variable::interpret(&matches, added, mode).map_err(Exit::failure)?;
             Ok(Invocation::Serve(Box::new(settings)))

@@ -16,8 +16,7 @@ use crate::system::exit::Exit;
 
 /// etcd's default for `--listen-client-urls`.
 const CLIENT_URL: &str = "http://localhost:2379";
-/// The path at which the stand-in says what it is, and its answer. A real etcd has no such path.
-const STAND_IN: (&str, &str) = ("/stand-in", "the etcd stand-in of apiserver");
+const HEALTHY: &str = r#"{"health":"true","reason":""}"#;
 /// A script may start both programs at once, so the stand-in gets about 3 seconds to listen.
 const CONNECT_TRIES: u32 = 30;
 const CONNECT_PAUSE: Duration = Duration::from_millis(100);
@@ -73,16 +72,22 @@ impl Etcd {
     pub(crate) fn answers_at(server: &str) -> bool {
         let (scheme, rest) = server.split_once("://").unwrap_or(("http", server));
         let address = rest.trim_end_matches('/');
-        let Some(mut stream) = (scheme == "http").then(|| connect(address)).flatten() else {
-            return false;
-        };
-        let request = format!("GET {} HTTP/1.0\r\n\r\n", STAND_IN.0);
-        let mut answer = String::new();
-        stream.set_read_timeout(Some(TIMEOUT)).is_ok()
-            && stream.write_all(request.as_bytes()).is_ok()
-            && stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).is_ok()
-            && answer.ends_with(STAND_IN.1)
+        // No release of the stand-in has `/version`. etcd has, and the 404 of its proxy has a body.
+        scheme == "http"
+            && ask(address, "/version").is_some_and(|answer| {
+                answer.split(' ').nth(1) == Some("404") && answer.ends_with("\r\n\r\n")
+            })
+            && ask(address, "/health").is_some_and(|answer| answer.ends_with(HEALTHY))
     }
+}
+
+/// The response to a GET, with its head.
+fn ask(address: &str, path: &str) -> Option<String> {
+    let (mut stream, mut answer) = (connect(address)?, String::new());
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    stream.write_all(format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes()).ok()?;
+    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer).ok()?;
+    Some(answer)
 }
 
 /// Connects to `host:port`, and tries again only while the port is closed.
@@ -146,13 +151,8 @@ impl Bound {
 
     /// Serves `/health` until shutdown.
     pub async fn run(self, shutdown: Shutdown) {
-        let router = Router::new().route(
-            "/health",
-            get(|| async {
-                ([(CONTENT_TYPE, "application/json")], r#"{"health":"true","reason":""}"#)
-            }),
-        );
-        let router = router.route(STAND_IN.0, get(|| async { STAND_IN.1 }));
+        let router = Router::new()
+            .route("/health", get(|| async { ([(CONTENT_TYPE, "application/json")], HEALTHY) }));
         let mut served = tokio::task::JoinSet::new();
         for listener in self.listeners {
             served.spawn(axum::serve(listener, router.clone()).into_future());

@@ -1,13 +1,11 @@
 //! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
 
-use std::ffi::OsStr;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use clap::ArgMatches;
 
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use super::variable;
 use crate::settings::config::{ClusterMode, Config};
 
 /// kubeadm passes it, and test frameworks do not.
@@ -26,22 +24,22 @@ const REQUIRED: [(&str, &str); 3] = [
     ),
 ];
 
-/// The only place that decides on cluster mode. `added` is the value of `APISERVER_FLAGS`, and
-/// `is_stub` says whether an item of `--etcd-servers` is this program's stand-in for etcd.
+/// The only place that decides on cluster mode. It reads the command line alone, because
+/// `APISERVER_FLAGS` reaches every test's server. `is_stub` says whether an item of
+/// `--etcd-servers` is this program's stand-in for etcd.
 pub(crate) fn mode_of_program(
     persona: Persona,
     command_line: &ArgMatches,
-    added: Option<&OsStr>,
     is_stub: fn(&str) -> bool,
 ) -> Mode {
-    let usual = Mode::Program(persona);
-    // What is wrong with the variable is reported when the flags are read.
-    let added = added.and_then(|value| variable::parse(value).ok());
-    let sources: Vec<_> = [command_line].into_iter().chain(&added).collect();
+    let (usual, sources) = (Mode::Program(persona), [command_line]);
     let reader = Reader::new(&sources, usual);
     let is_cluster = persona == Persona::KubeApiserver
         && reader.optional(SWITCH).is_some()
-        && !reader.list("etcd-servers").into_iter().next().is_some_and(is_stub);
+        // Test frameworks pass `--cert-dir` instead, and a suite may add the switch.
+        && reader.optional("tls-cert-file").is_some()
+        && !matches!(reader.given("storage-backend").last(), Some(&("memory" | "sled")))
+        && reader.list("etcd-servers").into_iter().next().is_some_and(|first| !is_stub(first));
     if is_cluster { Mode::Cluster } else { usual }
 }
 
@@ -69,27 +67,18 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
     }
     let backend = reader.text("storage-backend");
     let only_etcd = "objects are stored in --etcd-servers";
-    let no_keys = "no certificate or key is generated";
     for (flag, is_set, why) in [
         ("storage-backend", !["etcd", "etcd3", ""].contains(&backend), only_etcd),
         ("data-dir", reader.path("data-dir").is_some(), only_etcd),
-        ("kubeconfig-out", config.writes_kubeconfig, no_keys),
+        ("kubeconfig-out", config.writes_kubeconfig, "no certificate or key is generated"),
         ("simulate-nodes", config.controllers.simulates(), "the nodes are real"),
     ] {
         if is_set {
-            reader.refuse(format!("--{flag}: with --{SWITCH} this is a real cluster, where {why}"));
-        }
-    }
-    if config.tls.is_none() {
-        let files = reader
-            .path("cert-dir")
-            .map(|directory| (directory.join("apiserver.crt"), directory.join("apiserver.key")));
-        if files.is_none() {
             reader.refuse(format!(
-                "--tls-cert-file is required: with --{SWITCH} this is a real cluster, where {no_keys}"
+                "--{flag}: with --{SWITCH} this is a real cluster, where {why}; \
+                 for a test, put --storage-backend=memory on the command line"
             ));
         }
-        config.tls = files;
     }
     // To kube-apiserver 0.0.0.0 includes IPv6, and kubeadm relies on that.
     if config.bind_address == IpAddr::V4(Ipv4Addr::UNSPECIFIED)
@@ -162,20 +151,23 @@ mod tests {
         ] {
             assert_eq!(cluster(flags).unwrap().config.bind_address.to_string(), bound);
         }
-        let in_directory = cluster("--tls-cert-file= --tls-private-key-file= --cert-dir=/c");
-        let files = ("/c/apiserver.crt".into(), "/c/apiserver.key".into());
-        assert_eq!(in_directory.unwrap().config.tls, Some(files));
     }
 
     #[test]
-    fn it_takes_the_name_the_flag_and_a_real_etcd() {
+    fn it_takes_the_name_and_the_command_line_of_a_cluster() {
         let real = format!("{FILES} --etcd-servers=etcd:1");
         for (line, variable, is_cluster) in [
             (format!("/bin/kube-apiserver {real} {KUBELET}"), "", true),
-            (format!("kube-apiserver {real}"), KUBELET, true),
+            (format!("kube-apiserver {real}"), KUBELET, false),
+            (format!("kube-apiserver {real} {KUBELET}"), "--watch-lag=1s", true),
+            (format!("kube-apiserver {KUBELET}"), "", false),
+            (format!("kube-apiserver {FILES} {KUBELET}"), "", false),
+            (format!("kube-apiserver {KUBELET} --cert-dir=/c --etcd-servers=etcd:1"), "", false),
+            (format!("kube-apiserver {real} {KUBELET} --storage-backend=memory"), "", false),
+            (format!("kube-apiserver {real} {KUBELET} --storage-backend=sled"), "", false),
             (format!("kube-apiserver {real}"), "", false),
             (format!("kube-apiserver {real} --kubelet-client-certificate="), "", false),
-            (format!("kube-apiserver {KUBELET} --etcd-servers=stub:1"), "", false),
+            (format!("kube-apiserver {FILES} {KUBELET} --etcd-servers=stub:1"), "", false),
             (format!("apiserver {real} {KUBELET}"), "", false),
             (format!("kube-apiserver run {real} {KUBELET} -- true"), "", false),
         ] {
@@ -200,9 +192,9 @@ mod tests {
 
     #[test]
     fn all_missing_flags_are_reported() {
-        let error = read(&format!("kube-apiserver {KUBELET}"), "").unwrap_err();
-        let others = ["--etcd-servers must be specified", "--tls-cert-file is required"];
-        for expected in REQUIRED.map(|(_, error)| error).into_iter().chain(others) {
+        let flags = "--tls-cert-file=a.crt --tls-private-key-file=a.key --etcd-servers=etcd:1";
+        let error = read(&format!("kube-apiserver {KUBELET} {flags}"), "").unwrap_err();
+        for (_, expected) in REQUIRED {
             assert!(error.contains(expected), "{expected}: {error}");
         }
     }
@@ -210,8 +202,7 @@ mod tests {
     #[test]
     fn flags_that_write_files_or_need_generated_keys_are_refused() {
         for (flag, value) in [
-            ("storage-backend", "sled"),
-            ("storage-backend", "memory"),
+            ("storage-backend", "etcd2"),
             ("data-dir", "d"),
             ("kubeconfig-out", "k"),
             ("simulate-nodes", "1"),

@@ -48,7 +48,7 @@ pub(crate) fn values(flag: &str) -> Option<Vec<String>> {
     Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
 }
 
-pub(super) fn parse(value: &OsStr) -> Result<ArgMatches, String> {
+fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let text = value.to_str().ok_or("it is not UTF-8")?;
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;
     let parser = super::parser().no_binary_name(true);
