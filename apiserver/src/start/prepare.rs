@@ -50,10 +50,13 @@ pub(super) async fn prepare(
     let access = AccessFiles::read(config)?;
     let aggregator =
         files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
-    if let Some(Err(why)) = settings.kubelet.as_ref().map(files::outgoing::kubelet) {
-        tracing::warn!("no kubelet can be reached: {why}");
-    }
     let is_real_cluster = settings.cluster_mode.is_some();
+    match settings.kubelet.as_ref().map(files::outgoing::kubelet) {
+        Some(Err(why)) if is_real_cluster => return Err(why.to_string().into()),
+        // Released versions did not read these files.
+        Some(Err(why)) => tracing::warn!("no kubelet can be reached: {why}"),
+        _ => {}
+    }
     let store = Store::find(config).await;
     let store =
         store.map_err(|error| if is_real_cluster { error.in_real_cluster() } else { error })?;

@@ -236,6 +236,18 @@ mod etcd {
 
     #[test]
     #[ignore = "needs etcd"]
+    fn an_unreadable_file_for_kubelets_ends_the_start() {
+        let cluster = Cluster::new(false);
+        for flag in ["client-certificate", "client-key", "certificate-authority"] {
+            let launch = as_kubeadm(&cluster, flag).flag(format!("--kubelet-{flag}=missing"));
+            let Err(error) = launch.start() else { panic!("it started without its {flag}") };
+            assert!(error.to_string().contains(&format!("--kubelet-{flag}")), "{error}");
+        }
+        assert_eq!(etcdctl(&cluster, &["get", "--prefix", "--keys-only", "/"]).trim(), "");
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
     fn the_data_of_kube_apiserver_is_refused_and_untouched() {
         let cluster = Cluster::new(false);
         etcdctl(&cluster, &["put", "/registry/pods/a/b", "k8s"]);
