@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use apiserver::{TestServer, TestServerBuilder};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use futures_util::{SinkExt as _, StreamExt as _};
 use http::Response;
 use http_body_util::BodyExt as _;
@@ -349,10 +351,55 @@ async fn authorization_and_admission_come_before_the_dial() {
     }
     let denied = format!("{EXEC}&command=denied");
     wait_for_code(&mut cluster.admin(&[]).await, &denied, 422).await;
-    for path in [denied.as_str(), "/api/v1/nodes/n/proxy/denied?path=/allowed"] {
+    let proxy = ["/api/v1/nodes/n/proxy/denied?path=/allowed", "/api/v1/nodes/n/proxy///denied"];
+    for path in proxy.into_iter().chain([denied.as_str()]) {
         assert_eq!(cluster.admin(&SPDY).await.get(path).await.0, 422, "{path}");
     }
     assert!(cluster.targets().is_empty());
+}
+
+#[tokio::test]
+async fn the_proxy_takes_the_path_that_admission_has_left() {
+    let webhook = Mock::start(|seen| {
+        let review: Value = serde_json::from_str(&seen.body).unwrap();
+        let patch = json!([{"op": "add", "path": "/path", "value": ""}]);
+        let answer = json!({"uid": review["request"]["uid"], "allowed": true, "patchType": "JSONPatch", "patch": STANDARD.encode(patch.to_string())});
+        let review = json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": answer});
+        response("200 OK\r\nContent-Type: application/json", &review.to_string())
+    })
+    .await;
+    let rule = json!({"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CONNECT"], "resources": ["nodes/proxy"]});
+    let configuration = json!({"apiVersion": "admissionregistration.k8s.io/v1", "kind": "MutatingWebhookConfiguration", "metadata": {"name": "a"},
+        "webhooks": [{"name": "a.example.com", "rules": [rule], "sideEffects": "None", "admissionReviewVersions": ["v1"],
+            "clientConfig": {"url": webhook.url("/"), "caBundle": STANDARD.encode(&webhook.certificate)}}]});
+    let builder = TestServer::builder().manifest_text(configuration.to_string());
+    let cluster = Cluster::with(builder, switching).await;
+    let mut admin = cluster.admin(&[]).await;
+    // Only an empty path is redirected.
+    wait_for_code(&mut admin, "/api/v1/nodes/n/proxy/a", 301).await;
+
+    for (rest, expected) in [("?path=/a", Value::Null), ("//a//b/", json!("/a/b/"))] {
+        admin.get(&format!("/api/v1/nodes/n/proxy{rest}")).await;
+        let review = webhook.seen.lock().pop().unwrap().body;
+        let review: Value = serde_json::from_str(&review).unwrap();
+        assert_eq!(review["request"]["object"]["path"], expected, "{rest}");
+    }
+}
+
+#[tokio::test]
+async fn invalid_ports_and_a_host_without_an_address_are_bad_requests() {
+    let cluster = Cluster::start(switching).await;
+    let mut admin = cluster.admin(&[]).await;
+    for (port, why) in [("x", "invalid syntax"), ("70000", "value out of range")] {
+        let why =
+            format!("cannot convert to []int32: strconv.ParseUint: parsing \"{port}\": {why}");
+        let path = format!("{PODS}/p/portforward?ports=1,{port}");
+        assert_eq!(failure(&mut admin, &path).await, (400, why));
+    }
+    let node = json!({"metadata": {"name": "empty"}, "status": {"addresses": [{"type": "Hostname", "address": ""}]}});
+    assert_eq!(admin.call("POST", "/api/v1/nodes", &node).await.0, 201);
+    let refused = failure(&mut admin, "/api/v1/nodes/empty/proxy/").await;
+    assert_eq!(refused, (400, "lookup : no such host".to_owned()));
 }
 
 #[tokio::test]

@@ -98,7 +98,12 @@ impl Connect {
                 let ports = query.all("ports").flat_map(|ports| ports.split(',')).map(port);
                 options["ports"] = ports.collect::<Result<_, _>>()?;
             }
-            Self::Proxy => options["path"] = json!(proxy::split_path(call).1),
+            Self::Proxy => {
+                let path = proxy::clean(proxy::split_path(call).1);
+                if !path.is_empty() {
+                    options["path"] = json!(path);
+                }
+            }
             Self::Log => options["container"] = json!(query.text("container")),
         }
         Ok(options)
@@ -125,10 +130,10 @@ impl Connect {
 }
 
 fn port(text: &str) -> Result<u16, Status> {
-    let number = parse_uint(text).map_err(Status::bad_request)?;
-    u16::try_from(number).map_err(|_| {
-        Status::bad_request(format!("strconv.ParseUint: parsing \"{text}\": value out of range"))
-    })
+    let invalid = |why: String| Status::bad_request(format!("cannot convert to []int32: {why}"));
+    let number = parse_uint(text).map_err(invalid)?;
+    u16::try_from(number)
+        .map_err(|_| invalid(format!("strconv.ParseUint: parsing \"{text}\": value out of range")))
 }
 
 pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Failure> {
@@ -141,7 +146,7 @@ pub(super) async fn serve(call: Call<'_>, connect: Connect) -> Result<Reply, Fai
     let serving = async {
         if connect == Connect::Proxy {
             // A backend may take as long as its client waits.
-            return Box::pin(proxy::serve(call)).await;
+            return Box::pin(proxy::serve(call, options.text("path"))).await;
         }
         let serving = Box::pin(to_pod(call, connect, &options));
         let served = tokio::time::timeout(server.request_timeout, serving).await;

@@ -70,18 +70,27 @@ pub(super) fn split_path<'a>(call: &'a Call<'_>) -> (&'a str, &'a str) {
     path.split_at(path.match_indices('/').nth(segments).map_or(path.len(), |(at, _)| at))
 }
 
-pub(super) async fn serve(call: Call<'_>) -> Result<Reply, Failure> {
+/// The path with a leading slash and without empty segments. Many backends take `//a` for `/a`, so
+/// admission must too.
+pub(super) fn clean(path: &str) -> String {
+    let segments = path.split('/').filter(|segment| !segment.is_empty());
+    let end = path.ends_with('/').then_some("/");
+    segments.flat_map(|segment| ["/", segment]).chain(end).collect()
+}
+
+/// `path` is the backend's, as admission has left it.
+pub(super) async fn serve(call: Call<'_>, path: &str) -> Result<Reply, Failure> {
     let backend = match call.resource.described.plural.as_str() {
         "nodes" => node(&call).await,
         "services" => service(&call).await,
         _ => pod(&call).await,
     };
-    forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }).await
+    forward(call, &Backend { reach: Reach::GlobalUnicast, ..backend? }, &clean(path)).await
 }
 
-async fn forward(mut call: Call<'_>, backend: &Backend) -> Result<Reply, Failure> {
+async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Reply, Failure> {
     let upgrading = Upgrading::of(&mut call.request);
-    let ((prefix, path), parts) = (split_path(&call), &call.request.parts);
+    let (prefix, parts) = (split_path(&call).0, &call.request.parts);
     if has_dot_segment(path) {
         return Err(
             Status::bad_request("a path with the segment \".\" or \"..\" is not proxied").into()
@@ -115,6 +124,7 @@ async fn forward(mut call: Call<'_>, backend: &Backend) -> Result<Reply, Failure
     };
     Ok(reply.map_err(|error| match error {
         Error::AddressNotAllowed => Status::bad_request(error.to_string()),
+        Error::NoSuchHost(host) => Status::bad_request(format!("lookup {host}: no such host")),
         _ => unreachable(&error.to_string()),
     })?)
 }
