@@ -8,14 +8,23 @@ use features::{Features, Release};
 use crate::settings::config::FeatureGates;
 use crate::telemetry::metrics::Counting;
 
+#[doc(hidden)]
 pub use crate::identity::{access, jwt as authentication, pki};
+#[doc(hidden)]
 pub use crate::program::{commands, envtest};
+#[doc(hidden)]
 pub use crate::serving::{draining, filters, flow_control, nonresource, request, response};
+#[doc(hidden)]
 pub use crate::settings::config;
+#[doc(hidden)]
 pub use crate::telemetry::{audit, logging, metrics, object_counts};
+#[doc(hidden)]
 pub use admission::dynamic;
+#[doc(hidden)]
 pub use codec;
+#[doc(hidden)]
 pub use https::webhook;
+#[doc(hidden)]
 pub use registry::{catalog, objects, resources};
 
 pub mod cli {
