@@ -250,6 +250,30 @@ async fn the_newer_web_socket_protocols_reach_the_kubelet_as_spdy() {
     }
 }
 
+#[tokio::test]
+async fn a_translated_command_that_does_not_start_ends_with_a_status() {
+    for (answer, why) in [
+        ("500 Error", "unable to upgrade connection: container not found"),
+        (
+            "302 Found",
+            "error sending request: Post \"URL\": invalid upgrade response: status code 302",
+        ),
+    ] {
+        let cluster = Cluster::start(move |_| response(answer, "container not found\n")).await;
+        let mut client = cluster.admin(&WEB_SOCKET).await;
+        client.headers.push(("sec-websocket-protocol", "v5.channel.k8s.io"));
+        let response = client.send("GET", EXEC, &Value::Null).await;
+        let mut socket = web_socket(response, "v5.channel.k8s.io").await;
+        socket.send(Message::binary(PING.as_bytes())).await.unwrap();
+        let message = socket.next().await.unwrap().unwrap().into_data();
+        let status: Value = serde_json::from_slice(message.strip_prefix(&[3]).unwrap()).unwrap();
+        let why = why.replace("URL", &cluster.kubelet.url("/exec/default/p/c?command=id&output=1"));
+        assert_eq!(status["message"], format!("Internal error occurred: {why}"));
+        assert!(socket.next().await.unwrap().unwrap().is_close());
+        assert_eq!(cluster.targets().len(), 1);
+    }
+}
+
 /// CVE-2018-1002105
 #[tokio::test]
 async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {

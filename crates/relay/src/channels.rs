@@ -3,18 +3,20 @@
 
 use std::time::Duration;
 
-use api::status::Status;
 use bytes::BytesMut;
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::sync::{Notify, mpsc};
 
-use crate::CHUNK_BYTES;
 use crate::spdy::{self, Decoder, Event};
 use crate::splice::write;
 use crate::web_socket::{self, Receiver, Sender};
+use crate::{CHUNK_BYTES, outcome};
 
 /// How long a backend may take to accept the streams.
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
+/// How long a command may go on reading the input of a client that has left.
+const ABANDONED_MAX: Duration = Duration::from_secs(300);
 
 const STDIN: u8 = 0;
 const STDOUT: u8 = 1;
@@ -57,37 +59,57 @@ pub(crate) async fn run(
     streams: Streams,
 ) {
     let (mut sender, mut receiver) = web_socket::open(client).await;
-    let (from_backend, to_backend) = tokio::io::split(backend);
+    let (mut from_backend, mut to_backend) = tokio::io::split(backend);
     let (channels, accepted, (pinged, pings)) =
         (streams.channels(), Notify::new(), mpsc::channel(1));
-    let status = tokio::select! {
-        () = input(&mut receiver, to_backend, &channels, &accepted, pings) => None,
-        status = output(from_backend, &mut sender, &channels, &accepted, pinged) => status,
+    let (status, has_left) = tokio::select! {
+        left = input(&mut receiver, &mut to_backend, &channels, &accepted, pings) => (None, left),
+        status = output(&mut from_backend, &mut sender, &channels, &accepted, pinged) => (status, false),
     };
-    // Clients would take the lack of a Status for success.
-    let status = status.filter(|status| !status.is_empty()).unwrap_or_else(|| {
-        let lost = Status::internal_error("the connection ended before the command's status");
-        serde_json::to_vec(&lost).unwrap_or_default()
-    });
-    let _sent = sender.send([&[ERROR], &status[..]].concat()).await;
+    // A runtime drops the input that the command has not read yet when its connection ends. A
+    // terminal has no end of input to wait for.
+    let unread_input = async move {
+        if has_left && streams.stdin && !streams.tty {
+            let mut sink = tokio::io::sink();
+            let discarding = tokio::io::copy(&mut from_backend, &mut sink);
+            drop(tokio::time::timeout(ABANDONED_MAX, discarding).await);
+        }
+        drop((from_backend, to_backend));
+    };
+    let status = outcome::reported(&status.unwrap_or_default());
+    tokio::join!(finish(sender, receiver, &status), unread_input);
+}
+
+/// Serves a client whose command has not started.
+pub(crate) async fn fail(client: impl AsyncRead + AsyncWrite + Unpin, status: &Value) {
+    let (sender, receiver) = web_socket::open(client).await;
+    finish(sender, receiver, status).await;
+}
+
+async fn finish<S: AsyncRead + AsyncWrite + Unpin>(
+    mut sender: Sender<S>,
+    receiver: Receiver<S>,
+    status: &Value,
+) {
+    let _sent = sender.send([&[ERROR], status.to_string().as_bytes()].concat()).await;
     sender.close(receiver).await;
 }
 
-/// Opens the streams, and passes on the client's messages until it leaves. Failed writes are
-/// ignored, because the backend's last output says why it has left.
+/// Opens the streams, and passes on the client's messages until it leaves; `false` if they are not
+/// accepted. Failed writes are ignored, because the backend's last output says why it has left.
 async fn input(
     client: &mut Receiver<impl AsyncRead + AsyncWrite + Unpin>,
     mut backend: impl AsyncWrite + Unpin,
     channels: &[u8],
     accepted: &Notify,
     mut pings: mpsc::Receiver<u32>,
-) {
+) -> bool {
     let streams = channels.iter().map(|&it| (stream_of(it), STREAM_TYPES[usize::from(it)]));
     let frames = spdy::open(streams);
     drop(write(&mut backend, &frames).await);
     // The backend drops the data of a stream that it has not accepted yet.
     if tokio::time::timeout(ACCEPT_MAX, accepted.notified()).await.is_err() {
-        return;
+        return false;
     }
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDIN | RESIZE));
@@ -99,7 +121,7 @@ async fn input(
                 continue;
             }
         };
-        let Some(message) = message else { return };
+        let Some(message) = message else { break };
         match &message[..] {
             [CLOSE, channel] if open.contains(channel) => {
                 open.retain(|other| other != channel);
@@ -113,6 +135,10 @@ async fn input(
             _ => {}
         }
     }
+    if open.contains(&STDIN) {
+        drop(write(&mut backend, &spdy::end(stream_of(STDIN))).await);
+    }
+    true
 }
 
 /// Passes on the backend's output, and returns the command's Status. `None` if the client has left.
@@ -204,10 +230,14 @@ mod tests {
         expect(&mut backend, &sent.concat()).await;
         backend.write_all(&spdy::ping(2)).await.unwrap();
         expect(&mut backend, &spdy::ping(2)).await;
-        let frames =
-            [spdy::data(7, b"{"), spdy::data(7, b"}"), spdy::end(7), spdy::data(3, b"out")];
+        let frames = [
+            spdy::data(7, b"{"),
+            spdy::data(7, br#""status":"Success"}"#),
+            spdy::end(7),
+            spdy::data(3, b"out"),
+        ];
         backend.write_all(&[frames.concat(), spdy::end(3)].concat()).await.unwrap();
-        for expected in [&b"\x01"[..], b"\x01out", b"\x03{}"] {
+        for expected in [&b"\x01"[..], b"\x01out", b"\x03{\"status\":\"Success\"}"] {
             assert_eq!(next(&mut client).await, expected);
         }
         assert!(client.next().await.unwrap().unwrap().is_close());
@@ -220,6 +250,21 @@ mod tests {
         assert_eq!(next(&mut client).await, [ERROR]);
         let status = api::json::parse(&next(&mut client).await[1..]).unwrap();
         assert_eq!(status["status"], "Failure");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_command_can_read_the_input_of_a_client_that_has_left() {
+        let streams = Streams { stdin: true, stdout: true, ..Streams::default() };
+        let expected = [(1, "stdin"), (3, "stdout"), (7, "error")];
+        let (mut client, mut backend) = opened(streams, &expected).await;
+        client.send(Message::binary(&b"\0in"[..])).await.unwrap();
+        client.close(None).await.unwrap();
+        let left = tokio::time::Instant::now();
+        while client.next().await.is_some() {}
+        expect(&mut backend, &[spdy::data(1, b"in"), spdy::end(1)].concat()).await;
+        backend.write_all(&spdy::data(3, &[0; CHUNK_BYTES])).await.unwrap();
+        assert_eq!(backend.read(&mut [0]).await.unwrap(), 0);
+        assert_eq!(left.elapsed().as_secs(), ABANDONED_MAX.as_secs());
     }
 
     #[tokio::test]

@@ -2,7 +2,7 @@
 //! knows no kinds: the caller has authorized the request, and says where it goes.
 //!
 //! Each request has a connection of its own, and no redirect is followed. A client's bytes reach
-//! that connection only through a `Switched`, which only a 101 response makes.
+//! that connection only through a `Switched`, which holds it only after a 101 response.
 
 mod backend;
 mod channels;
@@ -11,6 +11,7 @@ mod headers;
 #[doc(hidden)]
 pub mod internal;
 mod links;
+mod outcome;
 mod proxy;
 mod spdy;
 mod splice;

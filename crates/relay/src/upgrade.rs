@@ -10,6 +10,7 @@ use http_body_util::Empty;
 use hyper::body::Incoming;
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
+use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio_tungstenite::tungstenite::handshake::derive_accept_key;
 
@@ -17,7 +18,7 @@ use crate::backend::Backend;
 use crate::channels::{self, Streams};
 use crate::error::Error;
 use crate::headers::{listed, remove_hop_by_hop};
-use crate::{splice, tunnel};
+use crate::{outcome, splice, tunnel};
 
 const SPDY: &str = "SPDY/3.1";
 const WEB_SOCKET: &str = "websocket";
@@ -54,11 +55,12 @@ pub enum Answer {
     Refused(Response<Incoming>),
 }
 
-/// A connection on which the backend has switched protocols.
+/// What follows the 101 for the client.
 #[derive(Debug)]
 pub struct Switched {
     headers: HeaderMap,
-    backend: Upgraded,
+    /// The connection on which the backend has switched protocols, or the Status that says why not.
+    backend: Result<Upgraded, Value>,
     join: Join,
 }
 
@@ -111,8 +113,22 @@ impl Upgrade {
     ///
     /// # Errors
     ///
-    /// [`Error`]; also for a redirect or a success other than 101.
+    /// [`Error`]; also for a redirect or a success other than 101. A translated command has none:
+    /// its Status says why it failed, because many clients cannot read a refused handshake's body.
     pub async fn ask(self, backend: &Backend, request: Request<()>) -> Result<Answer, Error> {
+        let url = format!("https://{}{}", backend.authority(), request.uri());
+        let answer = self.ask_backend(backend, request).await;
+        let (Join::Channels(_), Some(accept)) = (self.join, &self.accept) else { return answer };
+        let status = match answer {
+            Ok(Answer::Switched(_)) => return answer,
+            Ok(Answer::Refused(response)) => outcome::refused(response).await,
+            Err(why) => outcome::failure(&format!("error sending request: Post \"{url}\": {why}")),
+        };
+        let headers = handshake(accept, CHANNELS)?;
+        Ok(Answer::Switched(Switched { headers, backend: Err(status), join: self.join }))
+    }
+
+    async fn ask_backend(&self, backend: &Backend, request: Request<()>) -> Result<Answer, Error> {
         let is_known = is(&self.protocol, WEB_SOCKET) || is(&self.protocol, SPDY);
         if backend.is_authenticated() && !is_known {
             return Err(Error::ProtocolNotAllowed);
@@ -124,7 +140,7 @@ impl Upgrade {
             _ => return Ok(Answer::Refused(response)),
         }
         let headers = self.for_client(response.headers())?;
-        let backend = hyper::upgrade::on(&mut response).await?;
+        let backend = Ok(hyper::upgrade::on(&mut response).await?);
         Ok(Answer::Switched(Switched { headers, backend, join: self.join }))
     }
 
@@ -164,11 +180,7 @@ impl Upgrade {
             (Join::Tunnel, chosen) => format!("{TUNNEL_PREFIX}{chosen}"),
             _ => CHANNELS.to_owned(),
         };
-        let mut headers = HeaderMap::new();
-        announce(&mut headers, HeaderValue::from_static(WEB_SOCKET));
-        headers.insert(SEC_WEBSOCKET_ACCEPT, value(accept)?);
-        headers.insert(SEC_WEBSOCKET_PROTOCOL, value(&subprotocol)?);
-        Ok(headers)
+        handshake(accept, &subprotocol)
     }
 }
 
@@ -184,13 +196,25 @@ impl Switched {
 
     /// Joins the client's connection to the backend's, until they end.
     pub async fn join(self, client: impl AsyncRead + AsyncWrite + Unpin) {
-        let backend = TokioIo::new(self.backend);
+        let backend = match self.backend {
+            Ok(backend) => TokioIo::new(backend),
+            Err(status) => return Box::pin(channels::fail(client, &status)).await,
+        };
         match self.join {
             Join::Bytes => splice::run(client, backend).await,
             Join::Channels(streams) => Box::pin(channels::run(client, backend, streams)).await,
             Join::Tunnel => Box::pin(tunnel::run(client, backend)).await,
         }
     }
+}
+
+/// The headers that accept a WebSocket.
+fn handshake(accept: &str, subprotocol: &str) -> Result<HeaderMap, Error> {
+    let mut headers = HeaderMap::new();
+    announce(&mut headers, HeaderValue::from_static(WEB_SOCKET));
+    headers.insert(SEC_WEBSOCKET_ACCEPT, value(accept)?);
+    headers.insert(SEC_WEBSOCKET_PROTOCOL, value(subprotocol)?);
+    Ok(headers)
 }
 
 fn is(protocol: &HeaderValue, name: &str) -> bool {
