@@ -24,11 +24,11 @@ impl<'r> CelInputs<'r> {
         resource: &Resource,
         objects: Objects<'_>,
     ) -> Result<Self, Status> {
-        let versioned = VersionedObjects::new(request, resource, objects).await;
+        let versioned = VersionedObjects::new(request, resource, objects).await?;
         Ok(Self {
             sender: &request.sender,
             request_resource: request.request_resource(),
-            versioned: versioned.map_err(|why| Status::internal_error(&why))?,
+            versioned,
             described: Value::Object(request.described(resource)),
             namespace: request.namespace_object(objects),
         })

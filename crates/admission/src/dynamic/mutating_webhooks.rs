@@ -8,7 +8,7 @@ use super::call::{Call, Position};
 use super::change;
 use super::reinvocation::Reinvocation;
 use super::request::{Objects, Request};
-use super::webhook::AdmissionWebhook;
+use super::webhook::{AdmissionWebhook, VersionedObjects};
 use crate::observer::CallEnding;
 use registry::resources::Resource;
 
@@ -40,6 +40,9 @@ pub(crate) async fn mutate(
         if webhook.is_simulated(request) {
             continue;
         }
+        // kube-apiserver wraps this error twice.
+        let objects = VersionedObjects::new(request, &resource, objects).await;
+        let objects = objects.map_err(|error| Status::internal_error(&error.message))?;
         let position = Position { is_mutating: true, is_second_round: round.is_second(), index };
         let mut call = Call::start(webhook, request, position);
         let response = webhook.invoke(request, &resource, objects, &mut call).await?;

@@ -2,10 +2,11 @@
 
 use api::status::Status;
 use futures_util::future::join_all;
+use registry::resources::Resource;
 
 use super::call::{Call, Position};
 use super::request::{Objects, Request};
-use super::webhook::AdmissionWebhook;
+use super::webhook::{AdmissionWebhook, VersionedObjects};
 
 /// Calls the matching webhooks.
 ///
@@ -26,15 +27,24 @@ pub(crate) async fn validate(
             matched.push((webhook, resource));
         }
     }
-    let mut responses = Vec::with_capacity(matched.len());
-    for (index, (webhook, resource)) in matched.into_iter().enumerate() {
+    // Each version is converted once, and no webhook is called if a conversion fails.
+    let mut due: Vec<(usize, _, &Resource, VersionedObjects)> = Vec::with_capacity(matched.len());
+    for (index, (webhook, resource)) in matched.iter().enumerate() {
         if webhook.is_simulated(request) {
             continue;
         }
+        let versioned = match due.iter().find(|(_, _, other, _)| other.kind == resource.kind) {
+            Some((.., versioned)) => versioned.clone(),
+            None => VersionedObjects::new(request, resource, objects).await?,
+        };
+        due.push((index, *webhook, resource, versioned));
+    }
+    let mut responses = Vec::with_capacity(due.len());
+    for (index, webhook, resource, versioned) in due {
         responses.push(async move {
             let position = Position { is_mutating: false, is_second_round: false, index };
             let mut call = Call::start(webhook, request, position);
-            webhook.invoke(request, &resource, objects, &mut call).await
+            webhook.invoke(request, resource, versioned, &mut call).await
         });
     }
     join_all(responses).await.into_iter().try_for_each(|response| response.map(drop))

@@ -126,7 +126,7 @@ impl AdmissionWebhook {
         &self,
         request: &Request<'_>,
         resource: &Resource,
-        objects: Objects<'_>,
+        objects: VersionedObjects,
         call: &mut Call<'_>,
     ) -> Result<Option<Answer>, Status> {
         if !self.accepts(request) {
@@ -167,23 +167,19 @@ impl AdmissionWebhook {
         &self,
         request: &Request<'_>,
         resource: &Resource,
-        objects: Objects<'_>,
+        objects: VersionedObjects,
         mutating: bool,
     ) -> Result<Answer, CallFailure> {
-        let not_made =
-            |why: &str| CallFailure::new(400, format!("could not create admission objects: {why}"));
         let version = self.version.ok_or_else(|| {
-            not_made("webhook does not accept known AdmissionReview versions (v1, v1beta1)")
+            let why = "webhook does not accept known AdmissionReview versions (v1, v1beta1)";
+            CallFailure::new(400, format!("could not create admission objects: {why}"))
         })?;
         let webhook = self.webhook.as_ref();
         let webhook = webhook
             .map_err(|why| CallFailure::new(500, format!("could not get REST client: {why}")))?;
-        let versioned = VersionedObjects::new(request, resource, objects)
-            .await
-            .map_err(|why| not_made(&why))?;
         let mut fields = request.described(resource);
-        fields.insert("object".to_owned(), versioned.object.unwrap_or_default());
-        fields.insert("oldObject".to_owned(), versioned.old.unwrap_or_default());
+        fields.insert("object".to_owned(), objects.object.unwrap_or_default());
+        fields.insert("oldObject".to_owned(), objects.old.unwrap_or_default());
         let uid = uuid::Uuid::new_v4().to_string();
         let document = text::to_vec(&review::document(version, &uid, fields));
         let failed = |why: String| format!("failed to call webhook: {why}");
@@ -237,21 +233,29 @@ impl From<String> for CallFailure {
 }
 
 /// The new and old object, converted to the matched version.
+#[derive(Clone)]
 pub(super) struct VersionedObjects {
     pub(super) object: Option<Value>,
     pub(super) old: Option<Value>,
 }
 
 impl VersionedObjects {
+    /// # Errors
+    ///
+    /// 500 if a conversion fails. That is no failure of an admission webhook, so its
+    /// `failurePolicy` does not apply.
     pub(super) async fn new(
         request: &Request<'_>,
         resource: &Resource,
         Objects { object, old }: Objects<'_>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Status> {
         let mut converted = Vec::with_capacity(2);
         for each in [object, old] {
             converted.push(match each {
-                Some(object) => Some(request.converted(object, request.resource, resource).await?),
+                Some(object) => {
+                    let object = request.converted(object, request.resource, resource).await;
+                    Some(object.map_err(|why| Status::internal_error(&why))?)
+                }
                 None => None,
             });
         }

@@ -3,9 +3,12 @@
 use std::path::Path;
 
 use e2e::case::Call;
+use e2e::clock::poll;
 use serde_json::{Value, json};
 
-use super::support::{CRDS, Running, WIDGETS, condition, crd, version, widget, widgets};
+use super::support::{
+    CRDS, PAUSE, Running, WAIT, WIDGETS, condition, crd, version, widget, widgets,
+};
 use super::webhook::Webhook;
 
 pub(crate) fn start(pki: &Path) -> Webhook {
@@ -116,6 +119,39 @@ fn an_unreachable_webhook_fails_only_requests_that_need_conversion() {
     let path = format!("{CRDS}/widgets.example.com");
     assert_eq!(running.call("DELETE", &path, None).0, 200);
     running.until(&path, |status, _| status == 404);
+}
+
+#[test]
+fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
+    let running = Running::new();
+    let webhook = Webhook::start(&running.folder().join("data/pki"), |review| {
+        let result = json!({ "status": "Failure", "message": "no words for it" });
+        Some(json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "ConversionReview",
+            "response": { "uid": review["request"]["uid"], "result": result } }))
+    });
+    define(&running, &conversion(&webhook));
+    let dry_run = || running.call("POST", &format!("{WIDGETS}?dryRun=All"), Some(widget("a")));
+    let until = |status| poll(WAIT, PAUSE, || Some(dry_run()).filter(|it| it.0 == status)).unwrap();
+    for (kind, wraps) in [("mutating", 2), ("validating", 1)] {
+        for policy in ["Ignore", "Fail"] {
+            until(201);
+            let rules = json!([{ "apiGroups": ["example.com"], "apiVersions": ["v2"],
+                "resources": ["widgets"], "operations": ["CREATE"] }]);
+            let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
+            let configuration = json!({ "metadata": { "name": "a" }, "webhooks": [{
+                "name": "a.example.com", "clientConfig": webhook.client_config("/admit"),
+                "admissionReviewVersions": ["v1"], "sideEffects": "None",
+                "failurePolicy": policy, "rules": rules }] });
+            running.call_ok("POST", &path, configuration);
+            assert_eq!(
+                until(500).1["message"],
+                "Internal error occurred: ".repeat(wraps)
+                    + "conversion webhook for example.com/v1, Kind=Widget failed: no words for it",
+                "{kind}, {policy}"
+            );
+            assert_eq!(running.call("DELETE", &format!("{path}/a"), None).0, 200);
+        }
+    }
 }
 
 #[test]
