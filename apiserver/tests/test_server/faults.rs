@@ -96,6 +96,23 @@ async fn faults_need_the_flag_and_system_masters() {
 }
 
 #[tokio::test]
+async fn the_controller_manager_may_only_list_and_watch_faults() {
+    let mut stage = Stage::new().await;
+    stage.fault(json!({"respond": {"code": 500}})).await;
+    let kubeconfig =
+        stage.server.kubeconfig_as("system:kube-controller-manager", &["apiserver:administrators"]);
+    let mut manager = Client::connect(&kubeconfig).await;
+    let (code, list) = manager.get(FAULTS).await;
+    assert_eq!((code, &list["items"][0]["metadata"]["name"]), (200, &json!("f")));
+    for (method, path) in [("POST", ""), ("DELETE", ""), ("PUT", "/f"), ("DELETE", "/f")] {
+        let (code, _) = manager.call(method, &format!("{FAULTS}{path}"), &named("f")).await;
+        assert_eq!(code, 403, "{method} {path}");
+    }
+    let watch = manager.send("GET", &format!("{FAULTS}?watch=1"), &Value::Null).await;
+    assert_eq!(watch.status(), 200);
+}
+
+#[tokio::test]
 async fn an_invented_429_equals_a_recorded_one() {
     let cases: Vec<Value> =
         serde_json::from_str(include_str!("../../../e2e/cases/enforcement.json")).unwrap();

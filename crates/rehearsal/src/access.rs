@@ -8,7 +8,8 @@ use auth::authorize::{Attributes, Authorization, Authorizer, Decision, Target, U
 use crate::GROUP;
 
 /// Denies access to Faults to all but `system:masters`. It runs before the other authorizers,
-/// because a Fault can stop any request, which no wildcard in a role was meant to allow.
+/// because a Fault can stop any request, which no wildcard in a role was meant to allow. Only a
+/// list or watch of kube-controller-manager is left to them.
 #[derive(Debug, Clone, Copy)]
 pub struct MastersOnly;
 
@@ -16,7 +17,9 @@ impl Authorizer for MastersOnly {
     fn authorize(&self, attributes: &Attributes<'_>) -> Authorization {
         match attributes.target {
             Target::Resource(target)
-                if target.group == GROUP && !attributes.user.is_in("system:masters") =>
+                if target.group == GROUP
+                    && !attributes.user.is_in("system:masters")
+                    && !is_garbage_collectors_read(attributes) =>
             {
                 Authorization {
                     decision: Decision::Deny,
@@ -30,4 +33,11 @@ impl Authorizer for MastersOnly {
     fn rules_for(&self, _: &User, _: &str) -> UserRules {
         UserRules::default()
     }
+}
+
+/// The garbage collector follows every resource in discovery. While it cannot list one, it waits
+/// 30 seconds at its start and after each change of discovery.
+fn is_garbage_collectors_read(attributes: &Attributes<'_>) -> bool {
+    attributes.user.name == "system:kube-controller-manager"
+        && matches!(attributes.verb, "list" | "watch")
 }
