@@ -241,6 +241,12 @@ fn until_stopped(
             tokio::spawn(async move {
                 parent.ended().await;
                 stop.cancel();
+                // A launcher such as kwokctl exits on purpose, and its user finds only this log.
+                tracing::warn!(
+                    "stopping, because the parent process has exited; to outlive it, as under \
+                     kwokctl, the server needs --kubelet-client-certificate, \
+                     --kubelet-client-key, --tls-cert-file and a real etcd"
+                );
             });
         }
         run(shutdown).await

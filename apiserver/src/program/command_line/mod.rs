@@ -128,8 +128,8 @@ pub(crate) fn invocation_with(
                 Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
             }
         }),
-        Some((parser::VERSION, _)) => Err(version()),
-        _ if matches.get_flag(parser::VERSION) => Err(version()),
+        Some((parser::VERSION, _)) => Err(version(persona, &matches)),
+        _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
         _ => {
             let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
                 flags::mode_of_program(persona, &matches, is_stub)
@@ -143,11 +143,16 @@ pub(crate) fn invocation_with(
 pub(crate) const RUN_USAGE: &str =
     "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
 
-fn version() -> Exit {
-    Exit::Success(format!(
-        "apiserver {VERSION} (Kubernetes {})\n",
-        Release::default().git_version()
-    ))
+fn version(persona: Persona, matches: &ArgMatches) -> Exit {
+    let own = |served: &str| format!("apiserver {VERSION} (Kubernetes {served})\n");
+    if persona != Persona::KubeApiserver {
+        return Exit::Success(own(&Release::default().git_version()));
+    }
+    // Programs that start kube-apiserver choose its flags by the first version that it prints.
+    let named = matches.get_many::<String>("emulated-version").into_iter().flatten();
+    let release = Release::from_flag(named.map(String::as_str)).ok().flatten();
+    let served = release.unwrap_or_default().git_version();
+    Exit::Success(format!("Kubernetes {served}\n{}", own(&served)))
 }
 
 /// Flags before a command that starts a server would be lost.
