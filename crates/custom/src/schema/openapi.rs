@@ -82,8 +82,8 @@ fn add_properties(schema: &mut Value, references: &str, is_v2: bool) {
     let reference = json!({ "$ref": format!("{references}{OBJECT_META}") });
     // OpenAPI v3 ignores siblings of `$ref`, so the description needs an `allOf` wrapper.
     let mut metadata = if is_v2 { reference } else { json!({ "allOf": [reference] }) };
-    metadata["description"] =
-        json!("What identifies the object and what the server keeps about it.");
+    // A conformance spec looks for the first words of this text, and of that of `apiVersion`.
+    metadata["description"] = json!("Standard object's metadata, such as its name and labels.");
     properties.insert("metadata".to_owned(), metadata);
 }
 
@@ -198,7 +198,7 @@ mod tests {
         let kind = KindName { group: "a.b", version: "v1", kind: "Foo" };
         let metadata =
             |schema: &Value| schema.pointer("/properties/metadata").cloned().unwrap_or_default();
-        let description = "What identifies the object and what the server keeps about it.";
+        let description = "Standard object's metadata, such as its name and labels.";
         let schema = json!({ "type": "object" });
         assert_eq!(
             metadata(&v2(kind, schema.clone())),

@@ -156,3 +156,22 @@ fn openapi_names_the_selectable_fields_of_a_kind_and_its_list() {
         }
     }
 }
+
+#[test]
+fn descriptions_begin_with_the_words_that_the_conformance_suite_expects_of_kubectl_explain() {
+    let running = Running::new();
+    running.define(&widgets());
+    let (_, document) = running.get("/openapi/v3/apis/example.com/v1");
+    for (schema, field, words) in [
+        ("com.example.v1.Widget", "apiVersion", "APIVersion defines"),
+        ("com.example.v1.Widget", "metadata", "Standard object's metadata"),
+        (
+            "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta",
+            "creationTimestamp",
+            "CreationTimestamp is a timestamp",
+        ),
+    ] {
+        let text = &document["components"]["schemas"][schema]["properties"][field]["description"];
+        assert!(text.as_str().is_some_and(|text| text.starts_with(words)), "{field}: {text}");
+    }
+}
