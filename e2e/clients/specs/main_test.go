@@ -1,7 +1,8 @@
-// Package specs walks through what Kubernetes' end-to-end specs ask of an API server that has no
-// nodes: one test for each, named after it.
+// Package specs walks through what Kubernetes' end-to-end specs ask of an API server: one test for
+// each, named after it.
 //
 // All share one server, which runs the program that $APISERVER_BINARY names, with every controller.
+// With $SPECS_KUBECONFIG they write to that cluster instead.
 package specs
 
 import (
@@ -48,6 +49,13 @@ type cluster struct {
 }
 
 func TestMain(m *testing.M) {
+	if kubeconfig := os.Getenv("SPECS_KUBECONFIG"); kubeconfig != "" {
+		var err error
+		if shared, err = clientsOf(&server{kubeconfig: kubeconfig}); err != nil {
+			log.Fatal(err)
+		}
+		os.Exit(m.Run())
+	}
 	folder, err := os.MkdirTemp("", "specs")
 	if err != nil {
 		log.Fatal(err)

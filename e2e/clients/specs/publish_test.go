@@ -32,7 +32,7 @@ func kubectl(t *testing.T, input string, arguments ...string) (string, error) {
 	if _, err := exec.LookPath("kubectl"); err != nil {
 		t.Skip("there is no kubectl")
 	}
-	command := exec.CommandContext(t.Context(), "kubectl", append([]string{"--kubeconfig", shared.kubeconfig(), "--cache-dir", t.TempDir()}, arguments...)...)
+	command := exec.CommandContext(t.Context(), "kubectl", append([]string{"--kubeconfig", shared.kubeconfig, "--cache-dir", t.TempDir()}, arguments...)...)
 	command.Stdin = strings.NewReader(input)
 	output, err := command.CombinedOutput()
 	return string(output), err
@@ -82,6 +82,11 @@ func TestPublishOpenAPIWorksForCRDWithValidationSchema(t *testing.T) {
 	equal(t, "missing field is refused", err != nil && strings.Contains(output, "spec.bars[0].name: Required value"), true)
 	explained := kubectlDoes(t, "", "explain", d.Name)
 	equal(t, "description", strings.Contains(explained, "Foo CRD for Testing"), true)
+	equal(t, "description of apiVersion", strings.Contains(explained, "APIVersion defines"), true)
+	explained = kubectlDoes(t, "", "explain", d.Name+".metadata")
+	for _, words := range []string{"Standard object's metadata", "CreationTimestamp is a timestamp"} {
+		equal(t, words, strings.Contains(explained, words), true)
+	}
 	explained = kubectlDoes(t, "", "explain", d.Name+".spec.bars")
 	equal(t, "description of a field", strings.Contains(explained, "List of Bars and their specs."), true)
 	explained = kubectlDoes(t, "", "explain", d.Name+".spec", "--recursive")

@@ -16,8 +16,8 @@ import (
 
 // server is a process with data of its own, in memory.
 type server struct {
-	folder  string
-	process *exec.Cmd
+	kubeconfig string
+	process    *exec.Cmd
 }
 
 // startServer starts one with every controller and waits until it is ready.
@@ -26,9 +26,9 @@ func startServer(folder string, flags ...string) (*server, error) {
 	if program == "" {
 		return nil, errors.New("APISERVER_BINARY does not name a program: use e2e/clients/run")
 	}
-	s := &server{folder: folder}
+	s := &server{kubeconfig: filepath.Join(folder, "kubeconfig")}
 	flags = append([]string{"--secure-port=0", "--data-dir=" + folder, "--storage-backend=memory",
-		"--controllers=*", "--kubeconfig-out=" + s.kubeconfig()}, flags...)
+		"--controllers=*", "--kubeconfig-out=" + s.kubeconfig}, flags...)
 	s.process = exec.Command(program, flags...)
 	s.process.Stderr = os.Stderr
 	out, err := s.process.StdoutPipe()
@@ -55,10 +55,8 @@ func ownCluster(t *testing.T, flags ...string) *cluster {
 	return c
 }
 
-func (s *server) kubeconfig() string { return filepath.Join(s.folder, "kubeconfig") }
-
 func (s *server) restConfig() (*rest.Config, error) {
-	config, err := clientcmd.BuildConfigFromFlags("", s.kubeconfig())
+	config, err := clientcmd.BuildConfigFromFlags("", s.kubeconfig)
 	if err != nil {
 		return nil, err
 	}

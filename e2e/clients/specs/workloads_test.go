@@ -52,7 +52,7 @@ func clusterWithNodes(t *testing.T) *cluster {
 func (c *cluster) startProgram(t *testing.T, folder, name string) {
 	t.Helper()
 	// If the Lease expired on a busy machine, the simulation would take over unnoticed.
-	program := exec.CommandContext(t.Context(), filepath.Join(folder, name), "--kubeconfig="+c.kubeconfig(),
+	program := exec.CommandContext(t.Context(), filepath.Join(folder, name), "--kubeconfig="+c.kubeconfig,
 		"--secure-port=0", "--leader-elect-lease-duration=1h", "--leader-elect-renew-deadline=30m")
 	var output strings.Builder
 	program.Stderr = &output
