@@ -27,7 +27,10 @@ const namespace = "default"
 // longer than this server's start.
 type cluster struct {
 	*kubernetes.Clientset
+	config                   *rest.Config
 	dir                      string
+	flags                    []string // For the API server, besides the usual ones.
+	pid                      int      // That of the API server.
 	port, etcdPort, peerPort string
 	cancel                   context.CancelCauseFunc
 	running                  sync.WaitGroup
@@ -35,8 +38,8 @@ type cluster struct {
 
 // withCluster calls use once the API server is ready, and then kills the programs. With nodes, workloads
 // roll out; without, there is only the API server. The context ends early if a program does.
-func withCluster(ctx context.Context, s side, dir string, nodes int, use func(context.Context, *cluster) error) error {
-	c := &cluster{dir: dir}
+func withCluster(ctx context.Context, s side, dir string, nodes int, use func(context.Context, *cluster) error, flags ...string) error {
+	c := &cluster{dir: dir, flags: flags}
 	ctx, c.cancel = context.WithCancelCause(ctx)
 	defer c.running.Wait()
 	defer c.cancel(nil)
@@ -72,12 +75,13 @@ func (c *cluster) prepare() error {
 		Contexts:       map[string]*clientcmdapi.Context{"bench": {Cluster: "bench", AuthInfo: "bench"}},
 		CurrentContext: "bench",
 	}
-	var err error
-	c.Clientset, err = kubernetes.NewForConfig(&rest.Config{
+	c.config = &rest.Config{
 		Host: url, BearerToken: token, QPS: -1,
 		TLSClientConfig: rest.TLSClientConfig{Insecure: true},
 		ContentConfig:   rest.ContentConfig{ContentType: runtime.ContentTypeProtobuf},
-	})
+	}
+	var err error
+	c.Clientset, err = kubernetes.NewForConfig(c.config)
 	return errors.Join(err,
 		clientcmd.WriteToFile(kubeconfig, c.path("kubeconfig")),
 		os.WriteFile(c.path("tokens"), []byte(token+",admin,admin,system:masters\n"), 0o600))
@@ -88,7 +92,7 @@ func (c *cluster) startOurs(ctx context.Context, nodes int) error {
 	if nodes > 0 {
 		flags = append(flags, fmt.Sprint("--simulate-nodes=", nodes))
 	}
-	return c.startAPIServer(ctx, *binary, flags...)
+	return c.startAPIServer(ctx, *program, flags...)
 }
 
 // startUpstream spares the programs what a test does not need: fsync, leader election and heartbeats.
@@ -122,7 +126,8 @@ func (c *cluster) startUpstream(ctx context.Context, nodes int) error {
 }
 
 func (c *cluster) startAPIServer(ctx context.Context, program string, flags ...string) error {
-	c.spawn(ctx, program, append(flags, "--bind-address=127.0.0.1", "--secure-port="+c.port, "--token-auth-file="+c.path("tokens"))...)
+	flags = append(flags, c.flags...)
+	c.pid = c.spawn(ctx, program, append(flags, "--bind-address=127.0.0.1", "--secure-port="+c.port, "--token-auth-file="+c.path("tokens"))...)
 	return eventually(ctx, func() error {
 		return errors.Join(
 			c.RESTClient().Get().AbsPath("/readyz").MaxRetries(0).Do(ctx).Error(),
@@ -130,19 +135,22 @@ func (c *cluster) startAPIServer(ctx context.Context, program string, flags ...s
 	})
 }
 
-// spawn runs a program until the context ends.
-func (c *cluster) spawn(ctx context.Context, program string, flags ...string) {
-	c.running.Go(func() {
-		logs, err := os.Create(c.path(filepath.Base(program) + ".log"))
-		if err != nil {
-			c.cancel(err)
-			return
-		}
-		defer logs.Close()
-		command := exec.CommandContext(ctx, program, flags...)
-		command.Stdout, command.Stderr = logs, logs
-		c.cancel(fmt.Errorf("%s ended: %v", program, command.Run()))
-	})
+// spawn runs a program until the context ends, and returns its process ID. A failure ends the context.
+func (c *cluster) spawn(ctx context.Context, program string, flags ...string) int {
+	logs, err := os.Create(c.path(filepath.Base(program) + ".log"))
+	if err != nil {
+		c.cancel(err)
+		return 0
+	}
+	defer logs.Close()
+	command := exec.CommandContext(ctx, program, flags...)
+	command.Stdout, command.Stderr = logs, logs
+	if err := command.Start(); err != nil {
+		c.cancel(err)
+		return 0
+	}
+	c.running.Go(func() { c.cancel(fmt.Errorf("%s ended: %v", program, command.Wait())) })
+	return command.Process.Pid
 }
 
 func dial(address string) error {

@@ -45,7 +45,7 @@ func life(ctx context.Context, s side, dir string) ([]figure, error) {
 	assets, server := *realDir, &envtest.APIServer{Err: logs}
 	if s == ours {
 		assets = filepath.Join(dir, "assets")
-		if out, err := exec.Command(*binary, "envtest-assets", assets).CombinedOutput(); err != nil {
+		if out, err := exec.Command(*program, "envtest-assets", assets).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("envtest-assets: %w: %s", err, out)
 		}
 		server.Configure().Set("storage-backend", *storage)

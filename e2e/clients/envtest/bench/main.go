@@ -1,7 +1,7 @@
 // Bench measures what tests cost on this server and on Kubernetes' own programs, and prints a Markdown
 // table of the medians. It needs Linux.
 //
-//	go run ./bench -ours BINARY [-real DIRECTORY] [-runs N] [-only life,rollout,growth,lag]
+//	go run ./bench -ours BINARY [-real DIRECTORY] [-runs N] [-only life,rollout,growth,lag,streams]
 package main
 
 import (
@@ -17,18 +17,21 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/go-logr/logr"
+	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/log/zap"
 )
 
 var (
-	binary  = flag.String("ours", "", "this server's binary")
+	program = flag.String("ours", "", "this server's binary")
 	realDir = flag.String("real", "", "a directory with etcd, kube-apiserver, kube-controller-manager and kube-scheduler; without it only this server runs")
 	runs    = flag.Int("runs", 3, "how often each job runs on each side")
-	only    = flag.String("only", "life,rollout,growth,lag", "the jobs to run")
+	only    = flag.String("only", "life,rollout,growth,lag,streams", "the jobs to run")
 	storage = flag.String("storage", "memory", "this server's storage backend: memory or sled")
 	pods    = flag.Int("pods", 5000, "the larger size of growth; the smaller is a tenth of it")
-	timeout = flag.Duration("timeout", 5*time.Minute, "how long one run may take")
+	volume  = flag.Int("megabytes", 1000, "how much each stream of the job streams carries in each direction")
+	timeout = flag.Duration("timeout", 10*time.Minute, "how long one run may take on all sides together")
 )
 
 // A side is one of the two things that are compared.
@@ -42,11 +45,35 @@ const (
 // A job starts its servers, measures, checks the outcome and stops them. dir is an empty directory.
 type job func(ctx context.Context, s side, dir string) ([]figure, error)
 
-var jobs = map[string]job{"life": life, "rollout": rollout, "growth": growth, "lag": lag}
+// A contest is one run of a job on all sides.
+type contest func(ctx context.Context, sides []side, dir string) (map[side][]figure, error)
+
+var jobs = map[string]contest{
+	"life": inTurn(life), "rollout": inTurn(rollout), "growth": inTurn(growth), "lag": inTurn(lag),
+	"streams": streams,
+}
+
+// inTurn runs a job on one side after the other.
+func inTurn(run job) contest {
+	return func(ctx context.Context, sides []side, dir string) (map[side][]figure, error) {
+		figures := map[side][]figure{}
+		for _, s := range sides {
+			own, err := os.MkdirTemp(dir, "side")
+			if err == nil {
+				figures[s], err = run(ctx, s, own)
+			}
+			if err != nil {
+				return nil, fmt.Errorf("on %s: %w", s, err)
+			}
+		}
+		return figures, nil
+	}
+}
 
 func main() {
 	flag.Parse()
 	log.SetFlags(0)
+	klog.SetLogger(logr.Discard())                   // client-go reports each stream that is cancelled.
 	ctrl.SetLogger(zap.New(zap.WriteTo(io.Discard))) // A failed reconcile shows in the checks.
 	if err := compare(strings.Split(*only, ",")); err != nil {
 		log.Fatal(err)
@@ -55,8 +82,8 @@ func main() {
 
 // compare runs the sides in turn, so that a change in the machine's load affects both.
 func compare(names []string) error {
-	if *binary == "" || *runs < 1 || *pods < 10 {
-		return errors.New("-ours is required, -runs must be at least 1 and -pods at least 10")
+	if *program == "" || *runs < 1 || *pods < 10 || *volume < 1 {
+		return errors.New("-ours is required, -runs and -megabytes must be at least 1 and -pods at least 10")
 	}
 	for _, name := range names {
 		if jobs[name] == nil {
@@ -72,12 +99,12 @@ func compare(names []string) error {
 	for _, name := range names {
 		for run := range *runs {
 			log.Printf("%s: run %d of %d", name, run+1, *runs)
+			figures, err := runOnce(jobs[name], sides)
+			if err != nil {
+				return fmt.Errorf("%s: %w", name, err)
+			}
 			for _, s := range sides {
-				figures, err := runOnce(jobs[name], s)
-				if err != nil {
-					return fmt.Errorf("%s on %s: %w", name, s, err)
-				}
-				results.add(name, s, figures)
+				results.add(name, s, figures[s])
 			}
 		}
 	}
@@ -85,7 +112,7 @@ func compare(names []string) error {
 }
 
 // runOnce keeps the job's directory only if the job fails.
-func runOnce(run job, s side) ([]figure, error) {
+func runOnce(run contest, sides []side) (map[side][]figure, error) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, *timeout)
@@ -94,7 +121,7 @@ func runOnce(run job, s side) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	figures, err := run(ctx, s, dir)
+	figures, err := run(ctx, sides, dir)
 	if err != nil {
 		return nil, fmt.Errorf("%w (the servers' logs are in %s)", err, dir)
 	}

@@ -10,7 +10,7 @@ type unit string
 
 const (
 	seconds   unit = "%.3f s"
-	megabytes unit = "%.0f MB"
+	megabytes unit = "%.1f MB"
 	micros    unit = "%.0f µs"
 	percent   unit = "%.0f %%"
 	times     unit = "%.1f times"

@@ -48,13 +48,17 @@ func processorTime() time.Duration {
 	_ = syscall.Getrusage(syscall.RUSAGE_CHILDREN, &ended) // It fails only for bad arguments.
 	total := time.Duration(ended.Utime.Nano() + ended.Stime.Nano())
 	for _, pid := range children() {
-		// The clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse for a start.
-		var used unix.Timespec
-		if unix.ClockGettime(int32(^pid<<3|2), &used) == nil {
-			total += time.Duration(used.Nano())
-		}
+		total += processorTimeOf(pid)
 	}
 	return total
+}
+
+// processorTimeOf reads the clock of clock_getcpuclockid(3). /proc counts in steps of 10 ms, too coarse
+// for a start.
+func processorTimeOf(pid int) time.Duration {
+	var used unix.Timespec
+	_ = unix.ClockGettime(int32(^pid<<3|2), &used) // A process that has ended counts as 0.
+	return time.Duration(used.Nano())
 }
 
 // children searches /proc, because envtest does not tell which processes it has started.
