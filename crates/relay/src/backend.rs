@@ -18,10 +18,13 @@ use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio_rustls::TlsConnector;
 
 use crate::error::Error;
+use crate::socket::{ReadAhead, keep_alive};
 
 /// The largest head of a response, and the size of the connection's buffers.
 const BUFFER_BYTES: usize = 64 * 1024;
 const HEADERS_MAX: usize = 256;
+/// The silence after which TCP probes a backend, as in kube-apiserver.
+const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(30);
 
 /// A server that requests are passed on to.
 #[derive(Debug, Clone)]
@@ -124,7 +127,8 @@ impl Backend {
         let Some(Tls { config, name }) = &self.tls else { return Ok(Box::new(socket)) };
         let name =
             ServerName::try_from(name.clone()).map_err(|why| Error::Tls(io::Error::other(why)))?;
-        let stream = TlsConnector::from(Arc::clone(config)).connect(name, socket).await;
+        let stream =
+            TlsConnector::from(Arc::clone(config)).connect(name, ReadAhead::new(socket)).await;
         Ok(Box::new(stream.map_err(Error::Tls)?))
     }
 
@@ -151,7 +155,7 @@ impl Reach {
 
 async fn dial(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    socket.set_keepalive(true)?;
+    keep_alive(&socket, KEEP_ALIVE_IDLE)?;
     let stream = socket.connect(address).await?;
     stream.set_nodelay(true)?;
     Ok(stream)

@@ -3,20 +3,28 @@
 
 use std::time::Duration;
 
-use bytes::BytesMut;
+use api::json::Fields as _;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Notify, mpsc};
 
+use crate::messages::Part;
+use crate::outcome;
+use crate::source::Source;
 use crate::spdy::{self, Decoder, Event};
 use crate::splice::write;
 use crate::web_socket::{self, Receiver, Sender};
-use crate::{CHUNK_BYTES, outcome};
 
 /// How long a backend may take to accept the streams.
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
 /// How long a command may go on reading the input of a client that has left.
 const ABANDONED_MAX: Duration = Duration::from_secs(300);
+/// The silence after which a backend is pinged, because a runtime ends a connection that is idle.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// The ID of those pings. A client's IDs are odd, and a server's even.
+const PING_ID: u32 = 1;
+/// How much of a command's Status is kept.
+const STATUS_BYTES_MAX: usize = 32 * 1024;
 
 const STDIN: u8 = 0;
 const STDOUT: u8 = 1;
@@ -53,12 +61,13 @@ fn stream_of(channel: u8) -> u32 {
     2 * u32::from(channel) + 1
 }
 
+/// Returns whether the command has run to its end, with any exit code.
 pub(crate) async fn run(
-    client: impl AsyncRead + AsyncWrite + Unpin,
+    client: impl AsyncRead + AsyncWrite,
     backend: impl AsyncRead + AsyncWrite,
     streams: Streams,
-) {
-    let (mut sender, mut receiver) = web_socket::open(client).await;
+) -> bool {
+    let (mut sender, mut receiver) = web_socket::open(client);
     let (mut from_backend, mut to_backend) = tokio::io::split(backend);
     let (channels, accepted, (pinged, pings)) =
         (streams.channels(), Notify::new(), mpsc::channel(1));
@@ -78,27 +87,64 @@ pub(crate) async fn run(
     };
     let status = outcome::reported(&status.unwrap_or_default());
     tokio::join!(finish(sender, receiver, &status), unread_input);
+    status.text("status") == "Success" || status.text("reason") == "NonZeroExitCode"
 }
 
 /// Serves a client whose command has not started.
-pub(crate) async fn fail(client: impl AsyncRead + AsyncWrite + Unpin, status: &Value) {
-    let (sender, receiver) = web_socket::open(client).await;
+pub(crate) async fn fail(client: impl AsyncRead + AsyncWrite, status: &Value) {
+    let (sender, receiver) = web_socket::open(client);
     finish(sender, receiver, status).await;
 }
 
-async fn finish<S: AsyncRead + AsyncWrite + Unpin>(
+async fn finish<S: AsyncRead + AsyncWrite>(
     mut sender: Sender<S>,
     receiver: Receiver<S>,
     status: &Value,
 ) {
-    let _sent = sender.send([&[ERROR], status.to_string().as_bytes()].concat()).await;
+    if !receiver.has_ended() {
+        sender.queue(&[&[ERROR], status.to_string().as_bytes()]);
+    }
     sender.close(receiver).await;
+}
+
+/// Turns a client's messages into SPDY frames.
+struct Translator {
+    /// The channels on which the client may still send.
+    open: Vec<u8>,
+    /// The channel of the current message.
+    channel: Option<u8>,
+}
+
+impl Translator {
+    fn frames(&mut self, parts: Vec<Part>) -> Vec<u8> {
+        let size = parts.iter().map(|part| spdy::HEAD_BYTES + part.bytes.len()).sum();
+        let mut frames = Vec::with_capacity(size);
+        for Part { is_first, bytes } in parts {
+            let mut bytes = &bytes[..];
+            if is_first {
+                self.channel = bytes.split_off_first().copied();
+            }
+            match (self.channel, bytes) {
+                (Some(CLOSE), [channel, ..]) => {
+                    self.channel = None;
+                    if let Some(at) = self.open.iter().position(|open| open == channel) {
+                        frames.extend(spdy::end(stream_of(self.open.remove(at))));
+                    }
+                }
+                (Some(channel), [_, ..]) if self.open.contains(&channel) => {
+                    spdy::put_data(&mut frames, stream_of(channel), bytes);
+                }
+                _ => {}
+            }
+        }
+        frames
+    }
 }
 
 /// Opens the streams, and passes on the client's messages until it leaves; `false` if they are not
 /// accepted. Failed writes are ignored, because the backend's last output says why it has left.
 async fn input(
-    client: &mut Receiver<impl AsyncRead + AsyncWrite + Unpin>,
+    client: &mut Receiver<impl AsyncRead>,
     mut backend: impl AsyncWrite + Unpin,
     channels: &[u8],
     accepted: &Notify,
@@ -113,29 +159,18 @@ async fn input(
     }
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDIN | RESIZE));
+    let mut translator = Translator { open, channel: None };
     loop {
-        let message = tokio::select! {
-            message = client.next() => message,
-            Some(id) = pings.recv() => {
-                drop(write(&mut backend, &spdy::ping(id)).await);
-                continue;
-            }
+        let frames = tokio::select! {
+            parts = client.next() => match parts {
+                Some(parts) => translator.frames(parts),
+                None => break,
+            },
+            Some(id) = pings.recv() => spdy::ping(id),
         };
-        let Some(message) = message else { break };
-        match &message[..] {
-            [CLOSE, channel] if open.contains(channel) => {
-                open.retain(|other| other != channel);
-                drop(write(&mut backend, &spdy::end(stream_of(*channel))).await);
-            }
-            [channel, bytes @ ..] if open.contains(channel) => {
-                for part in bytes.chunks(CHUNK_BYTES) {
-                    drop(write(&mut backend, &spdy::data(stream_of(*channel), part)).await);
-                }
-            }
-            _ => {}
-        }
+        drop(write(&mut backend, &frames).await);
     }
-    if open.contains(&STDIN) {
+    if translator.open.contains(&STDIN) {
         drop(write(&mut backend, &spdy::end(stream_of(STDIN))).await);
     }
     true
@@ -143,8 +178,8 @@ async fn input(
 
 /// Passes on the backend's output, and returns the command's Status. `None` if the client has left.
 async fn output(
-    mut backend: impl AsyncRead + Unpin,
-    client: &mut Sender<impl AsyncRead + AsyncWrite + Unpin>,
+    backend: impl AsyncRead + Unpin,
+    client: &mut Sender<impl AsyncRead + AsyncWrite>,
     channels: &[u8],
     accepted: &Notify,
     pinged: mpsc::Sender<u32>,
@@ -152,11 +187,11 @@ async fn output(
     let (mut unaccepted, mut open) = (channels.to_vec(), channels.to_vec());
     open.retain(|channel| matches!(*channel, STDOUT | STDERR | ERROR));
     // Clients take this empty message as the sign that the connection stands.
-    client.send(vec![*open.first()?]).await?;
-    let (mut decoder, mut buffer, mut status) =
-        (Decoder::default(), BytesMut::new(), Vec::<u8>::new());
+    client.queue(&[&[*open.first()?]]);
+    let (mut decoder, mut backend, mut status) =
+        (Decoder::default(), Source::new(backend), Vec::<u8>::new());
     while !open.is_empty() {
-        match decoder.decode(&mut buffer) {
+        match decoder.decode(&mut backend.buffer) {
             Ok(Some(Event::Reply(stream))) => {
                 unaccepted.retain(|channel| stream_of(*channel) != stream);
                 if unaccepted.is_empty() {
@@ -165,18 +200,25 @@ async fn output(
             }
             Ok(Some(Event::Data(stream, bytes))) => {
                 match open.iter().copied().find(|channel| stream_of(*channel) == stream) {
-                    Some(ERROR) => status.extend(bytes.iter().take(CHUNK_BYTES - status.len())),
-                    Some(channel) => client.send([&[channel], &bytes[..]].concat()).await?,
+                    Some(ERROR) => {
+                        status.extend(bytes.iter().take(STATUS_BYTES_MAX - status.len()));
+                    }
+                    Some(channel) => client.queue(&[&[channel], &bytes]),
                     None => {}
                 }
             }
             Ok(Some(Event::End(stream))) => open.retain(|channel| stream_of(*channel) != stream),
+            Ok(Some(Event::Ping(PING_ID))) => {}
             // Output must not wait for input, so a ping is dropped while another is unanswered.
             Ok(Some(Event::Ping(id))) => _ = pinged.try_send(id),
             Ok(None) => {
-                buffer.reserve(CHUNK_BYTES);
-                if !backend.read_buf(&mut buffer).await.is_ok_and(|read| read > 0) {
-                    break;
+                // Time that the client takes does not count. The backend may have closed meanwhile,
+                // and a ping would then reset the connection with its last output.
+                let next = async { tokio::time::timeout(PING_INTERVAL, backend.read()).await };
+                match client.flush_until(next).await? {
+                    Ok(Ok(1..)) => {}
+                    Ok(_) => break,
+                    Err(_silent) => _ = pinged.try_send(PING_ID),
                 }
             }
             Err(_) => break,
@@ -188,13 +230,14 @@ async fn output(
 #[cfg(test)]
 mod tests {
     use futures_util::{SinkExt as _, StreamExt as _};
-    use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
     use tokio_tungstenite::WebSocketStream;
     use tokio_tungstenite::tungstenite::Message;
     use tokio_tungstenite::tungstenite::protocol::Role;
 
     use super::*;
-    use crate::spdy::tests::reply;
+    use crate::CHUNK_BYTES;
+    use crate::spdy::tests::{data, reply};
 
     type Client = WebSocketStream<DuplexStream>;
 
@@ -218,7 +261,7 @@ mod tests {
         (WebSocketStream::from_raw_socket(client, Role::Client, None).await, backend)
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn input_can_end_before_output_and_the_status_comes_last() {
         let streams = Streams { stdin: true, stdout: true, stderr: true, tty: true };
         let expected = [(1, "stdin"), (3, "stdout"), (7, "error"), (9, "resize")];
@@ -226,21 +269,64 @@ mod tests {
         for message in [&b"\0in"[..], b"\x01no", b"", b"\xff\0", b"\0late", b"\x04{}"] {
             client.send(Message::binary(message.to_vec())).await.unwrap();
         }
-        let sent = [spdy::data(1, b"in"), spdy::end(1), spdy::data(9, b"{}")];
+        let sent = [data(1, b"in"), spdy::end(1), data(9, b"{}")];
         expect(&mut backend, &sent.concat()).await;
         backend.write_all(&spdy::ping(2)).await.unwrap();
         expect(&mut backend, &spdy::ping(2)).await;
-        let frames = [
-            spdy::data(7, b"{"),
-            spdy::data(7, br#""status":"Success"}"#),
-            spdy::end(7),
-            spdy::data(3, b"out"),
-        ];
+        let frames =
+            [data(7, b"{"), data(7, br#""status":"Success"}"#), spdy::end(7), data(3, b"out")];
         backend.write_all(&[frames.concat(), spdy::end(3)].concat()).await.unwrap();
         for expected in [&b"\x01"[..], b"\x01out", b"\x03{\"status\":\"Success\"}"] {
             assert_eq!(next(&mut client).await, expected);
         }
         assert!(client.next().await.unwrap().unwrap().is_close());
+    }
+
+    #[test]
+    fn a_messages_channel_holds_for_all_its_parts() {
+        let parts =
+            [(true, "\0"), (false, "\x04a"), (true, "\x01"), (false, "\0b"), (true, "\x04c")];
+        let parts = parts.map(|(is_first, text)| Part { is_first, bytes: text.into() });
+        let mut translator = Translator { open: vec![STDIN, RESIZE], channel: None };
+        assert_eq!(translator.frames(parts.into()), [data(1, b"\x04a"), data(9, b"c")].concat());
+        let close = [(true, CLOSE), (false, STDIN), (false, RESIZE)];
+        let frames = close.map(|(is_first, byte)| {
+            translator.frames(vec![Part { is_first, bytes: vec![byte].into() }])
+        });
+        assert_eq!(frames, [vec![], spdy::end(1), vec![]]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_backend_is_pinged_while_it_is_silent_and_not_while_its_output_waits() {
+        let (_client, mut backend) =
+            opened(Streams { stdout: true, ..Streams::default() }, &[(3, "stdout"), (7, "error")])
+                .await;
+        let start = tokio::time::Instant::now();
+        for count in 1..4 {
+            expect(&mut backend, &spdy::ping(PING_ID)).await;
+            assert_eq!(start.elapsed(), PING_INTERVAL * count);
+            backend.write_all(&spdy::ping(PING_ID)).await.unwrap();
+        }
+        backend.write_all(&data(3, &[0; 1500])).await.unwrap();
+        assert!(tokio::time::timeout(PING_INTERVAL * 9, backend.read_u8()).await.is_err());
+    }
+
+    #[tokio::test]
+    async fn a_command_has_run_to_its_end_whatever_its_exit_code() {
+        for (status, expected) in [
+            (r#"{"status":"Success"}"#, true),
+            (
+                r#"{"status":"Failure","reason":"NonZeroExitCode","details":{"causes":[{"reason":"ExitCode"}]}}"#,
+                true,
+            ),
+            (r#"{"status":"Failure","reason":"InternalError"}"#, false),
+        ] {
+            let ((client, near), (mut backend, far)) = (duplex(1024), duplex(1024));
+            backend.write_all(&[data(7, status.as_bytes()), spdy::end(7)].concat()).await.unwrap();
+            let client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
+            let ended = tokio::join!(run(near, far, Streams::default()), client.count());
+            assert_eq!(ended.0, expected, "{status}");
+        }
     }
 
     #[tokio::test]
@@ -261,13 +347,13 @@ mod tests {
         client.close(None).await.unwrap();
         let left = tokio::time::Instant::now();
         while client.next().await.is_some() {}
-        expect(&mut backend, &[spdy::data(1, b"in"), spdy::end(1)].concat()).await;
-        backend.write_all(&spdy::data(3, &[0; CHUNK_BYTES])).await.unwrap();
+        expect(&mut backend, &[data(1, b"in"), spdy::end(1)].concat()).await;
+        backend.write_all(&data(3, &[0; CHUNK_BYTES])).await.unwrap();
         assert_eq!(backend.read(&mut [0]).await.unwrap(), 0);
         assert_eq!(left.elapsed().as_secs(), ABANDONED_MAX.as_secs());
     }
 
-    #[tokio::test]
+    #[tokio::test(start_paused = true)]
     async fn a_client_that_leaves_ends_the_backends_connection() {
         let (client, mut backend) = opened(Streams::default(), &[(7, "error")]).await;
         drop(client);

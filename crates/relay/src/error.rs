@@ -38,6 +38,21 @@ pub enum Error {
     Subprotocol,
 }
 
+impl Error {
+    /// Whether the backend's certificate was not accepted.
+    #[must_use]
+    pub fn is_of_certificate(&self) -> bool {
+        let Self::Tls(error) = self else { return false };
+        let cause = error.get_ref().and_then(|inner| inner.downcast_ref());
+        matches!(cause, Some(rustls::Error::InvalidCertificate(_)))
+    }
+}
+
+/// A frame that its protocol forbids.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("malformed frame")]
+pub struct Malformed;
+
 fn reason(error: &io::Error) -> String {
     error.to_string().split(" (os error").next().unwrap_or_default().to_lowercase()
 }

@@ -2,9 +2,11 @@
 
 pub use crate::backend::{Backend, Reach, Tls, is_global_unicast};
 pub use crate::channels::Streams;
-pub use crate::error::Error;
+pub use crate::error::{Error, Malformed};
 pub use crate::headers::{remove_from_request, remove_hop_by_hop};
+pub use crate::messages::{Heard, Messages, Part};
 pub use crate::proxy::{Chunks, Mount, chunks};
-pub use crate::spdy::{Decoder, Event, Malformed};
+pub use crate::socket::{ReadAhead, keep_alive};
+pub use crate::spdy::{Decoder, Event};
 pub use crate::target::{RESERVED, escape_path, has_dot_segment, with_query};
-pub use crate::upgrade::{Answer, Switched, Upgrade};
+pub use crate::upgrade::{Answer, Join, Switched, Upgrade};

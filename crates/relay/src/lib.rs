@@ -11,8 +11,11 @@ mod headers;
 #[doc(hidden)]
 pub mod internal;
 mod links;
+mod messages;
 mod outcome;
 mod proxy;
+mod socket;
+mod source;
 mod spdy;
 mod splice;
 mod target;
@@ -20,5 +23,6 @@ mod tunnel;
 mod upgrade;
 mod web_socket;
 
-/// How much a stream reads at once, in each direction.
-const CHUNK_BYTES: usize = 32 * 1024;
+/// How much a stream reads at once, in each direction. With the heads of its frames, it fits into
+/// the 64 KiB that rustls sends at once.
+const CHUNK_BYTES: usize = 60 * 1024;

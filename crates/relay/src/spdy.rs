@@ -5,7 +5,9 @@
 
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 
-const HEAD_BYTES: usize = 8;
+use crate::error::Malformed;
+
+pub(crate) const HEAD_BYTES: usize = 8;
 const CONTROL: u32 = 1 << 31;
 const VERSION: u32 = 3;
 const FIN: u8 = 1;
@@ -29,11 +31,6 @@ pub enum Event {
     Ping(u32),
 }
 
-/// A control frame of another version, or one that is too short for its type.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("malformed SPDY frame")]
-pub struct Malformed;
-
 /// Reads frames from bytes as they arrive.
 #[derive(Debug, Default)]
 pub struct Decoder {
@@ -50,7 +47,7 @@ impl Decoder {
     ///
     /// # Errors
     ///
-    /// [`Malformed`]
+    /// For a control frame of another version, or one that is too short for its type.
     pub fn decode(&mut self, input: &mut BytesMut) -> Result<Option<Event>, Malformed> {
         loop {
             if self.left > 0 {
@@ -105,12 +102,16 @@ fn word(input: &[u8], index: usize) -> Option<u32> {
 }
 
 /// The payload must be shorter than 16 MiB.
+fn put_frame(frames: &mut Vec<u8>, first: u32, flags: u8, payload: &[u8]) {
+    frames.put_u32(first);
+    frames.put_u8(flags);
+    frames.put_uint(payload.len() as u64, 3);
+    frames.put_slice(payload);
+}
+
 fn frame(first: u32, flags: u8, payload: &[u8]) -> Vec<u8> {
-    let mut frame = Vec::with_capacity(HEAD_BYTES + payload.len());
-    frame.put_u32(first);
-    frame.put_u8(flags);
-    frame.put_uint(payload.len() as u64, 3);
-    frame.put_slice(payload);
+    let mut frame = Vec::new();
+    put_frame(&mut frame, first, flags, payload);
     frame
 }
 
@@ -118,8 +119,8 @@ fn control(kind: u32, payload: &[u8]) -> Vec<u8> {
     frame(CONTROL | (VERSION << 16) | kind, 0, payload)
 }
 
-pub(crate) fn data(stream: u32, bytes: &[u8]) -> Vec<u8> {
-    frame(stream, 0, bytes)
+pub(crate) fn put_data(frames: &mut Vec<u8>, stream: u32, bytes: &[u8]) {
+    put_frame(frames, stream, 0, bytes);
 }
 
 pub(crate) fn end(stream: u32) -> Vec<u8> {
@@ -166,6 +167,10 @@ pub(crate) mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    pub(crate) fn data(stream: u32, bytes: &[u8]) -> Vec<u8> {
+        frame(stream, 0, bytes)
+    }
 
     pub(crate) fn reply(stream: u32) -> Vec<u8> {
         control(SYN_REPLY, &[&stream.to_be_bytes()[..], b"headers"].concat())

@@ -4,11 +4,11 @@ use std::io::{self, ErrorKind};
 use std::pin::pin;
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::CHUNK_BYTES;
+use crate::source::Source;
 
 /// How long one direction may be silent once the other has ended. A peer that has left looks like
 /// one that has closed its half.
@@ -56,21 +56,21 @@ async fn copy(
     half_closed: &CancellationToken,
 ) -> Result<(), Broken> {
     let _ends = half_closed.clone().drop_guard();
-    let mut buffer = Vec::with_capacity(CHUNK_BYTES);
+    let mut source = Source::new(reader);
     let end = loop {
-        buffer.clear();
+        source.buffer.clear();
         let idle = async {
             half_closed.cancelled().await;
             sleep(HALF_CLOSED_IDLE_MAX).await;
         };
         let read = tokio::select! {
             biased;
-            read = reader.read_buf(&mut buffer) => read,
+            read = source.read() => read,
             () = idle => Err(ErrorKind::TimedOut.into()),
         };
         match read {
             Ok(0) => break Ok(()),
-            Ok(_) => write(writer, &buffer).await.map_err(|_| Broken::Writer)?,
+            Ok(_) => write(writer, &source.buffer).await.map_err(|_| Broken::Writer)?,
             // Many peers end TLS without `close_notify`.
             Err(error) if error.kind() == ErrorKind::UnexpectedEof => break Ok(()),
             Err(_) => break Err(Broken::Reader),
@@ -87,10 +87,11 @@ pub(crate) async fn write(writer: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) 
 
 #[cfg(test)]
 mod tests {
-    use tokio::io::{DuplexStream, duplex};
+    use tokio::io::{AsyncReadExt as _, DuplexStream, duplex};
     use tokio::task::JoinHandle;
 
     use super::*;
+    use crate::CHUNK_BYTES;
 
     const PIPE_BYTES: usize = 1024;
 

@@ -39,10 +39,14 @@ pub struct Upgrade {
     join: Join,
 }
 
+/// How the two connections are joined.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Join {
+pub enum Join {
+    /// Each side gets the other's bytes.
     Bytes,
+    /// The client's WebSocket channels are translated to SPDY streams.
     Channels(Streams),
+    /// The client's WebSocket messages carry SPDY.
     Tunnel,
 }
 
@@ -93,6 +97,12 @@ impl Upgrade {
         if self.accept.is_some() && self.tunnelled().next().is_some() {
             self.join = Join::Tunnel;
         }
+    }
+
+    /// How the connections will be joined.
+    #[must_use]
+    pub const fn join(&self) -> Join {
+        self.join
     }
 
     fn tunnelled(&self) -> impl Iterator<Item = &str> {
@@ -194,17 +204,24 @@ impl Switched {
         response
     }
 
-    /// Joins the client's connection to the backend's, until they end.
-    pub async fn join(self, client: impl AsyncRead + AsyncWrite + Unpin) {
+    /// Joins the client's connection to the backend's, until they end. Returns whether a translated
+    /// command has run to its end.
+    pub async fn join(self, client: impl AsyncRead + AsyncWrite + Unpin) -> bool {
         let backend = match self.backend {
             Ok(backend) => TokioIo::new(backend),
-            Err(status) => return Box::pin(channels::fail(client, &status)).await,
+            Err(status) => {
+                Box::pin(channels::fail(client, &status)).await;
+                return false;
+            }
         };
         match self.join {
             Join::Bytes => splice::run(client, backend).await,
-            Join::Channels(streams) => Box::pin(channels::run(client, backend, streams)).await,
+            Join::Channels(streams) => {
+                return Box::pin(channels::run(client, backend, streams)).await;
+            }
             Join::Tunnel => Box::pin(tunnel::run(client, backend)).await,
         }
+        false
     }
 }
 

@@ -1,67 +1,130 @@
-//! The server's end of a WebSocket whose handshake is done.
+//! The server's end of a WebSocket whose handshake is done. It holds no buffer while it is idle.
 
-use bytes::Bytes;
-use futures_util::stream::{SplitSink, SplitStream};
-use futures_util::{SinkExt as _, StreamExt as _};
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::Message;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::CloseCode;
-use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
+use std::pin::pin;
+
+use bytes::{BufMut as _, BytesMut};
+use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, ReadHalf, WriteHalf};
+use tokio::sync::watch;
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Control, Data, OpCode};
 
 use crate::CHUNK_BYTES;
+use crate::messages::{Heard, Messages, Part};
+use crate::source::Source;
 use crate::splice::LINGER;
 
-/// kube-apiserver's limit. Some clients send a whole file as one message.
-const MESSAGE_BYTES_MAX: usize = 32 << 20;
+/// The room for the heads of frames, beside a chunk.
+const HEADS_BYTES: usize = 1024;
 
-pub(crate) struct Sender<S>(SplitSink<WebSocketStream<S>, Message>);
-
-pub(crate) struct Receiver<S>(SplitStream<WebSocketStream<S>>);
-
-pub(crate) async fn open<S: AsyncRead + AsyncWrite + Unpin>(client: S) -> (Sender<S>, Receiver<S>) {
-    let config = WebSocketConfig::default()
-        .read_buffer_size(CHUNK_BYTES)
-        .write_buffer_size(0)
-        // Bounds the pongs for a client that does not read.
-        .max_write_buffer_size(16 * CHUNK_BYTES)
-        .max_frame_size(Some(MESSAGE_BYTES_MAX))
-        .max_message_size(Some(MESSAGE_BYTES_MAX));
-    let socket = WebSocketStream::from_raw_socket(client, Role::Server, Some(config)).await;
-    let (sink, stream) = socket.split();
-    (Sender(sink), Receiver(stream))
+pub(crate) struct Sender<S> {
+    client: WriteHalf<S>,
+    /// Whole frames, of which the first may be partly sent.
+    unsent: BytesMut,
+    pings: watch::Receiver<Vec<u8>>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Sender<S> {
-    /// `None` if the client has left.
-    pub(crate) async fn send(&mut self, bytes: Vec<u8>) -> Option<()> {
-        self.0.send(Message::Binary(bytes.into())).await.ok()
+pub(crate) struct Receiver<S> {
+    client: Source<ReadHalf<S>>,
+    messages: Messages,
+    /// Input must not wait for output, so only the latest ping is kept.
+    pings: watch::Sender<Vec<u8>>,
+    /// The code to close with, once the client has closed, left or broken the protocol.
+    end: Option<CloseCode>,
+}
+
+pub(crate) fn open<S: AsyncRead + AsyncWrite>(client: S) -> (Sender<S>, Receiver<S>) {
+    let ((reader, writer), (pinged, pings)) = (tokio::io::split(client), watch::channel(vec![]));
+    let (client, messages) = (Source::new(reader), Messages::default());
+    (
+        Sender { client: writer, unsent: BytesMut::new(), pings },
+        Receiver { client, messages, pings: pinged, end: None },
+    )
+}
+
+impl<S: AsyncRead + AsyncWrite> Sender<S> {
+    /// Adds one message, which is made of these parts.
+    pub(crate) fn queue(&mut self, parts: &[&[u8]]) {
+        self.queue_frame(OpCode::Data(Data::Binary), parts);
     }
 
-    /// Closes the WebSocket, and waits for the client to do the same.
+    fn queue_frame(&mut self, opcode: OpCode, parts: &[&[u8]]) {
+        if self.unsent.is_empty() {
+            self.unsent.reserve(CHUNK_BYTES + HEADS_BYTES);
+        }
+        let length = parts.iter().map(|part| part.len() as u64).sum();
+        let head = FrameHeader { opcode, ..FrameHeader::default() };
+        // Writing to memory cannot fail.
+        drop(head.format(length, &mut (&mut self.unsent).writer()));
+        for part in parts {
+            self.unsent.extend_from_slice(part);
+        }
+    }
+
+    /// Sends what is queued. `None` if the client has left. Cancel-safe.
+    async fn flush(&mut self) -> Option<()> {
+        self.client.write_all_buf(&mut self.unsent).await.ok()?;
+        self.unsent = BytesMut::new();
+        self.client.flush().await.ok()
+    }
+
+    /// Sends what is queued, and then answers pings until `next` completes. `None` if the client has
+    /// left.
+    pub(crate) async fn flush_until<T>(&mut self, next: impl Future<Output = T>) -> Option<T> {
+        let mut next = pin!(next);
+        loop {
+            self.flush().await?;
+            tokio::select! {
+                output = &mut next => return Some(output),
+                Ok(()) = self.pings.changed() => {
+                    let payload = self.pings.borrow_and_update().clone();
+                    self.queue_frame(OpCode::Control(Control::Pong), &[&payload]);
+                }
+            }
+        }
+    }
+
+    /// Sends what is queued, closes the WebSocket, and waits for the client to do the same.
     pub(crate) async fn close(mut self, mut receiver: Receiver<S>) {
-        let frame = CloseFrame { code: CloseCode::Normal, reason: "".into() };
+        // A client may read only after it has sent all its input.
+        tokio::select! {
+            _ = self.flush() => {}
+            () = receiver.discard() => {}
+        }
+        let code = u16::from(receiver.end.unwrap_or(CloseCode::Normal));
+        self.queue_frame(OpCode::Control(Control::Close), &[&code.to_be_bytes()]);
         let closing = async {
-            drop(self.0.send(Message::Close(Some(frame))).await);
-            while receiver.next().await.is_some() {}
-            // Sends the reply to a client that closed first.
-            drop(self.0.close().await);
+            tokio::join!(self.flush(), receiver.discard());
+            drop(self.client.shutdown().await);
         };
         let _in_time = tokio::time::timeout(LINGER, closing).await;
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Receiver<S> {
-    /// The next message; `None` at the end. Pings are answered meanwhile. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Option<Bytes> {
-        loop {
-            match self.0.next().await?.ok()? {
-                message @ (Message::Binary(_) | Message::Text(_)) => {
-                    return Some(message.into_data());
-                }
-                Message::Close(_) => return None,
-                Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => {}
+impl<S: AsyncRead> Receiver<S> {
+    /// The parts of messages in the next chunk; `None` at the end. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Option<Vec<Part>> {
+        if self.has_ended() || !self.client.read().await.is_ok_and(|read| read > 0) {
+            self.end.get_or_insert(CloseCode::Normal);
+            return None;
+        }
+        let mut parts = Vec::new();
+        while !self.has_ended() {
+            match self.messages.decode(&mut self.client.buffer) {
+                Ok(Some(Heard::Part(part))) => parts.push(part),
+                Ok(Some(Heard::Ping(payload))) => drop(self.pings.send_replace(payload)),
+                Ok(Some(Heard::Close)) => self.end = Some(CloseCode::Normal),
+                Ok(None) => break,
+                Err(_) => self.end = Some(CloseCode::Protocol),
             }
         }
+        Some(parts)
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.end.is_some()
+    }
+
+    async fn discard(&mut self) {
+        while self.next().await.is_some() {}
     }
 }

@@ -21,13 +21,14 @@ mod selectors;
 mod spdy;
 mod strategic_patch;
 mod validation;
+mod web_socket;
 mod yaml;
 
 /// Runs one input, and panics if an invariant is violated.
 pub type Target = fn(&[u8]);
 
 /// All targets by their names.
-const ALL: [(&str, Target); 22] = [
+const ALL: [(&str, Target); 23] = [
     ("accept", accept::run),
     ("admission_review", admission_review::run),
     ("apply", apply::run),
@@ -49,6 +50,7 @@ const ALL: [(&str, Target); 22] = [
     ("spdy", spdy::run),
     ("strategic_patch", strategic_patch::run),
     ("validation", validation::run),
+    ("web_socket", web_socket::run),
     ("yaml", yaml::run),
 ];
 

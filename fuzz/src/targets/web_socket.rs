@@ -1,0 +1,33 @@
+//! WebSocket frames from a client. The first byte says into which parts the rest is cut.
+
+use relay::internal::{Heard, Messages, Part};
+
+use crate::bounded;
+
+/// What was heard, with messages byte by byte, and whether the frames were well formed.
+fn decoded(frames: &[u8], step: usize) -> (Vec<Heard>, bool) {
+    let (mut decoder, mut input, mut all) = (Messages::default(), bytes::BytesMut::new(), vec![]);
+    for part in frames.chunks(step) {
+        input.extend_from_slice(part);
+        loop {
+            match decoder.decode(&mut input) {
+                Ok(Some(Heard::Part(Part { is_first, bytes }))) => {
+                    assert!(!bytes.is_empty());
+                    let byte =
+                        |at| Part { is_first: is_first && at == 0, bytes: bytes.slice(at..=at) };
+                    all.extend((0..bytes.len()).map(byte).map(Heard::Part));
+                }
+                Ok(Some(heard)) => all.push(heard),
+                Ok(None) => break,
+                Err(_) => return (all, false),
+            }
+        }
+        assert!(input.len() < 139);
+    }
+    (all, true)
+}
+
+pub(super) fn run(data: &[u8]) {
+    let Some((step, frames)) = data.split_first() else { return };
+    bounded(|| assert_eq!(decoded(frames, usize::from(*step) + 1), decoded(frames, data.len())));
+}
