@@ -2,7 +2,9 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::time::Duration;
 
+use relay::internal::keep_alive;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
@@ -11,6 +13,9 @@ use super::limiter::ConnectionLimiter;
 use super::serve::{Connection, serve};
 use super::{Shutdown, Tls, Workers, limits, plain_http};
 use crate::settings::config::Bounds;
+
+/// The silence after which TCP probes a client, as in kube-apiserver.
+const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(180);
 
 /// A bound socket with its TLS configuration and limits.
 pub struct Listener {
@@ -43,6 +48,7 @@ impl Listener {
         let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
         // Lets a restarted server bind while its old connections are in TIME_WAIT.
         socket.set_reuseaddr(true)?;
+        keep_alive(&socket, KEEP_ALIVE_IDLE)?;
         socket.bind(address)?;
         Ok(Self {
             socket: socket.listen(limits::BACKLOG)?,

@@ -35,6 +35,7 @@ use tokio_util::sync::CancellationToken;
 
 use last_request::LastRequest;
 use stall_timeout::StallTimeout;
+use write_timeout::Patience;
 
 pub(crate) use chunks::in_chunks;
 pub use client_chain::ClientCertificate;
@@ -117,6 +118,7 @@ pub struct ConnectionInfo {
     pub certificate: Option<ClientCertificate>,
     /// The cached flow control classification of the last request.
     pub last_request: LastRequest,
+    pub(crate) patience: Patience,
     closing: CancellationToken,
     stall_timeout: StallTimeout,
     next: Mutex<Option<Next>>,
@@ -141,6 +143,7 @@ impl ConnectionInfo {
             peer,
             certificate,
             last_request: LastRequest::default(),
+            patience: Patience::default(),
             closing: CancellationToken::new(),
             stall_timeout: StallTimeout::default(),
             next: Mutex::default(),

@@ -17,6 +17,7 @@ use hyper::body::{Body as _, Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto;
 use hyper_util::service::TowerToHyperService;
+use relay::internal::ReadAhead;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -29,7 +30,7 @@ use super::client_chain::ClientChain;
 use super::corked::cork;
 use super::head_timer::HeadTimer;
 use super::request_body::{Arriving, arriving};
-use super::write_timeout::WriteTimeout;
+use super::write_timeout::{Patience, WriteTimeout};
 use super::{ConnectionInfo, Shutdown, Tls, limits, stall_timeout};
 
 /// Headers that carry credentials, marked sensitive so that logs and errors do not show their
@@ -70,8 +71,10 @@ pub(super) async fn serve<IO>(
 ) where
     IO: AsyncRead + AsyncWrite + Unpin + Send + 'static,
 {
+    let patience = Patience::default();
     let handshake = async {
-        let accepting = tls.borrow().accept(WriteTimeout::new(stream));
+        let stream = ReadAhead::new(WriteTimeout::new(stream, patience.clone()));
+        let accepting = tls.borrow().accept(stream);
         let stream = accepting.await?;
         let current = tls.borrow_and_update().clone();
         let sent = stream.get_ref().1.peer_certificates().unwrap_or_default();
@@ -92,7 +95,8 @@ pub(super) async fn serve<IO>(
         None => return,
     };
     let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
-    let connection = Arc::new(ConnectionInfo::new(peer, certificate));
+    let connection =
+        Arc::new(ConnectionInfo { patience, ..ConnectionInfo::new(peer, certificate) });
     let serving = async {
         let builder = builder(stream.get_ref().1.alpn_protocol(), streams_max);
         requests(stream, &builder, Arc::clone(&connection), service, &shutdown.graceful).await;
@@ -209,6 +213,7 @@ async fn respond(
     request: Request<Incoming>,
 ) -> Result<Response<Body>, Abort> {
     let ConnectionState { service, connection, .. } = &*state;
+    connection.patience.revoke();
     let is_http_2 = request.version() == Version::HTTP_2;
     if !is_http_2 && !has_one_host(&request) {
         return Ok(misdirected());

@@ -36,8 +36,9 @@ const NOW: i64 = 1_780_000_000;
 const LARGE_BYTES: usize = 8 << 20;
 
 /// Responds with the protocol and client identity, or the headers if any are sensitive. `/wait`
-/// never responds, `/watch` never ends, `/large` returns [`LARGE_BYTES`], `/read` returns the body
-/// size, `/close` closes the connection, and `/upgrade` upgrades it and waits for one byte.
+/// never responds, `/watch` never ends, `/large` returns [`LARGE_BYTES`], `/patient` does so without
+/// a write timeout, `/read` returns the body size, `/close` closes the connection, and `/upgrade`
+/// upgrades it and waits for one byte.
 #[derive(Clone)]
 struct Echo {
     waiting: Arc<Semaphore>,
@@ -85,7 +86,12 @@ impl Connection for Echo {
                 return Response::new(Body::from(body.to_bytes().len().to_string()));
             }
             "/close" => connection.close(),
-            "/large" => return Response::new(Body::from(vec![b'x'; LARGE_BYTES])),
+            path @ ("/large" | "/patient") => {
+                if path == "/patient" {
+                    connection.patience.grant();
+                }
+                return Response::new(Body::from(vec![b'x'; LARGE_BYTES]));
+            }
             "/watch" => {
                 let first = futures_util::stream::iter([Ok::<_, std::io::Error>("started")]);
                 let events = futures_util::StreamExt::chain(first, futures_util::stream::pending());

@@ -2,6 +2,8 @@
 
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -9,17 +11,37 @@ use tokio::time::{Sleep, sleep};
 
 use super::limits;
 
+/// Lifts the write timeout of an HTTP/1 connection, until its next request. Clones share their state.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Patience(Arc<AtomicBool>);
+
+impl Patience {
+    /// Lets the client pause for as long as it likes. TCP still notices one that has vanished.
+    pub(crate) fn grant(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn revoke(&self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_granted(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
 /// Fails a write that makes no progress for [`limits::WRITE_STALL_MAX`]. Otherwise a client that
 /// never reads could hold its response and its connection permit forever.
 pub(super) struct WriteTimeout<IO> {
     stream: IO,
+    patience: Patience,
     /// The timer of a blocked write.
     stalled: Option<Pin<Box<Sleep>>>,
 }
 
 impl<IO> WriteTimeout<IO> {
-    pub(super) fn new(stream: IO) -> Self {
-        Self { stream, stalled: None }
+    pub(super) fn new(stream: IO, patience: Patience) -> Self {
+        Self { stream, patience, stalled: None }
     }
 
     /// Passes on the result of a write, or fails it if it has been blocked for too long.
@@ -28,7 +50,7 @@ impl<IO> WriteTimeout<IO> {
         attempt: Poll<io::Result<T>>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<T>> {
-        if attempt.is_ready() {
+        if attempt.is_ready() || self.patience.is_granted() {
             self.stalled = None;
             return attempt;
         }

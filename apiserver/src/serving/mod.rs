@@ -11,4 +11,5 @@ pub mod request;
 pub mod response;
 pub(crate) mod server;
 pub(crate) mod skew;
+mod stream_limit;
 pub(crate) mod watch_lag;

@@ -4,30 +4,30 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use futures_util::{StreamExt as _, stream};
-use http::{Request, Response};
+use http::{Request, Response, Version};
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
-use relay::internal::{Answer, Backend, Chunks, Error, Upgrade, chunks};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use relay::internal::{Answer, Backend, Chunks, Error, Join, Upgrade, chunks};
 use tokio_util::sync::CancellationToken;
 
 use crate::connections::Abort;
 use crate::serving::request::Authorized;
 use crate::serving::response::{Failure, Reply};
-
-/// Flow control does not limit them, and one HTTP/2 connection can ask for hundreds.
-const STREAMS_MAX: usize = 4096;
+use crate::serving::stream_limit::{Permit, StreamLimit};
+use crate::telemetry::metrics::StreamMetrics;
 
 /// The open connections to backends.
 pub(crate) struct Relays {
-    free: Arc<Semaphore>,
+    limit: StreamLimit,
     stop: CancellationToken,
+    metrics: StreamMetrics,
 }
 
 /// The right to one such connection.
 pub(crate) struct Slot {
-    _permit: OwnedSemaphorePermit,
+    _permit: Permit,
     stop: CancellationToken,
+    metrics: StreamMetrics,
 }
 
 /// A request for an upgrade, on a connection that can be upgraded.
@@ -38,14 +38,20 @@ pub(crate) struct Upgrading {
 
 impl Relays {
     /// `stop` ends all streams.
-    pub(crate) fn new(stop: CancellationToken) -> Self {
-        Self { free: Arc::new(Semaphore::new(STREAMS_MAX)), stop }
+    pub(crate) fn new(stop: CancellationToken, metrics: StreamMetrics) -> Self {
+        Self { limit: StreamLimit::default(), stop, metrics }
     }
 
-    pub(crate) fn slot(&self) -> Result<Slot, Failure> {
-        let permit = Arc::clone(&self.free).try_acquire_owned();
-        let permit = permit.map_err(|_| Failure::TooManyRequests { retry_after_seconds: 1 })?;
-        Ok(Slot { _permit: permit, stop: self.stop.clone() })
+    /// Takes a slot for a request. A stream holds a fixed amount of memory, so it waits for a client
+    /// that pauses, as under a pager.
+    pub(crate) fn slot(&self, request: &Authorized) -> Result<Slot, Failure> {
+        let permit = self.limit.take(&request.user.name);
+        let permit = permit.ok_or(Failure::TooManyRequests { retry_after_seconds: 1 })?;
+        // In HTTP/2 flow control pauses one stream, and the socket is shared with others.
+        if request.parts.version < Version::HTTP_2 {
+            request.connection.patience.grant();
+        }
+        Ok(Slot { _permit: permit, stop: self.stop.clone(), metrics: self.metrics.clone() })
     }
 }
 
@@ -77,7 +83,15 @@ impl Slot {
         backend: &Backend,
         outgoing: Request<()>,
     ) -> Result<Reply, Error> {
-        let switched = match Box::pin(upgrade.ask(backend, outgoing)).await? {
+        let join = upgrade.join();
+        let answer = Box::pin(upgrade.ask(backend, outgoing)).await?;
+        if join == Join::Tunnel {
+            self.metrics.tunnelled(match &answer {
+                Answer::Switched(_) => 101,
+                Answer::Refused(response) => response.status().as_u16(),
+            });
+        }
+        let switched = match answer {
             Answer::Switched(switched) => switched,
             Answer::Refused(response) => return Ok(self.reply(chunks(response))),
         };
@@ -86,28 +100,18 @@ impl Slot {
         let watching = record.watching.lock().take();
         request.connection.continue_with(async move {
             let _counted = watching.map(|watching| watching.answered(code));
-            // The upgrade fails if the client disconnects before it gets the response.
-            if let Ok(client) = client.await {
-                self.stop.run_until_cancelled(Box::pin(switched.join(TokioIo::new(client)))).await;
+            let joined = Box::pin(async {
+                // The upgrade fails if the client disconnects before it gets the response.
+                let Ok(client) = client.await else { return false };
+                switched.join(TokioIo::new(client)).await
+            });
+            let has_exited = self.stop.run_until_cancelled(joined).await == Some(true);
+            if matches!(join, Join::Channels(_)) {
+                self.metrics.translated(has_exited);
             }
             // Dropping the record reports the end of the stream to the audit log.
             drop((self, record));
         });
         Ok(Reply::Handshake(Box::new(response)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_slot_is_free_again_when_its_body_is_dropped() {
-        let relays = Relays::new(CancellationToken::new());
-        let open = || relays.slot().unwrap().body(stream::pending().boxed());
-        let mut bodies: Vec<_> = (0..STREAMS_MAX).map(|_| open()).collect();
-        assert!(matches!(relays.slot(), Err(Failure::TooManyRequests { .. })));
-        bodies.pop();
-        assert!(relays.slot().is_ok());
     }
 }

@@ -139,6 +139,21 @@ pub(crate) async fn upgrade_at_the_kubelet(
     json!(cluster.kubelet.seen.lock()[0].header("Upgrade"))
 }
 
+/// Waits until `/metrics` has these lines.
+async fn assert_counted(cluster: &Cluster, lines: &[&str]) {
+    let (mut admin, mut missing) = (cluster.admin(&[]).await, lines.to_vec());
+    for _ in 0..100 {
+        let response = admin.send("GET", "/metrics", &Value::Null).await;
+        let metrics = response.collect().await.unwrap().to_bytes();
+        missing.retain(|line| !str::from_utf8(&metrics).unwrap().lines().any(|it| it == *line));
+        if missing.is_empty() {
+            break;
+        }
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
 async fn failure(client: &mut Client, path: &str) -> (u16, String) {
     let (code, status) = client.get(path).await;
     (code, status["message"].as_str().unwrap_or_default().to_owned())
@@ -242,6 +257,11 @@ async fn the_newer_web_socket_protocols_reach_the_kubelet_as_spdy() {
     assert_eq!(tunnel.next().await.unwrap().unwrap().into_data(), "pong");
     let mut channels = open(EXEC, "v5.channel.k8s.io").await;
     assert_eq!(channels.next().await.unwrap().unwrap().into_data(), "\x01");
+    let counted = [
+        r#"apiserver_stream_tunnel_requests_total{code="101"} 1"#,
+        r#"apiserver_websocket_streaming_requests_total{proxy_type="translated_at_apiserver",subresource="exec"} 1"#,
+    ];
+    assert_counted(&cluster, &counted).await;
     let seen = cluster.kubelet.seen.lock();
     for (seen, protocol) in [(&seen[0], "portforward.k8s.io"), (&seen[2], "v4.channel.k8s.io")] {
         assert!(seen.head.starts_with("POST ") && !seen.head.contains("Sec-"), "{}", seen.head);
@@ -288,6 +308,29 @@ async fn after_a_refused_upgrade_the_client_still_talks_to_this_server() {
     }
 }
 
+/// CVE-2018-1002105, where this server ends the WebSocket.
+#[tokio::test]
+async fn after_a_refused_tunnel_or_translation_nothing_reaches_the_kubelet() {
+    let cluster = Cluster::start(|_| response("403 Forbidden", "no")).await;
+    let mut client = cluster.admin(&WEB_SOCKET).await;
+    client.headers.push(("sec-websocket-protocol", "SPDY/3.1+portforward.k8s.io"));
+    assert_eq!(client.get(&format!("{PODS}/p/portforward")).await.0, 403);
+    client.headers.clear();
+    assert_eq!(client.get("/runningpods/").await.0, 404);
+
+    client.headers.extend(WEB_SOCKET);
+    client.headers.push(("sec-websocket-protocol", "v5.channel.k8s.io"));
+    let mut raw = upgraded(client.send("GET", EXEC, &Value::Null).await).await;
+    raw.write_all(PING.as_bytes()).await.unwrap();
+    drop(raw.read_to_end(&mut Vec::new()).await);
+    assert_eq!(cluster.targets().len(), 2);
+    let counted = [
+        r#"apiserver_stream_translator_requests_total{code="500"} 1"#,
+        r#"apiserver_stream_tunnel_requests_total{code="403"} 1"#,
+    ];
+    assert_counted(&cluster, &counted).await;
+}
+
 #[tokio::test]
 async fn a_protocol_that_carries_requests_is_not_offered_to_a_kubelet() {
     let cluster = Cluster::start(switching).await;
@@ -304,12 +347,15 @@ async fn a_kubelets_redirect_is_neither_followed_nor_passed_on() {
     let other = Mock::start(switching).await;
     let head = format!("302 Found\r\nLocation: {}", other.url("/exec/other/p/c"));
     let cluster = Cluster::start(move |_| response(&head, "")).await;
-    for (headers, path) in [(&SPDY[..], EXEC), (&[], LOG)] {
+    let tunnel =
+        [&WEB_SOCKET[..], &[("sec-websocket-protocol", "SPDY/3.1+portforward.k8s.io")]].concat();
+    let forward = format!("{PODS}/p/portforward");
+    for (headers, path) in [(&SPDY[..], EXEC), (&tunnel, &forward), (&[], LOG)] {
         let response = cluster.admin(headers).await.send("GET", path, &Value::Null).await;
         assert_eq!(response.status(), 500);
         assert!(!response.headers().contains_key("location"));
     }
-    assert_eq!((cluster.targets().len(), other.seen.lock().len()), (2, 0));
+    assert_eq!((cluster.targets().len(), other.seen.lock().len()), (3, 0));
 }
 
 /// CVE-2020-8555, CVE-2020-8562 and CVE-2022-3294
@@ -459,6 +505,26 @@ async fn a_given_ca_is_always_verified_and_is_read_again() {
     assert!(cluster.targets().is_empty());
     std::fs::write(&ca, &cluster.kubelet.certificate).unwrap();
     assert_eq!(admin.get(&path).await.0, 200);
+    assert_eq!(admin.get(LOG).await.0, 200);
+    let counted = [
+        "kube_apiserver_pod_logs_backend_tls_failure_total 1",
+        r#"kube_apiserver_pod_logs_insecure_backend_total{usage="enforce_tls"} 1"#,
+        r#"kube_apiserver_pod_logs_insecure_backend_total{usage="skip_tls_denied"} 3"#,
+    ];
+    assert_counted(&cluster, &counted).await;
+}
+
+#[tokio::test]
+async fn a_log_that_waits_for_its_reader_ends_at_shutdown() {
+    // More than the sockets hold.
+    let cluster = Cluster::start(|_| response("200 OK", &"a".repeat(64 << 20))).await;
+    let mut admin = cluster.admin(&[]).await;
+    let log = admin.send("GET", LOG, &Value::Null).await;
+    assert_eq!(log.status(), 200);
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    let Cluster { server, kubelet: _kubelet, .. } = cluster;
+    tokio::task::spawn_blocking(move || drop(server)).await.unwrap();
+    assert!(log.collect().await.is_err());
 }
 
 #[tokio::test]
@@ -524,6 +590,7 @@ async fn streams_are_counted_and_audited_and_hold_no_seat_and_end_at_shutdown() 
 async fn an_aggregated_server_gets_upgrades_with_the_front_proxys_headers() {
     let mock = Mock::start(|seen| match seen.target().rsplit('/').next().unwrap() {
         "refused" => response("403 Forbidden", ""),
+        "moved" => response("302 Found\r\nLocation: /elsewhere", ""),
         _ => switching(seen),
     })
     .await;
@@ -533,6 +600,10 @@ async fn an_aggregated_server_gets_upgrades_with_the_front_proxys_headers() {
     client.headers.extend(SPDY.into_iter().chain([("x-remote-user", "claimed")]));
     // CVE-2018-1002105: the connection is not the backend's yet.
     assert_eq!(client.get(&format!("{ROOT}/as/a/refused")).await.0, 403);
+    // CVE-2020-8559
+    let moved = client.send("GET", &format!("{ROOT}/as/a/moved"), &Value::Null).await;
+    assert!(moved.status() == 503 && !moved.headers().contains_key("location"));
+    moved.collect().await.unwrap();
     let path = format!("{ROOT}/as/a/console?b=c");
     assert_eq!(ping(client.send("GET", &path, &Value::Null).await).await, "pong");
     let seen = mock.seen.lock().iter().find(|seen| seen.target() == path).unwrap().clone();

@@ -153,6 +153,23 @@ async fn a_client_that_reads_nothing_is_closed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn patience_lasts_for_one_response() {
+    let made = make();
+    let (stream, _shutdown, served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    send_get(&mut stream, "/patient").await;
+    read_until(&mut stream, "\r\n\r\n").await;
+    // The second pause comes when the body has ended, and its last bytes are in the server's buffers.
+    for part in [LARGE_BYTES - 200_000, 200_000] {
+        tokio::time::sleep(WRITE_STALL_MAX * 100).await;
+        stream.read_exact(&mut vec![0; part]).await.unwrap();
+    }
+    let start = Instant::now();
+    send_get(&mut stream, "/large").await;
+    assert_eq!(seconds(start, served).await, WRITE_STALL_MAX);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_that_reads_slowly_gets_all_of_it() {
     let made = make();
     let (stream, _shutdown, _served) = serve_pipe(&made);

@@ -197,7 +197,7 @@ async fn upgrade(
     upgrading: Upgrading,
     remote: &Remote,
 ) -> Result<Reply, Failure> {
-    let slot = server.relays.slot()?;
+    let slot = server.relays.slot(&request)?;
     let Authorized { record, parts, user, connection, .. } = &request;
     let sender = Sender { user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let mut outgoing = Request::from_parts((**parts).clone(), ());

@@ -21,6 +21,7 @@ mod releases;
 mod reloads;
 mod requests;
 mod stored;
+mod streams;
 mod table;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -50,6 +51,7 @@ pub use flow_control::FlowControlObserver;
 pub(crate) use reloads::ReloadMetrics;
 pub use requests::{Answer, Filter, RequestMetrics, Watching};
 pub(crate) use stored::Files;
+pub(crate) use streams::StreamMetrics;
 pub(crate) use tokens::{TokenKind, TokenMetrics};
 pub use validation::ValidationObserver;
 pub use watches::WatchMetrics;

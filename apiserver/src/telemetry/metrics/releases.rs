@@ -40,6 +40,7 @@ const CHANGES: &[(&str, &str, Before)] = &[
     ("1.37", "serviceaccount_valid_tokens_total", Alpha),
     ("1.36", "apiserver_storage_events_received_total", Alpha),
     ("1.36", "apiserver_watch_list_duration_seconds", Alpha),
+    ("1.36", "apiserver_websocket_streaming_requests_total", Absent),
     ("1.36", "kubernetes_build_info", Alpha),
     (
         "1.35",

@@ -19,8 +19,8 @@ use codec::MediaType;
 const HEARD_BYTES_MAX: usize = 64 * 1024;
 /// The size of the read buffer. Clients mostly send pings.
 const READ_BYTES: usize = 4 * 1024;
-/// The send timeout, after which the client is considered gone.
-const SEND_MAX: Duration = Duration::from_secs(60);
+/// A watch's send timeout, after which the client is considered gone.
+pub(super) const SEND_MAX: Duration = Duration::from_secs(60);
 /// The timeout for the closing handshake.
 const CLOSE_MAX: Duration = Duration::from_millis(500);
 
@@ -51,8 +51,12 @@ impl Form {
 }
 
 /// Sends each event as one message, until the events end or the client disconnects.
-pub(super) async fn send<IO>(io: IO, events: impl Stream<Item = Bytes>, form: Form)
-where
+pub(super) async fn send<IO>(
+    io: IO,
+    events: impl Stream<Item = Bytes>,
+    form: Form,
+    send_max: Duration,
+) where
     IO: AsyncRead + AsyncWrite + Unpin,
 {
     let config = WebSocketConfig::default()
@@ -66,7 +70,7 @@ where
         let next = tokio::select! {
             heard = socket.next() => after(heard.as_ref()),
             event = events.next() => match event.and_then(|event| form.message(event)) {
-                Some(message) => match timeout(SEND_MAX, socket.send(message)).await {
+                Some(message) => match timeout(send_max, socket.send(message)).await {
                     Ok(Ok(())) => ControlFlow::Continue(()),
                     // The client is gone, so no close frame is sent.
                     Ok(Err(_)) | Err(_) => return,

@@ -4,6 +4,7 @@ mod channel;
 mod handshake;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -35,11 +36,13 @@ pub(super) fn answer(
     };
     let watching = request.record.watching.lock().take();
     let record = Arc::clone(&request.record);
+    let is_patient = request.connection.patience.is_granted();
+    let send_max = if is_patient { Duration::MAX } else { channel::SEND_MAX };
     request.connection.continue_with(async move {
         let _counted = watching.map(|watching| watching.answered(COUNTED_CODE));
         // The upgrade fails if the client disconnects before it gets the response.
         if let Ok(upgraded) = upgrade.await {
-            channel::send(TokioIo::new(upgraded), events, form).await;
+            channel::send(TokioIo::new(upgraded), events, form, send_max).await;
         }
         // Dropping the record reports the end of the watch to the metrics and the audit log.
         drop(record);

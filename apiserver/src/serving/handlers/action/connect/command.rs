@@ -26,15 +26,22 @@ pub(super) async fn serve(
     let mut upgrading = upgrading.ok_or_else(|| Status::bad_request("Upgrade request required"))?;
     let (features, pod) =
         (call.server.catalog.features(), format!("{}/{}", call.namespace, call.name));
+    let translates = features.on(match connect {
+        Connect::PortForward => Gate::PortForwardWebsockets,
+        _ => Gate::TranslateStreamCloseWebsocketRequests,
+    });
+    if translates {
+        call.server.metrics.streams().routed(connect.subresource());
+    }
     let target = if connect == Connect::PortForward {
-        if features.on(Gate::PortForwardWebsockets) {
+        if translates {
             upgrading.upgrade.unwrap_tunnel();
         }
         let ports = Vec::from_iter(options.items("ports").iter().map(Value::to_string)).join(",");
         let parameters = Vec::from_iter((!ports.is_empty()).then_some(("port", ports.as_str())));
         with_query(&format!("/portForward/{pod}"), parameters)
     } else {
-        if features.on(Gate::TranslateStreamCloseWebsocketRequests) {
+        if translates {
             let [stdin, stdout, stderr, tty] = STREAMS.map(|(name, _)| options.flag(name));
             upgrading.upgrade.translate(Streams { stdin, stdout, stderr, tty });
         }
@@ -44,7 +51,8 @@ pub(super) async fn serve(
             streams.map(|(_, name)| (name, "1")).chain(command.map(|it| ("command", it)));
         with_query(&format!("/{}/{pod}/{container}", connect.subresource()), parameters.collect())
     };
-    let (slot, outgoing) = (call.server.relays.slot()?, outgoing(&call.request, &target)?);
+    let (slot, outgoing) =
+        (call.server.relays.slot(&call.request)?, outgoing(&call.request, &target)?);
     let reply = slot.upgrade(&mut call.request, upgrading, kubelet, outgoing).await;
     Ok(reply.map_err(|why| Status::other(format!("error dialing backend: {why}")))?)
 }

@@ -30,14 +30,19 @@ pub(super) async fn serve(
     kubelet: &Backend,
     container: &str,
 ) -> Result<Reply, Failure> {
-    let slot = call.server.relays.slot()?;
+    let slot = call.server.relays.slot(&call.request)?;
     let path = format!("/containerLogs/{}/{}/{container}", call.namespace, call.name);
     let target = with_query(&path, parameters(&call.request.query));
     let url = go_quote(&format!("https://{}{target}", kubelet.authority()));
     let failed = |why: String| Status::other(format!("Get {url}: {why}"));
     let request = Request::get(target).body(Empty::<Bytes>::new());
     let request = request.map_err(|why| failed(why.to_string()))?;
-    let response = Box::pin(kubelet.send(request)).await.map_err(|why| failed(why.to_string()))?;
+    let response = Box::pin(kubelet.send(request)).await.map_err(|why| {
+        if why.is_of_certificate() {
+            call.server.metrics.streams().log_failed_on_certificate();
+        }
+        failed(why.to_string())
+    })?;
     let (head, body) = chunks(response).into_parts();
     match head.status.as_u16() {
         200..=206 => {}

@@ -161,6 +161,9 @@ async fn admitted_options(call: &Call<'_>, connect: Connect) -> Result<Value, Fa
     let (kind, features) =
         (connect.options_kind(&call.resource.kind.kind), call.server.catalog.features());
     if connect == Connect::Log {
+        let asks_to_skip_tls =
+            call.request.query.flag("insecureSkipTLSVerifyBackend") == Some(true);
+        call.server.metrics.streams().log_requested(asks_to_skip_tls);
         super::log_options::check(&call.request.query, &call.name, features)?;
         return Ok(connect.options(&kind, call)?);
     }

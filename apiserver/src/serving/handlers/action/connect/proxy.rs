@@ -112,7 +112,7 @@ async fn forward(mut call: Call<'_>, backend: &Backend, path: &str) -> Result<Re
             outgoing.headers_mut().insert(name, value);
         }
     }
-    let slot = call.server.relays.slot()?;
+    let slot = call.server.relays.slot(&call.request)?;
     let reply = match upgrading {
         Some(upgrading) => slot.upgrade(&mut call.request, upgrading, backend, outgoing).await,
         None => {

@@ -20,7 +20,7 @@ async fn begin(form: Form) -> Conversation {
     let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
     let (events, told) = mpsc::channel(16);
     let told = stream::unfold(told, |mut told| async { told.recv().await.map(|e| (e, told)) });
-    let ended = tokio::spawn(send(theirs, told, form));
+    let ended = tokio::spawn(send(theirs, told, form, SEND_MAX));
     let client = WebSocketStream::from_raw_socket(ours, Role::Client, None).await;
     Conversation { client, events, ended }
 }
@@ -116,7 +116,7 @@ async fn an_oversized_client_message_closes_the_socket() {
 #[tokio::test(start_paused = true)]
 async fn frames_that_are_not_masked_break_the_protocol() {
     let (mut ours, theirs) = tokio::io::duplex(PIPE_BYTES);
-    let ended = tokio::spawn(send(theirs, stream::pending(), Form::Text));
+    let ended = tokio::spawn(send(theirs, stream::pending(), Form::Text, SEND_MAX));
     // An empty, unmasked text frame.
     ours.write_all(&[0x81, 0]).await.unwrap();
     let mut client = WebSocketStream::from_raw_socket(ours, Role::Client, None).await;
