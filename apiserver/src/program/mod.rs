@@ -99,6 +99,10 @@ pub fn main() -> ExitCode {
             end(&clusters::run(&command).map_or_else(failed, Exit::Success), failure)
         }
         Ok(Invocation::KindAssets(folder)) => offline(kind_assets::run(&folder), failure),
+        Ok(Invocation::KindConfig(request)) => {
+            let failed = |error: kind::real::Error| Exit::failure([error.to_string()]);
+            end(&kind::real::run(&request).map_or_else(failed, Exit::Success), failure)
+        }
         Err(exit) => end(&exit, failure),
     }
 }

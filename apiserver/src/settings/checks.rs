@@ -11,8 +11,16 @@ use crate::settings::config::{Config, IssuerFlags, Settings};
 use crate::settings::files;
 use crate::settings::flags;
 
+/// All checks of this module.
+pub(crate) fn check_flags(settings: &Settings) -> Result<(), String> {
+    check_without_effect(settings)?;
+    check_gates(&settings.config)?;
+    strict_transport_security(settings)?;
+    check_jwks_uri(settings)
+}
+
 /// Rejects unsupported flags that must not be ignored, and warns about the others.
-pub(crate) fn check_without_effect(settings: &Settings) -> Result<(), String> {
+fn check_without_effect(settings: &Settings) -> Result<(), String> {
     for flag in &settings.config.without_effect {
         match cause(flag, settings) {
             Some(cause) => return Err(format!("--{flag}: {cause}")),
@@ -60,7 +68,7 @@ fn is_direct(path: &Path) -> bool {
 }
 
 /// Checks feature gates and API versions in the same way, and rejects the flags whose gate is off.
-pub(crate) fn check_gates(config: &Config) -> Result<(), String> {
+fn check_gates(config: &Config) -> Result<(), String> {
     let features = config.features();
     for gate in features.without_effect().map_err(|error| error.to_string())? {
         tracing::warn!("the feature gate {gate} is set and has no effect here");
@@ -105,7 +113,7 @@ pub(crate) fn strict_transport_security(
 }
 
 /// Validates `--service-account-jwks-uri`.
-pub(crate) fn check_jwks_uri(settings: &Settings) -> Result<(), String> {
+fn check_jwks_uri(settings: &Settings) -> Result<(), String> {
     match settings.jwks_uri.as_deref() {
         Some(uri) if !uri.parse().is_ok_and(|uri: Uri| uri.scheme_str() == Some("https")) => {
             Err(format!("service-account-jwks-uri requires https scheme, parsed as: {uri}"))

@@ -35,10 +35,8 @@ pub(super) async fn prepare(
     setup: Setup,
 ) -> Result<Prepared, StartError> {
     let config = &settings.config;
-    checks::check_without_effect(settings)?;
-    checks::check_gates(config)?;
+    checks::check_flags(settings)?;
     let strict_transport_security = checks::strict_transport_security(settings)?;
-    checks::check_jwks_uri(settings)?;
     let (admission, restrictions, credentials) = files::admission::complete(settings)?;
     let plan = Arc::new(Plan::read(&config.load)?);
     let encryption = Encryption::configured(settings.encryption.as_ref())?;

@@ -1,6 +1,7 @@
 //! Reads the whole command line: a command, or the flags of a server.
 
 pub(crate) mod cluster;
+mod kind_config;
 pub(crate) mod parser;
 
 use std::ffi::{OsStr, OsString};
@@ -12,6 +13,7 @@ use clap::parser::ValueSource;
 use features::Release;
 
 use self::cluster::ClusterCommand;
+use crate::program::clusters::kind::real;
 use crate::program::commands::apf::{self, Apf};
 use crate::program::commands::{Subcommand, kind_assets};
 use crate::program::envtest::{Etcd, Persona};
@@ -50,6 +52,7 @@ pub(crate) enum Invocation {
     Apf(Apf),
     Cluster(ClusterCommand),
     KindAssets(PathBuf),
+    KindConfig(real::Request),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
@@ -57,7 +60,7 @@ pub(crate) enum Invocation {
 /// # Errors
 ///
 /// [`Exit`] where there is nothing to do but to say something, and for what only
-/// [`crate::program::main`] carries out: `run`, `apf`, `cluster` and `kind-assets`.
+/// [`crate::program::main`] carries out: `run`, `apf`, `cluster`, `kind-assets` and `kind-config`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
     let name = match invocation_with(arguments.into_iter().collect(), None, None)? {
@@ -70,6 +73,7 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, E
         Invocation::Apf(_) => apf::NAME,
         Invocation::Cluster(_) => cluster::NAME,
         Invocation::KindAssets(_) => kind_assets::NAME,
+        Invocation::KindConfig(_) => kind_config::NAME,
     };
     Err(Exit::failure([format!("this program has no command {name:?}")]))
 }
@@ -121,6 +125,10 @@ pub(crate) fn invocation_with(
         }
         Some((kind_assets::NAME, matches)) => {
             kind_assets::read(matches).map(Invocation::KindAssets)
+        }
+        Some((kind_config::NAME, of_command)) => {
+            check_no_flags(&matches, kind_config::NAME)?;
+            kind_config::read(of_command).map(Invocation::KindConfig)
         }
         Some((parser::COMPLETIONS, matches)) => Err(match matches.get_one("shell") {
             Some(shell) => Exit::Success(parser::completion_script(*shell)),

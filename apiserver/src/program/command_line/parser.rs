@@ -18,9 +18,12 @@ pub(crate) fn program() -> Command {
     flags::parser()
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
         .override_usage("apiserver [flags] | apiserver <command>")
+        // Without clap's blank line above the usage, so that `-h` fits a screen.
+        .help_template("{about}\n{usage-heading} {usage}\n\n{all-args}{after-help}")
         .subcommand(run())
         .subcommand(super::cluster::parser())
         .subcommand(commands::kind_assets::parser())
+        .subcommand(super::kind_config::parser())
         .subcommand(commands::apf::parser())
         .subcommands(commands::parsers())
         .subcommand(completions())

@@ -1,12 +1,13 @@
 //! Cluster mode: whether the program is the API server of a real cluster, and what its flags mean then.
 
+use std::ffi::OsString;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use clap::ArgMatches;
 
 use super::persona::Persona;
 use super::reader::{Mode, Reader};
-use crate::settings::config::{ClusterMode, Config};
+use crate::settings::config::{ClusterMode, Config, Settings};
 
 /// kubeadm passes it, and test frameworks do not.
 const SWITCH: &str = "kubelet-client-certificate";
@@ -43,8 +44,22 @@ pub(crate) fn mode_of_program(
     if is_cluster { Mode::Cluster } else { usual }
 }
 
+/// Reads the flags that kubeadm would give the server, on a machine where it does not run.
+pub(crate) fn parse_real_cluster(flags: Vec<OsString>) -> Result<Settings, Vec<String>> {
+    let matches =
+        super::parser().no_binary_name(true).try_get_matches_from(super::canonical(flags));
+    let matches = matches.map_err(|error| vec![crate::system::exit::describe(&error)])?;
+    match mode_of_program(Persona::KubeApiserver, &matches, |_| false) {
+        Mode::Cluster => super::interpret::interpret(&[&matches], Mode::Cluster),
+        _ => Err(vec![format!(
+            "a real cluster needs --{SWITCH}, --tls-cert-file and --etcd-servers, and no other \
+             --storage-backend than etcd"
+        )]),
+    }
+}
+
 /// The default of a flag, where kube-apiserver's differs from the usual one.
-pub(super) fn default(flag: &str) -> Option<&'static str> {
+pub(crate) fn default(flag: &str) -> Option<&'static str> {
     match flag {
         "bind-address" => Some("0.0.0.0"),
         "storage-backend" => Some("etcd"),
@@ -91,11 +106,8 @@ pub(super) fn complete(reader: &mut Reader<'_>, config: &mut Config) -> Option<C
 
 #[cfg(test)]
 mod tests {
-    use std::ffi::OsString;
-
     use super::*;
     use crate::program::command_line::{Command, Invocation, invocation_with, parse};
-    use crate::settings::config::Settings;
     use crate::system::exit::Exit;
 
     const KUBELET: &str = "--kubelet-client-certificate=k.crt --kubelet-client-key=k.key";

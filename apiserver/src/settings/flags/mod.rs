@@ -27,11 +27,13 @@ use std::ffi::{OsStr, OsString};
 use clap::Command;
 
 pub(crate) use self::beyond_config::into_config;
-pub(crate) use self::cluster_mode::mode_of_program;
+pub(crate) use self::cluster_mode::{
+    default as cluster_default, mode_of_program, parse_real_cluster,
+};
 pub(crate) use self::flag::{OUTPUT, temporary_default};
 pub(crate) use self::reader::Mode;
 pub(crate) use self::spelling::canonical;
-pub(crate) use self::table::{arguments, is_flag, restricts, summary};
+pub(crate) use self::table::{arguments, is_flag, one_value_each, restricts, summary};
 use crate::settings::config::Settings;
 
 /// The parser of the server's flags alone.

@@ -1,6 +1,6 @@
 //! The general flags, and the parser's arguments from all flag tables.
 
-use clap::{Arg, ArgAction, ValueHint};
+use clap::{Arg, ArgAction, ArgMatches, ValueHint};
 
 use super::audit_flags::AUDIT_FLAGS;
 use super::delegation_flags::DELEGATION_FLAGS;
@@ -446,6 +446,22 @@ pub(super) fn kind(name: &str) -> Option<Kind> {
 /// The default of a flag.
 pub(super) fn default(name: &str) -> &'static str {
     ours().find(|flag| flag.name == name).map_or("", |flag| flag.default)
+}
+
+/// The given flags, each with one value that means as much as all of its values. The error names a
+/// flag that has no such value.
+pub(crate) fn one_value_each(matches: &ArgMatches) -> Result<Vec<(String, String)>, String> {
+    let given = matches.ids().filter_map(|id| Some((id.as_str(), kind(id.as_str())?)));
+    let joined = given.map(|(name, kind)| {
+        let values: Vec<_> =
+            matches.get_many::<String>(name).into_iter().flatten().cloned().collect();
+        match kind {
+            Kind::List => Ok((name.to_owned(), values.join(","))),
+            Kind::Array if values.len() > 1 => Err(name.to_owned()),
+            _ => Ok((name.to_owned(), values.last().cloned().unwrap_or_default())),
+        }
+    });
+    joined.collect()
 }
 
 pub(crate) fn is_flag(name: &str) -> bool {

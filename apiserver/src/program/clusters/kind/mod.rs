@@ -13,6 +13,7 @@ use clap::error::ErrorKind;
 use clap::{CommandFactory as _, Parser as _};
 
 use self::config::ConfigError;
+pub(crate) use self::config::real;
 use self::load::LoadError;
 use self::parser::{Create, Delete, Export, Get, Kind, Load, Name, Target, VERSION, Verb};
 use super::disk::{FileError, if_found};

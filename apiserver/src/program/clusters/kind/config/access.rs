@@ -53,7 +53,7 @@ fn is_enabled(names: &[&str], list: &str) -> bool {
 /// `document` is the `InitConfiguration` or `JoinConfiguration` of a control plane node.
 pub(super) fn check_pod_patches(
     document: &Document,
-    mounts: &mut Mounts<'_>,
+    mounts: &mut Mounts,
 ) -> Result<(), ConfigError> {
     let directory = document.patched["patches"].text("directory");
     if directory.is_empty() {

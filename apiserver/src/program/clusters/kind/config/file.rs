@@ -38,7 +38,7 @@ pub(crate) struct Config {
 #[serde(default, deny_unknown_fields, rename_all = "camelCase")]
 pub(super) struct NodeConfig {
     pub(super) role: Role,
-    image: String,
+    pub(super) image: String,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) extra_mounts: Vec<Mount>,
     extra_port_mappings: Vec<Value>,
@@ -71,6 +71,12 @@ pub(super) struct JsonPatch {
 impl Config {
     /// Reads the first document, as kind does.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, ConfigError> {
+        let (value, has_more_documents) = Self::first_document(bytes)?;
+        Ok(Self { has_more_documents, ..Self::of(value)? })
+    }
+
+    /// Also says whether more documents follow.
+    pub(super) fn first_document(bytes: &[u8]) -> Result<(Value, bool), ConfigError> {
         let failed = |it: Remark| ConfigError::Decode(format!("line {}: {}", it.line, it.message));
         let text = Text::new(bytes);
         let mut documents = text.documents();
@@ -82,13 +88,15 @@ impl Config {
         if value["kind"] != "Cluster" || value["apiVersion"] != API_VERSION {
             return Err(ConfigError::OtherKind);
         }
-        value.take_member("kind");
-        value.take_member("apiVersion");
         scalars_to_text(&mut value, &api::text::decode_lossy(bytes))?;
-        remove_nulls(&mut value);
-        let config = serde_json::from_value(value);
-        let config = config.map_err(|error| ConfigError::Decode(error.to_string()))?;
-        Ok(Self { has_more_documents: documents.next().is_some(), ..config })
+        Ok((value, documents.next().is_some()))
+    }
+
+    pub(super) fn of(mut document: Value) -> Result<Self, ConfigError> {
+        document.take_member("kind");
+        document.take_member("apiVersion");
+        remove_nulls(&mut document);
+        serde_json::from_value(document).map_err(|error| ConfigError::Decode(error.to_string()))
     }
 
     /// The release of `--image`, or else of the first control plane node that has an image.
@@ -100,15 +108,10 @@ impl Config {
         let planes = self.nodes.iter().filter(|node| node.role == Role::ControlPlane);
         let mut images = flag.into_iter().chain(planes.map(|node| node.image.as_str()));
         let Some(image) = images.find(|image| !image.is_empty()) else { return Ok(None) };
-        let without_digest = image.split('@').next().unwrap_or_default();
-        let tag = without_digest.rsplit(':').next().unwrap_or_default();
-        match Release::containing(tag) {
-            Ok(release) => Ok(Some(release)),
-            Err(FlagError::UnsupportedVersion(version)) if version.starts_with("1.") => {
-                Err(ConfigError::Image(image.to_owned()))
-            }
-            // `kind build node-image` gives the tag `latest`.
-            Err(_) => {
+        match release_of(image) {
+            Ok(Some(release)) => Ok(Some(release)),
+            Err(_) => Err(ConfigError::Image(image.to_owned())),
+            Ok(None) => {
                 warnings.add(format!(
                     "the image {image:?} names no Kubernetes release, so {0} is served. Choose \
                      one with APISERVER_FLAGS=--emulated-version={0}",
@@ -146,6 +149,18 @@ impl Config {
         if self.has_more_documents {
             warnings.add("as in kind, only the first document of the config is read".to_owned());
         }
+    }
+}
+
+/// The release that an image's tag names, or an error if that is not served.
+pub(super) fn release_of(image: &str) -> Result<Option<Release>, FlagError> {
+    let without_digest = image.split('@').next().unwrap_or_default();
+    match Release::containing(without_digest.rsplit(':').next().unwrap_or_default()) {
+        Err(FlagError::UnsupportedVersion(version)) if version.starts_with("1.") => {
+            Err(FlagError::UnsupportedVersion(version))
+        }
+        // `kind build node-image` gives the tag `latest`.
+        found => Ok(found.ok()),
     }
 }
 

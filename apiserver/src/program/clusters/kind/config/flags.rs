@@ -6,6 +6,7 @@ use super::error::FileError;
 use super::kubeadm::{self, Flags};
 use super::mounts::{Format, Mounts};
 use super::{ConfigError, Warnings};
+use crate::program::clusters::state::Cluster;
 use crate::settings::flags;
 
 /// These say where kube-apiserver listens and stores inside its node. Here they would open a port
@@ -24,7 +25,7 @@ const OF_THE_NODE: [&str; 10] = [
 ];
 
 /// The files that kubeadm generates unless they are mounted. This server has keys of its own then.
-const KEYS: [(&str, &str); 8] = [
+pub(super) const KEYS: [(&str, &str); 8] = [
     ("client-ca-file", "ca.crt"),
     ("tls-cert-file", "apiserver.crt"),
     ("tls-private-key-file", "apiserver.key"),
@@ -39,7 +40,7 @@ const KEYS: [(&str, &str); 8] = [
 const SYSTEM_CAS: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 const FRONT_PROXY_CA: &str = "requestheader-client-ca-file";
-const FRONT_PROXY: [(&str, &str); 4] = [
+pub(super) const FRONT_PROXY: [(&str, &str); 4] = [
     ("requestheader-allowed-names", "front-proxy-client"),
     ("requestheader-username-headers", "X-Remote-User"),
     ("requestheader-group-headers", "X-Remote-Group"),
@@ -51,7 +52,8 @@ pub(super) fn of_server(
     usual: &[(&'static str, &str)],
     extra: &Flags,
     keys: &Path,
-    mounts: &mut Mounts<'_>,
+    cluster: &Cluster,
+    mounts: &mut Mounts,
     warnings: &mut Warnings,
 ) -> Result<Vec<String>, ConfigError> {
     let is_usual = |name: &str| kubeadm::last(extra, name).is_none();
@@ -88,7 +90,10 @@ pub(super) fn of_server(
                 }
             }
             (_, Some(format)) => {
-                flags.push((name, mounts.readable(Path::new(&value), format).map_err(failed)?));
+                flags.push((
+                    name,
+                    mounts.readable(Path::new(&value), format, cluster).map_err(failed)?,
+                ));
             }
             (_, None) => flags.push((name, value)),
         }
@@ -110,7 +115,7 @@ pub(super) fn of_server(
 
 /// `None` for a flag that names no file. It goes by the name's end, so that a flag which the server
 /// learns later is covered too.
-fn format(name: &str) -> Option<Format> {
+pub(super) fn format(name: &str) -> Option<Format> {
     match name {
         "runtime-config" => None,
         "admission-control-config-file" => Some(Format::Admission),
@@ -130,7 +135,7 @@ fn key_flags(path: &str, keys: &Path) -> impl Iterator<Item = &'static str> {
 }
 
 /// Whether the mounts leave the file to the node's image or to kubeadm.
-fn is_missing(path: &str, mounts: &mut Mounts<'_>) -> bool {
+fn is_missing(path: &str, mounts: &mut Mounts) -> bool {
     match mounts.in_container(Path::new(path)) {
         Ok(place) => !place.is_mount_point && place.path.try_exists().is_ok_and(|is| !is),
         Err(error) => matches!(error, FileError::NoMount(_)),
@@ -139,7 +144,7 @@ fn is_missing(path: &str, mounts: &mut Mounts<'_>) -> bool {
 
 fn audit_log(
     path: &Path,
-    mounts: &mut Mounts<'_>,
+    mounts: &mut Mounts,
     warnings: &mut Warnings,
 ) -> Result<Vec<(&'static str, String)>, FileError> {
     match mounts.in_container(path) {

@@ -1,7 +1,8 @@
 //! kind's configuration file, as nodes and flags of the server.
 //!
 //! As in kind, each node gets a kubeadm configuration (`generated`), to which the cluster's and
-//! then the node's `patches` apply. [`plan`] reads the result where kubeadm would.
+//! then the node's `patches` apply. [`plan`] reads the result where kubeadm would. `real` writes
+//! such a file for the real kind.
 
 mod access;
 mod error;
@@ -13,6 +14,7 @@ mod mounts;
 mod network;
 mod nodes;
 mod patches;
+pub(crate) mod real;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -35,6 +37,9 @@ use crate::program::clusters::topology::{Node, Role, Taint, Topology};
 use crate::settings::flags::variable;
 
 pub(super) const CONTROL_PLANE: &str = "node-role.kubernetes.io/control-plane";
+
+/// The default of kubeadm's `certificatesDir`.
+const KEYS_DIRECTORY: &str = "/etc/kubernetes/pki";
 
 /// How to start a cluster.
 pub(super) struct Plan {
@@ -96,10 +101,10 @@ pub(super) fn plan(
     let first = first.ok_or(ConfigError::NoControlPlane)?;
     let [mut cluster, mut init, mut kubelet, proxy] =
         [CLUSTER, INIT, KUBELET, PROXY].map(|kind| configured[first].take(kind));
-    let keys = or(cluster.text("certificatesDir")?, "/etc/kubernetes/pki");
+    let keys = or(cluster.text("certificatesDir")?, KEYS_DIRECTORY);
     let volumes = cluster.take("apiServer.extraVolumes", "a list of volumes")?;
     let of_node = |node: &NodeConfig, volumes| {
-        Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys), place)
+        Mounts::new(node.extra_mounts.clone(), volumes, Path::new(&keys))
     };
     let mut mounts = of_node(&config.nodes[first], volumes);
     access::check(&cluster, &init)?;
@@ -146,7 +151,7 @@ pub(super) fn plan(
         ("emulated-version", &version),
     ];
     let extra = cluster.flags("apiServer.extraArgs", |_| true)?;
-    flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), &mut mounts, warnings)?);
+    flags.extend(flags::of_server(&usual, &extra, Path::new(&keys), place, &mut mounts, warnings)?);
 
     [cluster, init, kubelet, proxy].iter().for_each(|document| document.warn(warnings));
     if mounts.used() < config.nodes.iter().map(|node| node.extra_mounts.len()).sum() {

@@ -70,8 +70,7 @@ pub(super) struct Place {
     pub(super) is_mount_point: bool,
 }
 
-pub(super) struct Mounts<'a> {
-    cluster: &'a Cluster,
+pub(super) struct Mounts {
     mounts: Vec<Mount>,
     volumes: Vec<Volume>,
     /// The indexes of the mounts that a path has led through.
@@ -82,18 +81,12 @@ pub(super) struct Mounts<'a> {
     pub(super) reached: BTreeSet<String>,
 }
 
-impl<'a> Mounts<'a> {
-    pub(super) fn new(
-        mounts: Vec<Mount>,
-        extra: Vec<Volume>,
-        keys: &Path,
-        cluster: &'a Cluster,
-    ) -> Self {
+impl Mounts {
+    pub(super) fn new(mounts: Vec<Mount>, extra: Vec<Volume>, keys: &Path) -> Self {
         let usual = TRUST_STORES.map(Path::new).into_iter().chain([keys]);
         let usual =
             usual.map(|it| Volume { host_path: it.into(), mount_path: it.into(), read_only: true });
         Self {
-            cluster,
             mounts,
             volumes: usual.chain(extra).collect(),
             used: BTreeSet::new(),
@@ -143,7 +136,12 @@ impl<'a> Mounts<'a> {
 
     /// The file that the server reads for a path in the container. If the mounted file names
     /// others, this is a copy with their paths on this machine.
-    pub(super) fn readable(&mut self, path: &Path, format: Format) -> Result<String, FileError> {
+    pub(super) fn readable(
+        &mut self,
+        path: &Path,
+        format: Format,
+        cluster: &Cluster,
+    ) -> Result<String, FileError> {
         let mounted = self.in_container(path)?.path;
         self.reached.insert(format!("The API server reads {}", resolved(&mounted).display()));
         if format == Format::Plain {
@@ -153,13 +151,13 @@ impl<'a> Mounts<'a> {
         let parsed = codec::yaml::parse(source.as_bytes());
         let written = parsed.map_err(|why| FileError::Syntax(mounted.clone(), why))?.into_value();
         let mut content = written.clone();
-        self.replace_paths(&mut content, format, &clean(&path.join("..")))?;
+        self.replace_paths(&mut content, format, &clean(&path.join("..")), cluster)?;
         // What cannot be read twice, such as a pipe, is copied too.
         if content == written && mounted.is_file() {
             return text(mounted);
         }
         let name = mounted.file_name().unwrap_or_default().to_string_lossy();
-        let copy = self.cluster.copy(self.copies.len(), &name);
+        let copy = cluster.copy(self.copies.len(), &name);
         self.copies.push((copy.clone(), content.to_string()));
         text(copy)
     }
@@ -189,18 +187,19 @@ impl<'a> Mounts<'a> {
         content: &mut Value,
         format: Format,
         directory: &Path,
+        cluster: &Cluster,
     ) -> Result<(), FileError> {
         match content {
-            Value::Array(items) => {
-                items.iter_mut().try_for_each(|item| self.replace_paths(item, format, directory))
-            }
+            Value::Array(items) => items
+                .iter_mut()
+                .try_for_each(|item| self.replace_paths(item, format, directory, cluster)),
             Value::Object(fields) => fields.iter_mut().try_for_each(|(field, value)| {
                 match (format.named_by(field), value) {
                     (Some(named), Value::String(path)) if !path.is_empty() => {
-                        *path = self.readable(&directory.join(&*path), named)?;
+                        *path = self.readable(&directory.join(&*path), named, cluster)?;
                         Ok(())
                     }
-                    (_, value) => self.replace_paths(value, format, directory),
+                    (_, value) => self.replace_paths(value, format, directory, cluster),
                 }
             }),
             _ => Ok(()),

@@ -1,0 +1,204 @@
+//! What is added to the user's file, for one version of kubeadm's format.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use api::json::Fields as _;
+use features::Release;
+use serde_json::{Value, json};
+
+use super::super::error::FileError;
+use super::super::file::release_of;
+use super::super::flags::format;
+use super::super::kubeadm::{self, CLUSTER, Flags, V1BETA4};
+use super::super::mounts::Format;
+use super::Error;
+use super::server::{RELEASE, Server};
+use crate::program::envtest::release;
+
+/// The directory of our mounts, on a node and in the server's container.
+const MOUNTS: &str = "/opt/apiserver";
+/// The directory of the program in kube-apiserver's image.
+const PROGRAMS: &str = "/usr/local/bin";
+const PROGRAM: &str = "kube-apiserver";
+/// The file in which a node's image has its version of Kubernetes.
+const NODE_VERSION: &str = "/kind/version";
+/// Starts the patch that a later run replaces, because the image may have changed.
+const RELEASE_MARK: &str = "# apiserver kind-config: the release of the image\n";
+
+/// Lists to which a flag adds. Any other flag replaces the file's.
+const ADDING: [&str; 4] =
+    ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
+/// Flags that name a file to read, besides those that `format` knows by their ending.
+const READ: [&str; 4] =
+    ["load", "kubelet-client-certificate", "kubelet-client-key", "kubelet-certificate-authority"];
+const WRITTEN: [&str; 2] = ["audit-log-path", "log-creates"];
+
+#[derive(Default, PartialEq)]
+pub(super) struct Addition {
+    flags: Flags,
+    /// Those of `flags` that the file does not set so already.
+    changed: Flags,
+    release: Option<Release>,
+    /// A JSON patch, because a merge patch would replace the user's volumes.
+    volumes: Vec<Value>,
+    /// Files of this machine, by their path on a node.
+    pub(super) mounts: BTreeMap<String, String>,
+}
+
+impl Addition {
+    pub(super) fn new(
+        mut server: Server,
+        image: &str,
+        binary: &Path,
+        flags: &Flags,
+    ) -> Result<Self, Error> {
+        let mut addition = Self::default();
+        addition.mount(&mut server, binary, PROGRAM, PROGRAMS)?;
+        for (name, value) in flags {
+            let value = addition.value(&mut server, name, value)?;
+            if kubeadm::last(&server.flags, name) != Some(&value) {
+                addition.changed.push((name.clone(), value.clone()));
+            }
+            addition.flags.push((name.clone(), value));
+        }
+        if [flags, &server.flags].iter().all(|flags| kubeadm::last(flags, RELEASE).is_none()) {
+            addition.release = release_of(image).map_err(|_| Error::Release(image.to_owned()))?;
+            if addition.release.is_none() {
+                // The server reads this file if it lies beside the program.
+                addition.volume(&mut server, NODE_VERSION, release::FILE, PROGRAMS)?;
+            }
+        }
+        Ok(addition)
+    }
+
+    /// The value of a flag in the server's container.
+    fn value(&mut self, server: &mut Server, name: &str, value: &str) -> Result<String, Error> {
+        let (path, is_written) = (Path::new(value), WRITTEN.contains(&name));
+        let format = if READ.contains(&name) { Some(Format::Plain) } else { format(name) };
+        match name {
+            "secure-port" => return Err(Error::OfKind("secure-port", "apiServerPort")),
+            "bind-address" => return Err(Error::OfKind("bind-address", "apiServerAddress")),
+            _ if ADDING.contains(&name) => return Ok(joined(server.value(name), value)),
+            _ if format.is_none() && !is_written => return Ok(value.to_owned()),
+            // The check of all flags refuses or ignores these.
+            "data-dir" | "cert-dir" => return Ok(value.to_owned()),
+            _ => {}
+        }
+        let is_in_volume = path.is_absolute()
+            && !matches!(server.mounts.in_container(path), Err(FileError::NoVolume(_)));
+        if is_in_volume || value.is_empty() || (name, value) == ("audit-log-path", "-") {
+            return Ok(value.to_owned());
+        }
+        let unmounted = |why| Err(Error::Unmounted(format!("--{name}={value}"), why));
+        match format {
+            _ if is_written => unmounted("the server would write it"),
+            Some(Format::Plain) if path.is_file() || path.is_dir() => {
+                self.mount(server, path, name, MOUNTS)?;
+                Ok(format!("{MOUNTS}/{name}"))
+            }
+            Some(Format::Plain) => unmounted("this machine has no such file"),
+            _ => unmounted("it may name other files"),
+        }
+    }
+
+    /// Brings a file of this machine to `directory/name` in the container.
+    fn mount(
+        &mut self,
+        server: &mut Server,
+        file: &Path,
+        name: &str,
+        directory: &str,
+    ) -> Result<(), Error> {
+        let file = file.canonicalize().map_err(Error::at(file))?;
+        // kind joins a mount's paths with colons.
+        let text = file.to_str().filter(|text| !text.contains(':'));
+        let text = text.ok_or_else(|| Error::Path(file.clone()))?;
+        let on_node = format!("{MOUNTS}/{name}");
+        self.volume(server, &on_node, name, directory)?;
+        self.mounts.insert(on_node, text.to_owned());
+        Ok(())
+    }
+
+    /// Brings a file of the node to `directory/name` in the container.
+    fn volume(
+        &mut self,
+        server: &mut Server,
+        on_node: &str,
+        name: &str,
+        directory: &str,
+    ) -> Result<(), Error> {
+        let volume = json!({
+            "name": format!("apiserver-{name}"),
+            "hostPath": on_node,
+            "mountPath": format!("{directory}/{name}"),
+            "readOnly": true,
+        });
+        let collides = |other: &&Value| {
+            other["name"] == volume["name"]
+                || Path::new(other.text("mountPath")) == Path::new(volume.text("mountPath"))
+        };
+        let (path, value) = match server.volumes.iter().find(collides) {
+            Some(earlier) if *earlier == volume => return Ok(()),
+            Some(other) => return Err(Error::Volume(other.text("name").to_owned())),
+            None if server.volumes.is_empty() => ("/apiServer/extraVolumes", json!([volume])),
+            None => ("/apiServer/extraVolumes/-", volume.clone()),
+        };
+        self.volumes.push(json!({ "op": "add", "path": path, "value": value }));
+        server.volumes.push(volume);
+        Ok(())
+    }
+
+    /// Appends the patches to a node. Without `api_version` they apply to every format.
+    pub(super) fn patch(&self, node: &mut Value, api_version: Option<&str>) {
+        let release = self.release.map(|release| (RELEASE.to_owned(), release.to_string()));
+        for (mark, flags) in [("", &self.changed[..]), (RELEASE_MARK, release.as_slice())] {
+            let pairs = flags.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+            let arguments: Value = match api_version {
+                _ if flags.is_empty() => continue,
+                Some(V1BETA4) => pairs.map(|it| json!({ "name": it.0, "value": it.1 })).collect(),
+                // kind turns the map into a list where it must.
+                _ => pairs.collect(),
+            };
+            let mut patch = json!({ "kind": CLUSTER, "apiServer": { "extraArgs": arguments } });
+            if let Some(api_version) = api_version {
+                patch.set("apiVersion", api_version);
+            }
+            node.push_item("kubeadmConfigPatches", format!("{mark}{}", yaml(&patch)).into());
+        }
+        if !self.volumes.is_empty() {
+            let mut patch = json!({ "kind": CLUSTER, "patch": yaml(&json!(self.volumes)) });
+            if let Some((group, version)) = api_version.and_then(|it| it.split_once('/')) {
+                patch.set("group", group);
+                patch.set("version", version);
+            }
+            node.push_item("kubeadmConfigPatchesJSON6902", patch);
+        }
+    }
+
+    /// A node's JSON patches apply after our flags, and may undo them.
+    pub(super) fn check_kept(&self, server: &Server) -> Result<(), Error> {
+        let release = self.release.map(|release| (RELEASE.to_owned(), release.to_string()));
+        let mut flags = self.flags.iter().chain(&release);
+        let lost = flags.find(|(name, value)| kubeadm::last(&server.flags, name) != Some(value));
+        lost.map_or(Ok(()), |(name, _)| Err(Error::Overridden(name.clone())))
+    }
+}
+
+/// Removes the release that an earlier run took from the image.
+pub(super) fn remove_release(node: &mut Value) {
+    if let Some(Value::Array(patches)) = node.get_mut("kubeadmConfigPatches") {
+        patches.retain(|patch| !patch.as_str().is_some_and(|it| it.starts_with(RELEASE_MARK)));
+    }
+}
+
+/// The items of both lists. Of `key=value` items with one key, the added one stays.
+fn joined(list: &str, added: &str) -> String {
+    let key = |item: &str| item.split('=').next().unwrap_or_default().trim().to_owned();
+    let kept = list.split(',').filter(|item| !added.split(',').any(|new| key(new) == key(item)));
+    kept.chain(added.split(',')).filter(|item| !item.is_empty()).collect::<Vec<_>>().join(",")
+}
+
+pub(super) fn yaml(value: &Value) -> String {
+    String::from_utf8_lossy(&codec::yaml::to_vec(value)).into_owned()
+}
