@@ -21,7 +21,13 @@ jobs:
       - uses: actions/checkout@v5
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - uses: azure/setup-kubectl@v4
+      - if: runner.os == 'Linux'
+        run: |
+          sudo apt-get update && sudo apt-get install --yes musl-tools
+          rustup target add "$(uname -m)-unknown-linux-musl"
       - run: packaging/build
+      - if: runner.os == 'Linux'
+        run: ls target/packages/*-musl.tar.gz
       - run: packaging/check
       - uses: actions/upload-artifact@v4
         with:
