@@ -7,6 +7,7 @@ pub mod envtest;
 pub(crate) mod remote;
 mod run;
 mod run_environment;
+mod stale_check;
 pub(crate) mod view;
 
 use std::ffi::OsString;
@@ -44,6 +45,7 @@ pub fn main() -> ExitCode {
     }
     let failure = match arguments.get(1) {
         Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
+        Some(command) if command == stale_check::arguments::NAME => stale_check::FAILED.into(),
         _ => ExitCode::FAILURE,
     };
     let added = std::env::var_os(variable::NAME).filter(|value| !value.is_empty());
@@ -90,6 +92,12 @@ pub fn main() -> ExitCode {
             let config = &run.settings.config;
             crate::telemetry::logging::start(config.verbosity, config.logging_format);
             run::run(run).unwrap_or_else(|error| {
+                fail(&format!("Error: {error}\n"));
+                error.exit_code()
+            })
+        }
+        Ok(Invocation::StaleCheck(arguments)) => {
+            stale_check::run(&arguments).unwrap_or_else(|error| {
                 fail(&format!("Error: {error}\n"));
                 error.exit_code()
             })

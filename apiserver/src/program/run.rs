@@ -79,7 +79,7 @@ pub(super) fn run(
     if let Err(error) = environment.hand_back() {
         tracing::warn!(%error, "what the command has appended to $BASH_ENV is lost");
     }
-    Ok(exit_code(status))
+    Ok(exit_code(status).into())
 }
 
 /// Waits for the command to end, and forwards signals to it meanwhile.
@@ -104,7 +104,7 @@ fn wait(mut child: Child, signals: &mut SignalsInfo<WithOrigin>) -> io::Result<E
 }
 
 /// As a shell reports it: the command's own code, or 128 plus the signal that ended it.
-fn exit_code(status: ExitStatus) -> ExitCode {
+pub(super) fn exit_code(status: ExitStatus) -> u8 {
     let code = status.code().or_else(|| status.signal().map(|signal| 128 + signal));
-    code.and_then(|code| u8::try_from(code).ok()).map_or(ExitCode::FAILURE, ExitCode::from)
+    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
 }

@@ -1,5 +1,5 @@
-//! The environment of the command of `apiserver run`. No variable in it leads a client to another
-//! cluster, or makes a shell or make set one that does.
+//! The environment of the command of `apiserver run` and `stale-check`. No variable in it leads a
+//! client to another cluster, or makes a shell or make set one that does.
 //!
 //! The pytest plugin does the same in `_environment.py`, and has the files that both use.
 
@@ -63,11 +63,11 @@ impl Environment {
         }
     }
 
-    fn get(&self, name: &str) -> Option<&OsStr> {
+    pub(super) fn get(&self, name: &str) -> Option<&OsStr> {
         self.variables.get(OsStr::new(name)).map(|it| &**it).filter(|value| !value.is_empty())
     }
 
-    fn set(&mut self, name: &str, value: impl Into<OsString>) {
+    pub(super) fn set(&mut self, name: &str, value: impl Into<OsString>) {
         self.variables.insert(name.into(), value.into());
     }
 

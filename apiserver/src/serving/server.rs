@@ -21,6 +21,7 @@ use crate::telemetry::audit::Audit;
 use crate::telemetry::create_log::CreateLog;
 use crate::telemetry::metrics::{Metrics, ValidationObserver};
 use crate::telemetry::object_counts::ObjectCounts;
+use crate::telemetry::write_record::WriteRecord;
 use admission::QuotaLocks;
 use admission::dynamic::DynamicAdmission;
 use registry::catalog::{Catalog, Served};
@@ -91,6 +92,8 @@ pub struct Server {
     pub(crate) watch_lag: Option<Arc<WatchLag>>,
     /// `--log-creates`
     pub(crate) create_log: Option<CreateLog>,
+    /// `--record-writes`
+    pub(crate) write_record: Option<Arc<WriteRecord>>,
 }
 
 impl Server {

@@ -34,6 +34,7 @@ use crate::serving::{health::Health, server::Server, skew::SkewWarning, watch_la
 use crate::settings::config::{Config, Settings};
 use crate::settings::files::outgoing;
 use crate::telemetry::metrics::{About, Counting};
+use crate::telemetry::write_record::WriteRecord;
 use crate::telemetry::{audit::Audit, create_log::CreateLog, object_counts::ObjectCounts};
 
 pub(super) fn url(address: SocketAddr) -> String {
@@ -64,6 +65,7 @@ pub(super) struct Parts {
 pub(super) struct Logs {
     pub(super) audit: Option<Arc<Audit>>,
     pub(super) create_log: Option<CreateLog>,
+    pub(super) write_record: Option<Arc<WriteRecord>>,
 }
 
 /// Notes the start in the store, and builds a server on it.
@@ -71,7 +73,7 @@ pub(super) async fn build(
     settings: &Settings,
     parts: Parts,
     backend: Arc<dyn Backend>,
-    Logs { audit, create_log }: Logs,
+    Logs { audit, create_log, write_record }: Logs,
 ) -> Result<Arc<Server>, StartError> {
     let Parts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
     let (config, features) = (&settings.config, settings.config.features());
@@ -130,8 +132,14 @@ pub(super) async fn build(
     Ok(Arc::new(Server {
         runtimes: parts.runtimes.into_iter().chain([Handle::current()]).collect(),
         registry: Arc::new(registry),
-        watch_lag: WatchLag::start(&settings.watch_lag, &catalog, &shutdown.graceful),
+        watch_lag: WatchLag::start(
+            &settings.watch_lag,
+            &catalog,
+            write_record.clone(),
+            &shutdown.graceful,
+        ),
         create_log,
+        write_record,
         skew: settings
             .cluster_mode
             .filter(|mode| !mode.names_release)

@@ -30,7 +30,7 @@ use crate::identity::access::TokenKeys;
 use crate::identity::pki::{self, Kubeconfig};
 pub use crate::serving::server::Server;
 use crate::settings::config::{Config, Settings};
-use crate::telemetry::{audit::Audit, create_log::CreateLog};
+use crate::telemetry::{audit::Audit, create_log::CreateLog, write_record::WriteRecord};
 
 /// What a server is handed besides its flags.
 pub(crate) struct Setup {
@@ -120,6 +120,8 @@ pub(crate) async fn start_with(
     let audit = Audit::open_with(&config.audit, webhook, parts.counting.audit(), clock)?;
     let create_log = settings.create_log.as_deref().map(CreateLog::open);
     let create_log = create_log.transpose().map_err(|error| error.to_string())?;
+    let write_record = settings.write_record.as_deref().map(WriteRecord::open);
+    let write_record = write_record.transpose().map_err(|error| error.to_string())?;
     let raw = open_store(&mut store, &encryption, prepared.unreadable).await?;
     unsaved.save()?;
     let backend = encryption.wrap(&raw);
@@ -134,7 +136,8 @@ pub(crate) async fn start_with(
             parts.keys = TokenKeys::new(config, &pki)?;
         }
     }
-    let server = Box::pin(build(settings, parts, backend, Logs { audit, create_log })).await?;
+    let logs = Logs { audit, create_log, write_record };
+    let server = Box::pin(build(settings, parts, backend, logs)).await?;
     // The controllers of a start that fails must not go on writing.
     let stopping = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));

@@ -13,7 +13,7 @@ use crate::data::store::{self, Store};
 use crate::identity::access::{AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Authority, ClusterKeys, Kubeconfig, Pki, Unsaved};
 use crate::settings::{checks, config::Settings, files};
-use crate::telemetry::{create_log::CreateLog, metrics::Counting};
+use crate::telemetry::{create_log::CreateLog, metrics::Counting, write_record::WriteRecord};
 
 /// What the writes of a start need.
 pub(super) struct Prepared {
@@ -42,6 +42,8 @@ pub(super) async fn prepare(
     let encryption = Encryption::configured(settings.encryption.as_ref())?;
     let create_log = settings.create_log.as_deref();
     create_log.map(CreateLog::check).transpose().map_err(|error| error.to_string())?;
+    let write_record = settings.write_record.as_deref();
+    write_record.map(WriteRecord::check).transpose().map_err(|error| error.to_string())?;
     // The type tables are built meanwhile.
     let (features, runtime_config) = (config.features(), config.runtime_config.clone());
     let resources = aside(move || Ok(Resources::for_features(features, &runtime_config)));
@@ -92,7 +94,7 @@ pub(super) async fn prepare(
         runtimes: setup.workers.handles().cloned().collect(),
         shutdown: shutdown.clone(),
     };
-    let writes_logs = config.audit.log.is_some() || create_log.is_some();
+    let writes_logs = config.audit.log.is_some() || create_log.or(write_record).is_some();
     let leaves_traces = store.is_durable() || !unsaved.is_empty() || writes_logs;
     if leaves_traces && trial::is_needed(config) {
         let copy = trial::copy(store.existing(), &*encryption).await?;

@@ -66,6 +66,9 @@ impl Ready {
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {
             tracing::warn!("{warning}");
         }
+        if let Some(record) = &server.write_record {
+            record.close().await;
+        }
         if let Some(audit) = &server.audit {
             let closed = tokio::time::timeout(AUDIT_CLOSE_MAX, audit.close());
             // A second signal skips the wait.

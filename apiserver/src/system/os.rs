@@ -15,7 +15,7 @@ use rustix::fs::{
 };
 use rustix::process::{
     FlockType, Pid, Resource, Rlimit, Signal, fcntl_getlk, geteuid, getrlimit, kill_process,
-    setrlimit, setsid,
+    kill_process_group, setrlimit, setsid, test_kill_process_group,
 };
 use rustix::termios::{LocalModes, tcgetattr};
 
@@ -102,6 +102,18 @@ pub(crate) fn raise_open_files_limit() -> io::Result<()> {
 pub(crate) fn send_signal(child: &Child, signal: i32) -> io::Result<()> {
     let signal = Signal::from_named_raw(signal).ok_or(io::ErrorKind::InvalidInput)?;
     Ok(kill_process(Pid::from_child(child), signal)?)
+}
+
+/// Sends a signal to all that is left of the process group that a child has founded.
+pub(crate) fn signal_group(leader: &Child, signal: i32) {
+    if let Some(signal) = Signal::from_named_raw(signal) {
+        let _sent = kill_process_group(Pid::from_child(leader), signal);
+    }
+}
+
+/// Whether a process is left in that group.
+pub(crate) fn has_group(leader: &Child) -> bool {
+    test_kill_process_group(Pid::from_child(leader)).is_ok()
 }
 
 pub(crate) const REPORTS_IGNORED_SIGNALS: bool = cfg!(target_os = "linux");

@@ -5,3 +5,4 @@ pub(crate) mod create_log;
 pub mod logging;
 pub mod metrics;
 pub mod object_counts;
+pub(crate) mod write_record;

@@ -3,9 +3,9 @@ package envtest
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"runtime"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -23,39 +23,44 @@ func inExample(t *testing.T, commands string) string {
 	return string(output)
 }
 
-// TestTheDocumentedRecipeShowsTheExamplesBug takes the recipe from the page. It uses the longest lag,
-// so that a busy machine cannot hide the bug.
-func TestTheDocumentedRecipeShowsTheExamplesBug(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/stale-caches.md")
+// staleCheck runs the command on one test of the example. It uses the longest lag, so that a busy
+// machine cannot hide the bug.
+func staleCheck(t *testing.T, test string) string {
+	t.Helper()
+	program, err := filepath.EvalSymlinks(filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kube-apiserver"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	recipe := regexp.MustCompile(`(?m)^    d=.*\n(    .*\n){2}`).Find(page)
-	if recipe == nil {
-		t.Fatal("the page has no recipe")
-	}
+	// Without -count=1: the command itself must keep Go from repeating the first run's result.
+	return inExample(t, "'"+program+"' stale-check --watch-lag=owned=10s -- go test -run="+test+" . ; echo exit $?; ls -A $TMPDIR")
+}
+
+func TestStaleCheckNamesTheExamplesBug(t *testing.T) {
+	expected := regexp.MustCompile(`held events of pods
+tests that fail only with lag:
+  TestGeneratedNames
+suspect  Pool.example.com creates more pods with lag: \d+, not 5
+         default/workers: created workers-\w+ while the creation of \d+ of its pods was held
+exit 1
+$`)
 	// The bug is a race, which a busy machine may lose without any lag.
 	for attempt := 1; ; attempt++ {
-		output := inExample(t, strings.ReplaceAll(string(recipe), "300ms", "10s"))
-		count := func(line string) int {
-			found := regexp.MustCompile(`(?m)^ *(\d+) ` + line + `$`).FindStringSubmatch(output)
-			if found == nil {
-				t.Fatalf("%s is not counted:\n%s", line, output)
-			}
-			number, _ := strconv.Atoi(found[1])
-			return number
-		}
-		// Each of the two tests has its own server, with one pool of 5.
-		if count("0:pools.example.com") != 2 || count("10s:pools.example.com") != 2 || count("10s:pods") < 5+8 ||
-			!strings.Contains(output, "--- FAIL: TestGeneratedNames") || strings.Contains(output, "--- FAIL: TestFixedNames") {
-			t.Fatalf("with lag, generated names alone must make too many pods:\n%s", output)
-		}
-		if count("0:pods") == 5+5 && regexp.MustCompile(`(?m)^ok\s`).MatchString(output) {
+		output := staleCheck(t, "TestGeneratedNames")
+		if expected.MatchString(output) {
 			return
 		}
-		if attempt == 10 {
-			t.Fatalf("the example never passed without lag:\n%s", output)
+		withoutLag, _, _ := strings.Cut(output, "stale-check: run 2")
+		isRaceLost := strings.Contains(withoutLag, "a pool of 5 has") || strings.Contains(output, "suspect  Pool")
+		if attempt == 10 || !isRaceLost {
+			t.Fatalf("the bug is not named:\n%s", output)
 		}
+	}
+}
+
+func TestStaleCheckIsSilentOnTheExamplesRepair(t *testing.T) {
+	output := staleCheck(t, "TestFixedNames")
+	if !strings.HasSuffix(output, "held events of pods\nno write suggests a stale read\nexit 0\n") {
+		t.Fatalf("the report is not clean:\n%s", output)
 	}
 }
 

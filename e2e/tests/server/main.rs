@@ -24,4 +24,5 @@ mod releases;
 mod run;
 mod run_environment;
 mod sequences;
+mod stale_check;
 mod web_sockets;

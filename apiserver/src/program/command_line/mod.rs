@@ -17,6 +17,7 @@ use crate::program::clusters::kind::real;
 use crate::program::commands::apf::{self, Apf};
 use crate::program::commands::{Subcommand, kind_assets};
 use crate::program::envtest::{Etcd, Persona};
+use crate::program::stale_check::arguments as stale_check;
 use crate::settings::config::{Config, Settings, VERSION};
 use crate::settings::flags::{self, Mode, variable};
 use crate::system::exit::Exit;
@@ -49,6 +50,7 @@ pub(crate) enum Invocation {
     Serve(Box<Settings>),
     Command(Command),
     Run(Run),
+    StaleCheck(stale_check::Arguments),
     Apf(Apf),
     Cluster(ClusterCommand),
     KindAssets(PathBuf),
@@ -60,7 +62,8 @@ pub(crate) enum Invocation {
 /// # Errors
 ///
 /// [`Exit`] where there is nothing to do but to say something, and for what only
-/// [`crate::program::main`] carries out: `run`, `apf`, `cluster`, `kind-assets` and `kind-config`.
+/// [`crate::program::main`] carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets` and
+/// `kind-config`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
     let name = match invocation_with(arguments.into_iter().collect(), None, None)? {
@@ -70,6 +73,7 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, E
         }
         Invocation::Command(command) => return Ok(command),
         Invocation::Run(_) => parser::RUN,
+        Invocation::StaleCheck(_) => stale_check::NAME,
         Invocation::Apf(_) => apf::NAME,
         Invocation::Cluster(_) => cluster::NAME,
         Invocation::KindAssets(_) => kind_assets::NAME,
@@ -103,13 +107,15 @@ pub(crate) fn invocation_with(
     if persona == Persona::KubeApiserver {
         crate::program::envtest::release::add_flag(&mut arguments)?;
     }
-    let is_run = arguments.get(1).is_some_and(|argument| argument == parser::RUN);
+    let usage = match arguments.get(1).and_then(|argument| argument.to_str()) {
+        Some(parser::RUN) => RUN_USAGE,
+        Some(stale_check::NAME) => stale_check::USAGE,
+        _ => "",
+    };
     let matches = parser::program().try_get_matches_from(arguments).map_err(|error| {
         let mut exit = Exit::from_parser(&error);
-        if let (true, ErrorKind::UnknownArgument, Exit::Failure(text)) =
-            (is_run, error.kind(), &mut exit)
-        {
-            text.push_str(RUN_USAGE);
+        if let (ErrorKind::UnknownArgument, Exit::Failure(text)) = (error.kind(), &mut exit) {
+            text.push_str(usage);
         }
         exit
     })?;
@@ -118,6 +124,10 @@ pub(crate) fn invocation_with(
     }
     match matches.subcommand() {
         Some((parser::RUN, of_run)) => run(&matches, of_run, added).map(Invocation::Run),
+        Some((stale_check::NAME, of_check)) => {
+            check_no_flags(&matches, stale_check::NAME)?;
+            stale_check::read(of_check, added).map(Invocation::StaleCheck)
+        }
         Some((apf::NAME, matches)) => Apf::read(matches).map(Invocation::Apf),
         Some((cluster::NAME, of_cluster)) => {
             check_no_flags(&matches, "cluster create")?;

@@ -69,7 +69,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Findings, Exit> {
 }
 
 /// Fills a folder, and returns its absolute path.
-pub(super) fn install(
+pub(crate) fn install(
     folder: &Path,
     copy: bool,
     release: Option<Release>,

@@ -4,7 +4,7 @@
 
 pub(crate) mod apf;
 mod convert;
-mod envtest_assets;
+pub(crate) mod envtest_assets;
 mod explain;
 mod inputs;
 pub(crate) mod kind_assets;

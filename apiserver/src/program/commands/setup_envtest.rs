@@ -2,17 +2,18 @@
 
 use std::env;
 use std::ffi::{OsStr, OsString};
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-use features::Release;
+use features::{FlagError, Release};
 
 use super::{Findings, envtest_assets};
 use crate::program::envtest::release;
 use crate::system::exit::Exit;
 use crate::system::shell;
 
-pub(super) const NAME: &str = "setup-envtest";
+pub(crate) const NAME: &str = "setup-envtest";
 const ASSETS: &str = "KUBEBUILDER_ASSETS";
 
 pub(crate) fn is_name(program: &OsStr) -> bool {
@@ -43,6 +44,8 @@ pub(crate) fn parser() -> Command {
         .arg(option("print").short('p').value_parser(["overview", "path", "env"]).help("What to print"))
         .arg(option("bin-dir").value_parser(value_parser!(PathBuf)).help("Where to put the assets [~/.cache]"))
         .arg(switch("use-env").help("Print KUBEBUILDER_ASSETS instead, if it is set"))
+        // For `stale-check`, whose servers all start from one directory.
+        .arg(option("into").value_parser(value_parser!(PathBuf)).hide(true))
         .args(of_downloads.into_iter().chain(others).map(|flag| flag.hide(true)))
 }
 
@@ -54,8 +57,17 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
         let text = format!("{NAME} version: v{}\n", env!("CARGO_PKG_VERSION"));
         return Ok(Findings { text, ok: true });
     }
-    let releases = Release::selected_by(text("version"))
-        .map_err(|error| Exit::failure([error.to_string()]))?;
+    let releases = match Release::selected_by(text("version")) {
+        Err(FlagError::UnsupportedVersion(asked)) if matches.contains_id("into") => {
+            let nearest = nearest(&asked);
+            drop(writeln!(
+                io::stderr(),
+                "{NAME}: {asked} is not served, so the tests get {nearest}"
+            ));
+            vec![nearest]
+        }
+        selected => selected.map_err(|error| Exit::failure([error.to_string()]))?,
+    };
     if text("command") == "list" {
         let lines = releases.iter().rev().map(|it| format!("(installed)  {}\n", it.git_version()));
         return Ok(Findings { text: lines.collect(), ok: true });
@@ -78,7 +90,17 @@ pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
     Ok(Findings { text, ok: true })
 }
 
+/// The oldest or the newest release, for a selector that matches none.
+fn nearest(selector: &str) -> Release {
+    let later =
+        Release::selected_by(&format!(">={}", selector.trim_start_matches(['<', '>', '=', '~'])));
+    later.ok().and_then(|later| later.first().copied()).unwrap_or(Release::LATEST)
+}
+
 fn assets(matches: &ArgMatches, release: Release) -> Result<PathBuf, Exit> {
+    if let Some(folder) = matches.get_one::<PathBuf>("into") {
+        return envtest_assets::install(folder, false, Some(release));
+    }
     let variable = |name| env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
     let uses_env =
         matches.get_one("use-env").copied().unwrap_or(variable("ENVTEST_USE_ENV").is_some());

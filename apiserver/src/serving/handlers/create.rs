@@ -26,8 +26,12 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     if let Some(warning) = metadata::drop_repeated_owners(&mut object, "") {
         call.request.record.warn(warning);
     }
-    let written =
-        call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await?;
+    let attempt = call.attempt(metadata::text(&object, "name"), options.dry_run);
+    let written = call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await;
+    if let Some(attempt) = attempt {
+        attempt.wrote(written.as_ref().map(|written| (201, written)));
+    }
+    let written = written?;
     call.log_create(&options);
     call.presenter(accepted)?.object(201, &written)
 }

@@ -28,7 +28,12 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     let options = call.delete_options().await?;
     call.warn_of_orphans(&options);
     let key = call.resource.key(&call.namespace, &call.name);
-    match call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await? {
+    let attempt = call.attempt(&call.name, options.dry_run);
+    let deleted = call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await;
+    if let Some(attempt) = attempt {
+        attempt.deleted(deleted.as_ref().err());
+    }
+    match deleted? {
         // The empty result of a dry run is returned for every kind.
         // The empty object of a dry run is not for a conversion webhook.
         Deleted::Gone(object) if object.metadata.name.is_empty() => {
@@ -83,7 +88,13 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         // An abandoned request ends here, between two deletions.
         tokio::task::yield_now().await;
         let deletion = call.deletion();
-        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
+        let attempt = call.attempt(name, options.dry_run);
+        let deleted =
+            deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await;
+        if let Some(attempt) = attempt {
+            attempt.deleted(deleted.as_ref().err());
+        }
+        match deleted {
             Ok(_) => {}
             // Another client has already deleted it.
             Err(status) if status.code == 404 => {}

@@ -2,6 +2,7 @@
 
 mod action;
 mod admission;
+mod attempt;
 mod components;
 mod create;
 mod delete;

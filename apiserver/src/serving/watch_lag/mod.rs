@@ -5,6 +5,7 @@
 
 mod commits;
 mod names;
+mod owned;
 #[cfg(test)]
 mod tests;
 
@@ -14,34 +15,53 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use registry::catalog::{Catalog, Served};
+use registry::objects::{Object, ObjectStore};
 use registry::resources::Resource;
 use storage::Revision;
+use storage::cache::Event;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::commits::Commits;
+use self::owned::{Ownership, Ownerships};
 use crate::settings::config::{Lagging, Lags};
+use crate::telemetry::write_record::WriteRecord;
 
 /// The lags of one server.
 pub(crate) struct WatchLag {
     lags: Lags,
     catalog: Arc<Catalog>,
     commits: Arc<Mutex<Commits>>,
+    /// `None` without the item `owned`.
+    ownerships: Option<Ownerships>,
+    record: Option<Arc<WriteRecord>>,
     /// The names in `lags` that no served resource has had yet.
     unknown: Mutex<BTreeSet<String>>,
 }
 
 /// The lag of one resource.
 pub(crate) struct Delay {
+    resource: Arc<Resource>,
     length: Duration,
+    /// The length once the resource is owned, if that is another.
+    owned: Option<(Duration, Arc<Ownership>)>,
     commits: Arc<Mutex<Commits>>,
+    record: Option<Arc<WriteRecord>>,
 }
 
 impl Delay {
-    /// When the change with this revision may be sent.
-    pub(crate) fn due(&self, revision: Revision) -> Instant {
-        let now = Instant::now();
-        self.commits.lock().time_of(revision, now).map_or(now, |time| time + self.length)
+    /// When a change may be sent. If that is later, the change is recorded as held.
+    pub(crate) fn hold(&self, change: &Event<Object>) -> Instant {
+        // The watch looks itself, since it may be the first to get the first child.
+        let owned = self.owned.as_ref().filter(|(_, it)| it.note(&change.current.object));
+        let (length, now) = (owned.map_or(self.length, |(length, _)| *length), Instant::now());
+        let committed = self.commits.lock().time_of(change.revision(), now);
+        let Some(committed) = committed.filter(|_| !length.is_zero()) else { return now };
+        let due = committed + length;
+        if let Some(record) = self.record.as_ref().filter(|_| due > now) {
+            record.note_held(&self.resource, change, committed, due);
+        }
+        due
     }
 }
 
@@ -50,6 +70,7 @@ impl WatchLag {
     pub(crate) fn start(
         lags: &Lags,
         catalog: &Arc<Catalog>,
+        record: Option<Arc<WriteRecord>>,
         stop: &CancellationToken,
     ) -> Option<Arc<Self>> {
         if lags.0.is_empty() {
@@ -60,15 +81,19 @@ impl WatchLag {
         let mut reached = store.cache.progress();
         let names = lags.0.iter().filter_map(|lag| match &lag.resources {
             Lagging::Named(name) => Some(name.clone()),
-            Lagging::All | Lagging::BuiltIn => None,
+            Lagging::All | Lagging::BuiltIn | Lagging::Owned => None,
         });
+        let has_owned = lags.0.iter().any(|lag| lag.resources == Lagging::Owned);
         let lag = Arc::new(Self {
             lags: lags.clone(),
             catalog: Arc::clone(catalog),
             commits: Arc::new(Mutex::new(Commits::after(reached))),
+            ownerships: has_owned.then(|| Ownerships::until(stop.clone())),
+            record,
             unknown: Mutex::new(names.collect()),
         });
         tracing::warn!("watches lag: --watch-lag={lags}");
+        lag.follow_owners(&catalog.now());
         let following = Arc::clone(&lag);
         tokio::spawn(stop.clone().run_until_cancelled_owned(async move {
             let mut served = None;
@@ -78,6 +103,7 @@ impl WatchLag {
                 // A CRD may be gone again by the end. Its status is written once it is served.
                 let now = following.catalog.now();
                 if served.as_ref().is_none_or(|before| !Arc::ptr_eq(before, &now)) {
+                    following.follow_owners(&now);
                     following.note_names(served.insert(now));
                 }
             }
@@ -86,12 +112,26 @@ impl WatchLag {
     }
 
     /// The lag of a resource's watches, if they have one.
-    pub(crate) fn delay_of(&self, resource: &Resource) -> Option<Delay> {
-        let served = self.catalog.now();
+    pub(crate) fn delay_of(&self, store: &Arc<ObjectStore>) -> Option<Delay> {
+        let (resource, served) = (&store.resource, self.catalog.now());
         self.note_names(&served);
-        let length = names::delay(&self.lags, resource, &served.resources);
-        (can_lag(resource) && !length.is_zero())
-            .then(|| Delay { length, commits: Arc::clone(&self.commits) })
+        let [length, if_owned] = [false, true]
+            .map(|is_owned| names::delay(&self.lags, resource, is_owned, &served.resources));
+        let ownerships = self.ownerships.as_ref().filter(|_| if_owned != length);
+        (can_lag(resource) && !(length + if_owned).is_zero()).then(|| Delay {
+            resource: Arc::clone(resource),
+            length,
+            owned: ownerships.map(|all| (if_owned, all.of(store))),
+            commits: Arc::clone(&self.commits),
+            record: self.record.clone(),
+        })
+    }
+
+    /// A child may be gone again before the first watch begins.
+    fn follow_owners(&self, served: &Served) {
+        if let Some(ownerships) = &self.ownerships {
+            served.stores.iter().for_each(|store| drop(ownerships.of(store)));
+        }
     }
 
     fn note_names(&self, served: &Served) {

@@ -7,15 +7,30 @@ use registry::resources::{Resource, Resources};
 use crate::settings::config::{Lagging, Lags};
 
 /// The delay of the most specific item that is about the resource, and of several the last.
-pub(super) fn delay(lags: &Lags, resource: &Resource, served: &Resources) -> Duration {
+pub(super) fn delay(
+    lags: &Lags,
+    resource: &Resource,
+    is_owned: bool,
+    served: &Resources,
+) -> Duration {
     // The same objects may be served in several versions and groups, as Events are.
     let aliases = || served.iter().filter(|other| other.key_prefix() == resource.key_prefix());
+    let named = |name: &str| {
+        aliases().any(|alias| is_name_of(name, alias)).then_some(if name.contains('.') {
+            4
+        } else {
+            3
+        })
+    };
     let specificity = |resources: &Lagging| match resources {
         Lagging::All => Some(0),
         Lagging::BuiltIn => resource.is_typed().then_some(1),
-        Lagging::Named(name) => aliases()
-            .any(|alias| is_name_of(name, alias))
-            .then_some(if name.contains('.') { 3 } else { 2 }),
+        // Released versions read the word as a name, which it stays where a resource has it.
+        Lagging::Owned if served.iter().any(|it| is_name_of(Lagging::OWNED, it)) => {
+            named(Lagging::OWNED)
+        }
+        Lagging::Owned => is_owned.then_some(2),
+        Lagging::Named(name) => named(name),
     };
     let applying = lags.0.iter().filter_map(|lag| Some((specificity(&lag.resources)?, lag.delay)));
     applying.max_by_key(|(specificity, _)| *specificity).map_or(Duration::ZERO, |(_, delay)| delay)
@@ -50,6 +65,9 @@ mod tests {
             ("1s,2s", pods, 2),
             ("builtin=2s,1s", pods, 2),
             ("pods=0,builtin=2s", pods, 0),
+            ("Owned=3s,builtin=2s,1s", pods, 3),
+            ("owned=3s,builtin=2s", deployments, 2),
+            ("pods=0,owned=3s", pods, 0),
             ("pods=3s", deployments, 0),
             ("po=1s,Pod=3s", pods, 3),
             ("pods.=3s,pods=1s", pods, 3),
@@ -66,7 +84,11 @@ mod tests {
         ] {
             let lags = Lags(flag.split(',').map(|item| Lag::parse(item).unwrap()).collect());
             let resource = served.find(group, version, plural).unwrap();
-            assert_eq!(delay(&lags, resource, &served).as_secs(), seconds, "{flag}: {plural}");
+            assert_eq!(
+                delay(&lags, resource, resource.kind.group.is_empty(), &served).as_secs(),
+                seconds,
+                "{flag}: {plural}"
+            );
         }
     }
 }

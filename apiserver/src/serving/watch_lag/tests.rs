@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
 use crate::serving::filters::Service;
 use crate::start::{self, Ready, Setup};
+use crate::telemetry::write_record::fact::{Change, Fact};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -87,10 +88,24 @@ impl Stage {
         version_of(&serde_json::from_str(&self.call("POST", path, &object).await).unwrap())
     }
 
+    async fn create_child(&self, path: &str, name: &str, is_controlled: bool) {
+        let owner = json!({ "apiVersion": "example.com/v1", "kind": "Pool", "name": "p", "uid": "1",
+            "controller": is_controlled });
+        let mut object = json!({ "metadata": { "name": name, "ownerReferences": [owner] } });
+        if path == WIDGETS {
+            (object["apiVersion"], object["kind"]) = (json!("example.com/v1"), json!("Widget"));
+        }
+        self.call("POST", path, &object).await;
+    }
+
     async fn define_widgets(&mut self) {
+        self.define_widgets_as("wd").await;
+    }
+
+    async fn define_widgets_as(&mut self, short_name: &str) {
         let schema = json!({ "openAPIV3Schema": { "type": "object" } });
         let spec = json!({ "group": "example.com", "scope": "Cluster",
-            "names": { "plural": "widgets", "kind": "Widget", "shortNames": ["wd"] },
+            "names": { "plural": "widgets", "kind": "Widget", "shortNames": [short_name] },
             "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }] });
         let crd = json!({ "metadata": { "name": "widgets.example.com" }, "spec": spec });
         self.call("POST", CRDS, &crd).await;
@@ -259,6 +274,144 @@ async fn builtin_leaves_custom_resources_out() {
     let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
     stage.create(WIDGETS, "a").await;
     assert_eq!(watch.await.unwrap().events, ["0 ADDED a", "20 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
+    let stage = Stage::new("--watch-lag=owned=2s").await;
+    let all = stage.watch("admin", CONFIG_MAPS, "allowWatchBookmarks=1&timeoutSeconds=3").await;
+    let one =
+        stage.watch("admin", CONFIG_MAPS, "fieldSelector=metadata.name=b&timeoutSeconds=3").await;
+    stage.create_child(CONFIG_MAPS, "a", false).await;
+    stage.at(2).await;
+    stage.create_child(CONFIG_MAPS, "child", true).await;
+    stage.at(3).await;
+    stage.create(CONFIG_MAPS, "b").await;
+    let expected = ["0 ADDED a", "10 BOOKMARK -", "22 ADDED child", "23 ADDED b", "30 end"];
+    assert_eq!(all.await.unwrap().events, expected);
+    assert_eq!(one.await.unwrap().events, ["23 ADDED b", "30 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_shorter_lag_for_what_is_owned_keeps_the_order() {
+    let stage = Stage::new("--watch-lag=2s,owned=0").await;
+    let watch = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=3").await;
+    stage.create(CONFIG_MAPS, "a").await;
+    stage.at(2).await;
+    stage.create_child(CONFIG_MAPS, "child", true).await;
+    stage.at(25).await;
+    stage.create(CONFIG_MAPS, "b").await;
+    assert_eq!(
+        watch.await.unwrap().events,
+        ["20 ADDED a", "20 ADDED child", "25 ADDED b", "30 end"]
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_resource_stays_owned_without_children_but_not_past_its_crd() {
+    let mut stage = Stage::new("--watch-lag=owned=1s").await;
+    for (has_child, expected) in [(true, "10 ADDED a"), (false, "0 ADDED a")] {
+        stage.define_widgets().await;
+        if has_child {
+            stage.create_child(WIDGETS, "child", true).await;
+            stage.call("DELETE", &format!("{WIDGETS}/child"), &Value::Null).await;
+        }
+        let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+        stage.create(WIDGETS, "a").await;
+        assert_eq!(watch.await.unwrap().events, [expected, "20 end"]);
+        stage.call("DELETE", &format!("{CRDS}/widgets.example.com"), &Value::Null).await;
+        stage.at(100).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_cache_finds_the_children_that_are_stored() {
+    let mut stage = Stage::new("--watch-lag=owned=1s").await;
+    stage.define_widgets().await;
+    stage.create_child(WIDGETS, "child", true).await;
+    let former = stage.watch("admin", WIDGETS, "").await;
+    let path = format!("{CRDS}/widgets.example.com");
+    let mut crd: Value =
+        serde_json::from_str(&stage.call("GET", &path, &Value::Null).await).unwrap();
+    crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["maxProperties"] = json!(9);
+    stage.call("PUT", &path, &crd).await;
+    former.await.unwrap();
+    stage.start = Instant::now();
+    let watch = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    stage.create(WIDGETS, "a").await;
+    assert_eq!(watch.await.unwrap().events, ["0 ADDED child", "10 ADDED a", "20 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn owned_stays_the_name_of_a_resource_that_has_it() {
+    let mut stage = Stage::new("--watch-lag=owned=1s").await;
+    stage.define_widgets_as("owned").await;
+    let widgets = stage.watch("admin", WIDGETS, "timeoutSeconds=2").await;
+    let others = stage.watch("admin", CONFIG_MAPS, "timeoutSeconds=2").await;
+    stage.create(WIDGETS, "a").await;
+    stage.create_child(CONFIG_MAPS, "child", true).await;
+    assert_eq!(widgets.await.unwrap().events, ["10 ADDED a", "20 end"]);
+    assert_eq!(others.await.unwrap().events, ["0 ADDED child", "20 end"]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
+    let folder = tempfile::tempdir().unwrap();
+    let flags = format!("--watch-lag=owned=1s --record-writes={}", folder.path().display());
+    let stage = Stage::new(&flags).await;
+    let _watches =
+        (stage.watch("admin", CONFIG_MAPS, "").await, stage.watch("user", CONFIG_MAPS, "").await);
+    stage.create_child(CONFIG_MAPS, "child", true).await;
+    let secrets = "/api/v1/namespaces/lag/secrets";
+    let one = &format!("{secrets}/a");
+    let plain = json!({ "metadata": { "name": "a" }, "stringData": { "key": "content" } });
+    let mut finalized = plain.clone();
+    finalized["metadata"]["finalizers"] = json!(["a/b"]);
+    let outdated = json!({ "metadata": { "name": "a", "resourceVersion": "1" } });
+    for (method, path, body) in [
+        ("POST", &*format!("{secrets}?dryRun=All"), &finalized),
+        ("POST", secrets, &finalized),
+        ("POST", secrets, &finalized),
+        ("PUT", one, &finalized),
+        ("PUT", one, &outdated),
+        ("DELETE", one, &Value::Null),
+        ("PUT", one, &plain),
+        ("PUT", one, &plain),
+    ] {
+        stage.send("admin", method, path, body).await;
+    }
+    stage.at(1).await;
+    stage.ready.server.write_record.as_ref().unwrap().close().await;
+    let path = folder.path().read_dir().unwrap().next().unwrap().unwrap().path();
+    std::fs::File::open(&path).unwrap().lock().unwrap();
+    let text = std::fs::read_to_string(path).unwrap();
+    assert!(!text.contains("content") && !text.contains("Y29udGVudA"), "{text}");
+    let facts = text.lines().map(|line| serde_json::from_str(line).unwrap());
+    let (mut writes, mut held) = (Vec::new(), Vec::new());
+    for fact in facts {
+        match fact {
+            Fact::Write(it) => writes.push(format!(
+                "{} {} {:?} {} {:?}",
+                it.verb, it.object.name, it.outcome, it.unconditional, it.removed_finalizers
+            )),
+            Fact::Held(it) => {
+                held.push((it.until - it.at, it.event, it.object.owner.unwrap().kind))
+            }
+            Fact::Truncated => panic!("{text}"),
+        }
+    }
+    let expected = [
+        "create lag Created false []",
+        "create child Created false []",
+        "create a Created false []",
+        "create a AlreadyExists false []",
+        "update a Unchanged true []",
+        "update a Conflict false []",
+        "delete a Deleted false []",
+        r#"update a Changed true ["a/b"]"#,
+    ];
+    assert_eq!(writes, expected);
+    assert_eq!(held, [(1000, Change::Added, "Pool.example.com".to_owned())]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -37,6 +37,8 @@ pub(crate) struct Settings {
     pub(crate) watch_lag: Lags,
     /// `--log-creates`
     pub(crate) create_log: Option<PathBuf>,
+    /// `--record-writes`
+    pub(crate) write_record: Option<PathBuf>,
     /// Whether the server writes its address into the endpoints of the Service `kubernetes`.
     pub(crate) keeps_endpoints: bool,
     /// Whether the identity Lease is written more than once.

@@ -20,6 +20,8 @@ pub(crate) enum Lagging {
     All,
     /// All but custom resources.
     BuiltIn,
+    /// Each from its first object with a controller owner on.
+    Owned,
     /// In lower case, as kubectl takes it: `deploy`, `deployments.apps` or `deployment.v1.apps`.
     Named(String),
 }
@@ -27,15 +29,19 @@ pub(crate) enum Lagging {
 /// What is wrong with an item.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum LagError {
-    #[error("{0}; write DURATION or RESOURCE=DURATION, such as 300ms, builtin=300ms or pods=1s")]
+    #[error("{0}; write DURATION or RESOURCE=DURATION, such as 300ms, owned=300ms or pods=1s")]
     Duration(String),
     #[error("the duration must be between 0 and {:?}", Lag::MAX)]
     Range,
-    #[error("the resource must be builtin, or a name such as pods or widgets.example.com")]
+    #[error("the resource must be owned, builtin, or a name such as pods or widgets.example.com")]
     Name,
 }
 
 const BUILT_IN: &str = "builtin";
+
+impl Lagging {
+    pub(crate) const OWNED: &str = "owned";
+}
 
 impl Lag {
     pub(crate) const MAX: Duration = Duration::from_secs(10);
@@ -46,6 +52,9 @@ impl Lag {
             None => (Lagging::All, item),
             Some((name, duration)) if name.eq_ignore_ascii_case(BUILT_IN) => {
                 (Lagging::BuiltIn, duration)
+            }
+            Some((name, duration)) if name.eq_ignore_ascii_case(Lagging::OWNED) => {
+                (Lagging::Owned, duration)
             }
             Some((name, duration)) if !name.is_empty() && name.chars().all(is_in_name) => {
                 (Lagging::Named(name.to_ascii_lowercase()), duration)
@@ -65,6 +74,7 @@ impl fmt::Display for Lags {
         let items = self.0.iter().map(|Lag { resources, delay }| match resources {
             Lagging::All => format!("{delay:?}"),
             Lagging::BuiltIn => format!("{BUILT_IN}={delay:?}"),
+            Lagging::Owned => format!("{}={delay:?}", Lagging::OWNED),
             Lagging::Named(name) => format!("{name}={delay:?}"),
         });
         f.write_str(&items.collect::<Vec<_>>().join(","))

@@ -36,6 +36,7 @@ fn read(reader: &mut Reader<'_>, config: Config) -> Settings {
         kubelet: kubelet_flags::kubelet(reader),
         watch_lag: watch_lag(reader),
         create_log: reader.path("log-creates"),
+        write_record: reader.path("record-writes"),
         audit_webhook: audit_flags::webhook(reader),
         encryption: reader.path(ENCRYPTION).map(|file| EncryptionFlags { file, reloads }),
         allows_privileged: reader.boolean("allow-privileged"),

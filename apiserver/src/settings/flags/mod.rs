@@ -52,6 +52,13 @@ pub(crate) fn parse_temporary(flags: Vec<OsString>) -> Result<Settings, Vec<Stri
     )
 }
 
+/// Reads the flags of a temporary server that has only `added`, a value of `APISERVER_FLAGS`.
+pub(crate) fn parse_added(added: &OsStr) -> Result<Settings, Vec<String>> {
+    let none = parser().no_binary_name(true).try_get_matches_from::<_, OsString>([]);
+    let none = none.map_err(|error| vec![crate::system::exit::describe(&error)])?;
+    variable::interpret(&none, Some(added), Mode::Temporary)
+}
+
 /// Reads the flags of a cluster's server, and `added`, the value of `APISERVER_FLAGS`.
 pub(crate) fn parse_cluster(flags: &[OsString], added: &OsStr) -> Result<Settings, Vec<String>> {
     let names_nodes = variable::sets("simulate-node-names")

@@ -91,7 +91,7 @@ static FLAGS: &[Flag] = &[
         "watch-lag",
         Kind::List,
         "",
-        "How long after its commit a change reaches watches, to find bugs from stale caches: 300ms, builtin=300ms or pods=1s,widgets.example.com=0; at most 10s",
+        "How long after its commit a change reaches watches, to find bugs from stale caches: 300ms, owned=300ms, builtin=300ms or pods=1s,widgets.example.com=0; at most 10s",
     ),
     flag(SERVING, "bind-address", Kind::Address, "127.0.0.1", "The address to listen on"),
     flag(
@@ -378,6 +378,13 @@ static FLAGS: &[Flag] = &[
         Kind::Text,
         "",
         "A file to which the resource of each object that a client creates is appended, one a line",
+    ),
+    flag(
+        OUTPUT,
+        "record-writes",
+        Kind::Text,
+        "",
+        "A directory for a file that names the writes of clients and the changes that --watch-lag holds; stale-check sets it",
     ),
     flag(OUTPUT, "v", Kind::Integer, "0", "The log verbosity, from 0 to 10"),
 ];

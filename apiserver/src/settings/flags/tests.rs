@@ -243,6 +243,7 @@ fn a_config_warns_of_the_lost_settings_that_restrict_nothing() {
         "--write-response-pause=1s",
         "--watch-lag=0",
         "--log-creates=a",
+        "--record-writes=a",
     ] {
         let settings = Settings::from(read(&[flag]).unwrap());
         let name = flag[2..].split_once('=').unwrap().0;

@@ -48,6 +48,15 @@ pub(crate) fn values(flag: &str) -> Option<Vec<String>> {
     Some(added.try_get_many::<String>(flag).ok()??.cloned().collect())
 }
 
+/// The flags that `stale-check` has put into this process's variable; none outside that command.
+pub(crate) fn of_stale_check() -> Vec<String> {
+    let given = |flag| values(flag).into_iter().flatten().map(move |it| format!("--{flag}={it}"));
+    match sets("record-writes") {
+        true => given("record-writes").chain(given("watch-lag")).collect(),
+        false => Vec::new(),
+    }
+}
+
 fn parse(value: &OsStr) -> Result<ArgMatches, String> {
     let text = value.to_str().ok_or("it is not UTF-8")?;
     let words = shlex::split(text).ok_or("a quote is not closed, or it ends with a backslash")?;

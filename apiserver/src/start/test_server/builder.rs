@@ -106,7 +106,8 @@ impl TestServerBuilder {
         TestServer::start_blocking_with(self.settings()?)
     }
 
-    fn settings(self) -> Result<Settings, Error> {
+    fn settings(mut self) -> Result<Settings, Error> {
+        self.flags.extend(flags::variable::of_stale_check().into_iter().map(Into::into));
         let mut settings = flags::parse_temporary(self.flags).map_err(Error::Flags)?;
         settings.config.load.extend(self.manifests);
         Ok(settings)

@@ -15,7 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 )
 
-// TestGeneratedNames passes, but fails with APISERVER_FLAGS=--watch-lag=builtin=300ms.
+// TestGeneratedNames passes, but fails with the lag of `apiserver stale-check`.
 func TestGeneratedNames(t *testing.T) { testGrowing(t, generatedNames) }
 
 // TestFixedNames passes with any lag.

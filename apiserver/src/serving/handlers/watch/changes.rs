@@ -36,7 +36,7 @@ impl Changes {
         delay: Option<Delay>,
     ) -> Self {
         let held = delay.map(|delay| {
-            let due = backlog.partition_point(|it| delay.due(it.revision()) <= Instant::now());
+            let due = backlog.iter().take_while(|it| delay.hold(it) <= Instant::now()).count();
             let mut held = Box::new(Held { delay, changes: VecDeque::new(), bytes: 0 });
             backlog.drain(due..).for_each(|change| held.push(change));
             held
@@ -79,7 +79,7 @@ impl Changes {
 impl Held {
     fn push(&mut self, change: Change) {
         self.bytes += change.current.bytes as u64;
-        self.changes.push_back((self.delay.due(change.revision()), change));
+        self.changes.push_back((self.delay.hold(&change), change));
     }
 
     /// The bounds are those of the cache's history, with which all watches share the objects.

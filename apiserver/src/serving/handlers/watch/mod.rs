@@ -286,7 +286,7 @@ impl Watcher {
                 pending.push_back(Pending::InitialEventsEnd(revision));
             }
         }
-        let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.resource));
+        let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
         let changes = Changes::new(events, &mut backlog, delay);
         for event in backlog {
             if event.revision() > skip_up_to {

@@ -1,0 +1,112 @@
+//! A controller that counts cached children creates those again that it cannot see yet.
+//!
+//! A correct burst also creates while its first children are held, and a correct controller may
+//! replace children more often with lag. Neither has more children at once than without lag.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, VecDeque};
+
+use super::{Children, History, Suspect, and_others, path};
+use crate::telemetry::write_record::fact::{Millis, Outcome, Write};
+
+/// The children that one owner has of one resource.
+#[derive(Default)]
+struct Family<'a> {
+    owner: &'a str,
+    /// The most that it had at once.
+    peak: usize,
+    /// Until when the latest creations are held.
+    unseen: VecDeque<Millis>,
+    /// The last create that raised the peak while others were held, and their number.
+    blind_create: Option<(&'a Write, usize)>,
+}
+
+/// By the owner's kind and the children's resource, the largest first.
+type Families<'a> = BTreeMap<(&'a str, &'a str), Vec<Family<'a>>>;
+
+pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
+    let (baseline, lagging) = (families(baseline), families(lagging));
+    let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
+        let grown: Vec<_> = with_usual_peaks(families, baseline.get(key)?)
+            .into_iter()
+            .filter(|(family, usual)| family.peak > *usual)
+            .filter_map(|(family, usual)| Some((family, usual, family.blind_create?)))
+            .collect();
+        let (family, usual, (create, unseen)) =
+            grown.iter().max_by_key(|(family, usual, _)| family.peak - usual)?;
+        Some(Suspect {
+            claim: format!("{kind} creates more {resource} with lag: {}, not {usual}", family.peak),
+            example: format!(
+                "{}: created {} while the creation of {unseen} of its {resource} was held{}",
+                path(&create.object.namespace, family.owner),
+                create.object.name,
+                and_others(grown.len()),
+            ),
+        })
+    });
+    suspects.collect()
+}
+
+fn families<'a>(run: &[History<'a>]) -> Families<'a> {
+    let mut all = Families::new();
+    for history in run {
+        let (mut children, mut families) = (Children::default(), BTreeMap::<_, Family<'_>>::new());
+        for &write in &history.writes {
+            children.apply(write);
+            let (resource, Some(owner)) = (write.object.resource.as_str(), &write.object.owner)
+            else {
+                continue;
+            };
+            let family = families.entry((owner.kind.as_str(), resource, &owner.uid)).or_default();
+            let living = children.of(&owner.uid, resource).len();
+            if write.outcome == Outcome::Created {
+                while family.unseen.front().is_some_and(|until| *until <= write.at) {
+                    family.unseen.pop_front();
+                }
+                if living > family.peak && !family.unseen.is_empty() {
+                    family.blind_create = Some((write, family.unseen.len()));
+                }
+                family.unseen.extend(history.unseen_until(&write.object));
+            }
+            (family.owner, family.peak) = (&owner.name, family.peak.max(living));
+        }
+        for ((kind, resource, _), family) in families {
+            all.entry((kind, resource)).or_default().push(family);
+        }
+    }
+    for families in all.values_mut() {
+        families.sort_by_key(|family| (Reverse(family.peak), family.owner));
+    }
+    all
+}
+
+/// Pairs each family with the peak of a comparable one without lag. Owners with the same name are
+/// comparable, and so are all whose names are in one run only. Among those, ranks are compared.
+fn with_usual_peaks<'f, 'a>(
+    lagging: &'f [Family<'a>],
+    baseline: &[Family<'_>],
+) -> Vec<(&'f Family<'a>, usize)> {
+    let mut by_name = BTreeMap::<&str, (Vec<_>, Vec<_>)>::new();
+    lagging.iter().for_each(|it| by_name.entry(it.owner).or_default().0.push(it));
+    baseline.iter().for_each(|it| by_name.entry(it.owner).or_default().1.push(it.peak));
+    let (mut classes, mut unmatched) =
+        (Vec::new(), (Vec::<&Family<'_>>::new(), Vec::<usize>::new()));
+    for (families, peaks) in by_name.into_values() {
+        if families.is_empty() || peaks.is_empty() {
+            unmatched.0.extend(families);
+            unmatched.1.extend(peaks);
+        } else {
+            classes.push((families, peaks));
+        }
+    }
+    unmatched.0.sort_by_key(|family| Reverse(family.peak));
+    unmatched.1.sort_by_key(|peak| Reverse(*peak));
+    classes.push(unmatched);
+    let pairs = classes.into_iter().flat_map(|(families, peaks)| {
+        // Further owners may be of any size, so they shift the ranks.
+        let further = families.len().saturating_sub(peaks.len());
+        let ranked = families.into_iter().enumerate();
+        ranked.filter_map(move |(rank, it)| Some((it, *peaks.get(rank.saturating_sub(further))?)))
+    });
+    pairs.collect()
+}

@@ -1,0 +1,106 @@
+//! Writes that suggest a stale read, as a pure function of the facts of two runs.
+//!
+//! A write that is made while an event is held proves nothing: a correct controller makes many. So
+//! each pattern also asks for a result that the run without lag does not have.
+
+mod abandoned;
+mod duplicates;
+mod finalizers;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use crate::telemetry::write_record::fact::{Change, Fact, Held, Millis, Names, Outcome, Write};
+
+/// One kind of suspect write, however often it was made.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Suspect {
+    pub(super) claim: String,
+    pub(super) example: String,
+}
+
+/// Each run has the facts of several servers.
+pub(super) fn suspects(baseline: &[Vec<Fact>], lagging: &[Vec<Fact>]) -> Vec<Suspect> {
+    let [baseline, lagging] =
+        [baseline, lagging].map(|run| Vec::from_iter(run.iter().map(|facts| History::of(facts))));
+    let mut suspects = duplicates::find(&baseline, &lagging);
+    suspects.extend(finalizers::find(&baseline, &lagging));
+    suspects.extend(abandoned::find(&lagging));
+    suspects
+}
+
+/// The facts of one server.
+struct History<'a> {
+    /// In the order of their results.
+    writes: Vec<&'a Write>,
+    /// By the object's uid, in the order of their commits.
+    held: BTreeMap<&'a str, Vec<&'a Held>>,
+}
+
+impl<'a> History<'a> {
+    fn of(facts: &'a [Fact]) -> Self {
+        let mut history = Self { writes: Vec::new(), held: BTreeMap::new() };
+        for fact in facts {
+            match fact {
+                Fact::Write(write) => history.writes.push(write),
+                Fact::Held(held) => history.held.entry(&held.object.uid).or_default().push(held),
+                Fact::Truncated => {}
+            }
+        }
+        history.held.values_mut().for_each(|changes| changes.sort_by_key(|held| held.at));
+        history
+    }
+
+    /// Until when the creation of an object was held, if it was.
+    fn unseen_until(&self, object: &Names) -> Option<Millis> {
+        let first = self.held.get(object.uid.as_str())?.first()?;
+        (first.event == Change::Added).then_some(first.until)
+    }
+
+    /// The last change of an object that was held at a time.
+    fn held_at(&self, object: &Names, time: Millis) -> Option<&'a Held> {
+        let changes = self.held.get(object.uid.as_str())?;
+        let committed = changes.partition_point(|held| held.at <= time);
+        changes[..committed].last().copied().filter(|held| held.until > time)
+    }
+}
+
+/// The children that clients have written and not deleted, up to some write.
+#[derive(Default)]
+struct Children<'a> {
+    /// By the owner's uid, their resource and their own uid.
+    living: BTreeMap<&'a str, BTreeMap<&'a str, BTreeMap<&'a str, &'a Names>>>,
+    /// The uid of each child's owner.
+    owners: BTreeMap<&'a str, &'a str>,
+}
+
+impl<'a> Children<'a> {
+    fn apply(&mut self, write: &'a Write) {
+        let object = &write.object;
+        if !matches!(write.outcome, Outcome::Created | Outcome::Changed | Outcome::Deleted) {
+            return;
+        }
+        if let Some(former) = self.owners.remove(object.uid.as_str()) {
+            self.of(former, &object.resource).remove(object.uid.as_str());
+        }
+        let lives = write.outcome != Outcome::Deleted && !write.terminating;
+        if let Some(owner) = object.owner.as_ref().filter(|_| lives) {
+            self.owners.insert(&object.uid, &owner.uid);
+            self.of(&owner.uid, &object.resource).insert(&object.uid, object);
+        }
+    }
+
+    fn of(&mut self, owner: &'a str, resource: &'a str) -> &mut BTreeMap<&'a str, &'a Names> {
+        self.living.entry(owner).or_default().entry(resource).or_default()
+    }
+}
+
+fn path(namespace: &str, name: &str) -> String {
+    if namespace.is_empty() { name.to_owned() } else { format!("{namespace}/{name}") }
+}
+
+/// The end of an example that stands for several cases.
+fn and_others(cases: usize) -> String {
+    if cases > 1 { format!("; {} more like it", cases - 1) } else { String::new() }
+}

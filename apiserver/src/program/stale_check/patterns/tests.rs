@@ -1,0 +1,91 @@
+use serde_json::json;
+
+use super::*;
+
+/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool, whose changes are held for `lag`.
+fn record(lag: Millis, steps: &str) -> Vec<Fact> {
+    let mut facts = Vec::new();
+    for step in steps.split(", ") {
+        let [at, action, name] = step.split(' ').collect::<Vec<_>>()[..] else { panic!("{step}") };
+        let at: Millis = at.parse().unwrap();
+        let mut object =
+            json!({ "resource": "pools", "namespace": "n", "name": name, "uid": name });
+        if let Some((owner, _)) = name.split_once('.') {
+            object["resource"] = json!("pods");
+            object["owner"] = json!({ "kind": "Pool", "name": owner, "uid": owner });
+        }
+        let mut write = json!({ "fact": "write", "at": at, "verb": "update", "outcome": action, "object": object });
+        if action == "finalized" {
+            (write["outcome"], write["terminating"]) = (json!("changed"), json!(true));
+            write["removedFinalizers"] = json!(["a/b"]);
+        }
+        facts.push(write);
+        if lag > 0 && name.contains('.') && ["created", "changed"].contains(&action) {
+            let event = if action == "created" { "ADDED" } else { "MODIFIED" };
+            facts.push(
+                json!({ "fact": "held", "at": at, "until": at + lag, "event": event, "object": object }),
+            );
+        }
+    }
+    facts.into_iter().map(|fact| serde_json::from_value(fact).unwrap()).collect()
+}
+
+fn found(baseline: &str, lagging: &str) -> String {
+    let suspects = suspects(&[record(0, baseline)], &[record(300, lagging)]);
+    Vec::from_iter(suspects.iter().map(|it| format!("{} | {}", it.claim, it.example))).join("\n")
+}
+
+#[test]
+fn more_children_at_once_are_suspect_also_under_other_names_and_after_a_cleanup() {
+    let baseline = "0 created a.1, 1 created big.1, 2 created big.2, 3 created big.3";
+    let expected = |owner| {
+        format!(
+            "Pool creates more pods with lag: 2, not 1 | \
+             n/{owner}: created {owner}.y while the creation of 1 of its pods was held"
+        )
+    };
+    assert_eq!(found(baseline, "0 created a.x, 9 created a.y, 400 deleted a.y"), expected("a"));
+    let renamed = "0 created b.x, 9 created b.y, 10 created c.1, 11 created c.2, 12 created c.3";
+    assert_eq!(found(baseline, renamed), expected("b"));
+}
+
+#[test]
+fn bursts_replacements_rejected_creates_and_further_owners_are_not() {
+    let baseline = "0 created a.1, 1 created a.2, 2 created b.1";
+    for lagging in [
+        "0 created a.x, 1 created a.y",
+        "0 created a.1, 1 created a.2, 9 alreadyExists a.1, 10 alreadyExists a.2",
+        "0 created a.1, 1 created a.2, 2 deleted a.1, 3 created a.3",
+        "0 created b.1, 301 created b.2",
+        "0 created c.1, 1 created c.2, 2 created d.1, 3 created d.2, 4 created e.1",
+        "0 created a.1, 1 created b.1, 2 created new.1, 3 created new.2, 4 created new.3",
+    ] {
+        assert_eq!(found(baseline, lagging), "", "{lagging}");
+    }
+}
+
+#[test]
+fn a_finalizer_is_suspect_only_if_it_waits_for_its_children_without_lag() {
+    let (waits, leaves) =
+        ("0 created a.1, 5 deleted a.1, 9 finalized a", "0 created b.1, 9 finalized b");
+    let expected = "the finalizer a/b of pools leaves pods behind with lag | \
+        n/b: removed while the creation of its child b.1 was held";
+    assert_eq!(found(waits, leaves), expected);
+    assert_eq!(found(leaves, leaves), "");
+    assert_eq!(found(waits, waits), "");
+    assert_eq!(found(waits, "0 created b.1, 300 finalized b"), "");
+}
+
+#[test]
+fn conflicts_are_suspect_only_if_they_end_long_before_the_change_arrives() {
+    let conflicts = |times: &[u32], then: &str| {
+        let steps: String = times.iter().map(|at| format!(", {at} conflict a.1")).collect();
+        found("0 changed a.1", &format!("0 changed a.1{steps}{then}"))
+    };
+    let expected = "a write to pods is given up with lag | \
+        n/a.1: update got 409 5 times in a row while a change of it was held";
+    assert_eq!(conflicts(&[5, 15, 25, 35, 45], ""), expected);
+    assert_eq!(conflicts(&[5, 15, 25, 35, 45], ", 60 changed a.1"), "");
+    assert_eq!(conflicts(&[5, 10, 20, 40, 80, 160], ""), "");
+    assert_eq!(conflicts(&[5, 15], ""), "");
+}

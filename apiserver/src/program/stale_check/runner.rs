@@ -1,0 +1,149 @@
+//! One run of the suite: its processes, signals and output.
+
+use std::fs::File;
+use std::io::{self, PipeReader, Read as _, Write as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
+use signal_hook::iterator::Signals;
+
+use super::arguments::Suite;
+use super::folder::{Ending, Folder};
+use super::{Error, environment, temporary_directory};
+use crate::program::run::{RunError, exit_code};
+use crate::program::run_environment::Environment;
+use crate::settings::flags;
+use crate::start::test_server::TestServer;
+use crate::system::{os, shell};
+
+/// How long processes get to end by themselves.
+const GRACE: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_millis(20);
+
+pub(super) struct Runner<'a> {
+    suite: &'a Suite,
+    signals: Signals,
+    /// The first signal that has asked this process to stop.
+    interruption: Option<i32>,
+}
+
+impl<'a> Runner<'a> {
+    pub(super) fn new(suite: &'a Suite) -> Result<Self, Error> {
+        // nohup ignores it.
+        let hangup = Some(SIGHUP).filter(|signal| !os::is_ignored(*signal));
+        let signals = Signals::new([SIGINT, SIGQUIT, SIGTERM, SIGCHLD].into_iter().chain(hangup));
+        Ok(Self { suite, signals: signals.map_err(RunError::Wait)?, interruption: None })
+    }
+
+    /// Runs the suite, and fills the folder.
+    pub(super) fn run(&mut self, folder: &Folder, lag: Option<&str>) -> Result<(), Error> {
+        let output = folder.create()?;
+        let mut added =
+            format!("{} --record-writes={}", self.suite.flags, shell::quoted(folder.path()));
+        added.extend(lag.map(|lag| format!(" --watch-lag='{lag}'")));
+        let settings = flags::parse_added(added.as_ref());
+        let settings = settings.map_err(|errors| Error::Setup(errors.join("\n")))?;
+
+        // As under `run`, this server takes the place of the user's cluster.
+        let server = TestServer::start_blocking_with(settings).map_err(RunError::from)?;
+        let temporary = temporary_directory()?;
+        let directory = temporary.path();
+        let kubeconfig = directory.join("kubeconfig");
+        server.access.write(&kubeconfig).map_err(RunError::from)?;
+        let mut environment =
+            Environment::new(&kubeconfig, directory).map_err(RunError::Environment)?;
+        environment::prepare(&mut environment, &added, directory)?;
+
+        self.check_interruption()?;
+        let title = lag
+            .map_or("1 of 2, without lag".into(), |lag| format!("2 of 2, with --watch-lag={lag}"));
+        drop(writeln!(io::stderr(), "stale-check: run {title}"));
+        let status = self.execute(&environment, output, folder.path())?;
+        drop(server);
+        // The servers of envtest are in process groups of their own, and follow their parents.
+        wait_until(|| !folder.is_being_written());
+        self.check_interruption()?;
+        folder.finish(&Ending { exit_code: exit_code(status), lag: lag.map(str::to_owned) })
+    }
+
+    fn execute(
+        &mut self,
+        environment: &Environment,
+        output: File,
+        folder: &Path,
+    ) -> Result<ExitStatus, Error> {
+        let Suite { program, arguments, .. } = self.suite;
+        let (reader, writer) = io::pipe().map_err(RunError::Wait)?;
+        let spawned = Command::new(program)
+            .args(arguments)
+            .env_clear()
+            .envs(&environment.variables)
+            .stdin(Stdio::null())
+            .stdout(writer.try_clone().map_err(RunError::Wait)?)
+            .stderr(writer)
+            .process_group(0)
+            .spawn();
+        let mut child =
+            spawned.map_err(|source| RunError::Spawn { program: program.clone(), source })?;
+        let (copying, copied) = mpsc::sync_channel(1);
+        thread::spawn(move || copying.send(copy(reader, output)));
+        let status = self.wait(&mut child);
+        // What the suite leaves running would disturb the next run.
+        os::signal_group(&child, SIGTERM);
+        if !wait_until(|| !os::has_group(&child)) {
+            os::signal_group(&child, SIGKILL);
+        }
+        // A daemon may keep the pipe open.
+        copied.recv_timeout(GRACE).unwrap_or(Ok(())).map_err(Error::at(folder))?;
+        Ok(status.map_err(RunError::Wait)?)
+    }
+
+    /// Passes the first signal on to all processes of the suite. A second one kills them.
+    fn wait(&mut self, child: &mut Child) -> io::Result<ExitStatus> {
+        loop {
+            if let Some(status) = child.try_wait()? {
+                return Ok(status);
+            }
+            for signal in self.signals.wait().filter(|signal| *signal != SIGCHLD) {
+                os::signal_group(child, self.interruption.map_or(signal, |_| SIGKILL));
+                self.interruption.get_or_insert(signal);
+            }
+        }
+    }
+
+    fn check_interruption(&mut self) -> Result<(), Error> {
+        let pending = self.signals.pending().find(|signal| *signal != SIGCHLD);
+        self.interruption.or(pending).map_or(Ok(()), |signal| Err(Error::Interrupted(signal)))
+    }
+}
+
+/// Whether it came true within [`GRACE`].
+fn wait_until(is_done: impl Fn() -> bool) -> bool {
+    (0..GRACE.as_millis() / POLL.as_millis()).any(|_| {
+        is_done() || {
+            thread::sleep(POLL);
+            false
+        }
+    })
+}
+
+/// Copies the suite's output to a file and to standard error.
+fn copy(mut from: PipeReader, mut file: File) -> io::Result<()> {
+    let mut buffer = [0; 8192];
+    loop {
+        match from.read(&mut buffer) {
+            Ok(0) => return Ok(()),
+            Ok(length) => {
+                file.write_all(&buffer[..length])?;
+                drop(io::stderr().write_all(&buffer[..length]));
+            }
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            Err(error) => return Err(error),
+        }
+    }
+}

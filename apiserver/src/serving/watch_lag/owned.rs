@@ -1,0 +1,73 @@
+//! Which resources have had an object with a controller owner, for the item `owned`.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+use registry::objects::{Object, ObjectStore};
+use storage::cache::Event;
+use tokio::sync::mpsc::Receiver;
+use tokio_util::sync::CancellationToken;
+
+/// Whether one resource is owned. It then stays so as long as its cache, which a changed or
+/// recreated CRD replaces.
+pub(super) struct Ownership {
+    store: Weak<ObjectStore>,
+    is_owned: AtomicBool,
+}
+
+impl Ownership {
+    /// Whether the resource is owned, now that it has this object.
+    pub(super) fn note(&self, object: &Object) -> bool {
+        if object.metadata.owner_references.iter().any(|owner| owner.controller == Some(true)) {
+            self.is_owned.store(true, Ordering::Relaxed);
+        }
+        self.is_owned.load(Ordering::Relaxed)
+    }
+
+    /// Looks at the stored objects, and returns their changes if those are still of interest.
+    fn scan(&self) -> Option<Receiver<Arc<Event<Object>>>> {
+        let subscription = self.store.upgrade()?.cache.subscribe_with_state();
+        let is_owned = subscription.initial?.entries.iter().any(|it| self.note(&it.object));
+        (!is_owned).then_some(subscription.events)
+    }
+
+    /// The watches of clients may not select the first child, so they alone would not do.
+    async fn follow(self: Arc<Self>, mut changes: Option<Receiver<Arc<Event<Object>>>>) {
+        while let Some(channel) = &mut changes {
+            changes = match channel.recv().await {
+                Some(change) if self.note(&change.current.object) => None,
+                Some(_) => continue,
+                None => self.scan(),
+            };
+        }
+    }
+}
+
+/// The [`Ownership`] of each resource, by its key prefix.
+pub(super) struct Ownerships {
+    known: Mutex<BTreeMap<String, Arc<Ownership>>>,
+    stop: CancellationToken,
+}
+
+impl Ownerships {
+    pub(super) fn until(stop: CancellationToken) -> Self {
+        Self { known: Mutex::default(), stop }
+    }
+
+    /// Follows the store from the first call on.
+    pub(super) fn of(&self, store: &Arc<ObjectStore>) -> Arc<Ownership> {
+        let (mut known, prefix) = (self.known.lock(), store.resource.key_prefix());
+        let weak = Arc::downgrade(store);
+        if let Some(ownership) = known.get(prefix).filter(|it| it.store.ptr_eq(&weak)) {
+            return Arc::clone(ownership);
+        }
+        let ownership = Arc::new(Ownership { store: weak, is_owned: AtomicBool::new(false) });
+        let following = Arc::clone(&ownership).follow(ownership.scan());
+        tokio::spawn(self.stop.clone().run_until_cancelled_owned(following));
+        known.retain(|_, it| it.store.strong_count() > 0);
+        known.insert(prefix.to_owned(), Arc::clone(&ownership));
+        ownership
+    }
+}

@@ -1,0 +1,157 @@
+//! `--record-writes`: a file with the writes of clients and the changes that were held from their
+//! watches. `apiserver stale-check` finds patterns in it.
+
+pub(crate) mod fact;
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use registry::objects::Object;
+use registry::resources::Resource;
+use storage::cache::{Event, HISTORY_EVENTS_MAX};
+use storage::{EventKind, Revision};
+use tokio::sync::mpsc;
+use tokio::time::Instant;
+
+use self::fact::{Change, Fact, Held, Millis, Names};
+
+pub(crate) const EXTENSION: &str = "jsonl";
+const FILE_BYTES_MAX: usize = 64 << 20;
+const QUEUED_FACTS_MAX: usize = 16_384;
+const CLOSE_WAIT: Duration = Duration::from_secs(1);
+
+/// The record of one server. A thread writes each fact at once, since a suite may kill its server.
+/// It holds a lock on the file until the record is complete.
+pub(crate) struct WriteRecord {
+    began: Instant,
+    /// `None` ends the record.
+    queue: mpsc::Sender<Option<Fact>>,
+    has_overflowed: Arc<AtomicBool>,
+    /// The newest changes that are recorded as held: each watch reports them.
+    held: Mutex<BTreeSet<Revision>>,
+}
+
+/// A directory in which no record can be made.
+#[derive(Debug, thiserror::Error)]
+#[error("--record-writes {}: {source}", directory.display())]
+pub(crate) struct OpenError {
+    directory: PathBuf,
+    source: io::Error,
+}
+
+impl WriteRecord {
+    /// Fails if [`Self::open`] would, and leaves nothing.
+    pub(crate) fn check(directory: &Path) -> Result<(), OpenError> {
+        let unnamed = tempfile::tempfile_in(directory);
+        unnamed.map(drop).map_err(|source| OpenError { directory: directory.to_owned(), source })
+    }
+
+    pub(crate) fn open(directory: &Path) -> Result<Arc<Self>, OpenError> {
+        let (queue, facts) = mpsc::channel(QUEUED_FACTS_MAX);
+        let has_overflowed = Arc::new(AtomicBool::new(false));
+        let path = directory.join(uuid::Uuid::new_v4().to_string()).with_extension(EXTENSION);
+        let overflow = Arc::clone(&has_overflowed);
+        let writing = File::create_new(path).and_then(|file| {
+            // Where the file system has no locks, a reader may miss the last lines.
+            drop(file.try_lock());
+            std::thread::Builder::new().name("write-record".into()).spawn(move || {
+                if let Err(error) = write(file, facts, &overflow, FILE_BYTES_MAX) {
+                    tracing::warn!(%error, "--record-writes misses lines");
+                }
+            })
+        });
+        writing.map_err(|source| OpenError { directory: directory.to_owned(), source })?;
+        Ok(Arc::new(Self { began: Instant::now(), queue, has_overflowed, held: Mutex::default() }))
+    }
+
+    pub(crate) fn millis(&self, time: Instant) -> Millis {
+        time.duration_since(self.began).as_millis().try_into().unwrap_or(Millis::MAX)
+    }
+
+    pub(crate) fn note(&self, fact: Fact) {
+        if self.queue.try_send(Some(fact)).is_err() {
+            self.has_overflowed.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Notes that a watch gets a change only at `due`.
+    pub(crate) fn note_held(
+        &self,
+        resource: &Resource,
+        change: &Event<Object>,
+        committed: Instant,
+        due: Instant,
+    ) {
+        let mut held = self.held.lock();
+        if !held.insert(change.revision()) {
+            return;
+        }
+        if held.len() > HISTORY_EVENTS_MAX {
+            held.pop_first();
+        }
+        drop(held);
+        let event = match (change.kind, &change.previous) {
+            (EventKind::Delete, _) => Change::Deleted,
+            (EventKind::Put, None) => Change::Added,
+            (EventKind::Put, Some(_)) => Change::Modified,
+        };
+        let (at, until) = (self.millis(committed), self.millis(due));
+        let object = Names::of(resource, &change.current.object);
+        self.note(Fact::Held(Held { at, until, event, object }));
+    }
+
+    /// Ends the record, and waits briefly until all of it is written.
+    pub(crate) async fn close(&self) {
+        let closed = async {
+            drop(self.queue.send(None).await);
+            self.queue.closed().await;
+        };
+        let _in_time = tokio::time::timeout(CLOSE_WAIT, closed).await;
+    }
+}
+
+/// Stops at the first fact that is lost, because a gap could look like a pattern.
+fn write(
+    mut file: File,
+    mut facts: mpsc::Receiver<Option<Fact>>,
+    has_overflowed: &AtomicBool,
+    bytes_max: usize,
+) -> io::Result<()> {
+    let mut bytes = 0;
+    while let Some(Some(fact)) = facts.blocking_recv() {
+        let is_full = bytes >= bytes_max || has_overflowed.load(Ordering::Relaxed);
+        let mut line = serde_json::to_vec(if is_full { &Fact::Truncated } else { &fact })?;
+        line.push(b'\n');
+        file.write_all(&line)?;
+        bytes += line.len();
+        if is_full {
+            break;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_record_that_reaches_a_bound_ends_with_a_mark() {
+        let held = r#"{"fact":"held","at":1,"until":2,"event":"ADDED","object":{"resource":"pods","name":"a","uid":"1"}}"#;
+        for (has_overflowed, bytes_max, kept) in [(false, held.len() + 2, 2), (true, usize::MAX, 0)]
+        {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            let (queue, facts) = mpsc::channel(5);
+            while queue.try_send(Some(serde_json::from_str(held).unwrap())).is_ok() {}
+            write(file.reopen().unwrap(), facts, &has_overflowed.into(), bytes_max).unwrap();
+            let expected = format!("{held}\n").repeat(kept) + "{\"fact\":\"truncated\"}\n";
+            assert_eq!(std::fs::read_to_string(&file).unwrap(), expected);
+        }
+    }
+}
