@@ -134,11 +134,16 @@ fn wait_until(is_done: impl Fn() -> bool) -> bool {
 
 /// Copies the suite's output to a file and to standard error.
 fn copy(mut from: PipeReader, mut file: File) -> io::Result<()> {
-    let mut buffer = [0; 8192];
+    let (mut buffer, mut ends_line) = ([0; 8192], true);
     loop {
         match from.read(&mut buffer) {
-            Ok(0) => return Ok(()),
+            Ok(0) => {
+                // On a terminal the report follows.
+                drop(io::stderr().write_all(if ends_line { b"" } else { b"\n" }));
+                return Ok(());
+            }
             Ok(length) => {
+                ends_line = buffer[..length].ends_with(b"\n");
                 file.write_all(&buffer[..length])?;
                 drop(io::stderr().write_all(&buffer[..length]));
             }
