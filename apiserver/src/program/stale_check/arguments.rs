@@ -43,7 +43,7 @@ pub(crate) fn parser() -> Command {
         .num_args(1..)
         .last(true);
     let parser = Command::new(NAME)
-        .about("Run a test suite without and with watch lag, and name suspect writes")
+        .about("Run a test suite twice to find stale reads")
         .long_about(
             "Run COMMAND on this server twice, without and with watch lag, and name the tests \
              that differ and the writes that suggest a stale read. The suite's output goes to \

@@ -287,7 +287,8 @@ async fn owned_lags_all_watches_of_a_resource_from_its_first_child_on() {
     stage.create_child(CONFIG_MAPS, "child", true).await;
     stage.at(3).await;
     stage.create(CONFIG_MAPS, "b").await;
-    let expected = ["0 ADDED a", "10 BOOKMARK -", "22 ADDED child", "23 ADDED b", "30 end"];
+    let expected =
+        ["0 BOOKMARK -", "0 ADDED a", "10 BOOKMARK -", "22 ADDED child", "23 ADDED b", "30 end"];
     assert_eq!(all.await.unwrap().events, expected);
     assert_eq!(one.await.unwrap().events, ["23 ADDED b", "30 end"]);
 }
@@ -378,7 +379,7 @@ async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
         ("PUT", one, &plain),
         ("PUT", one, &plain),
     ] {
-        stage.send("admin", method, path, body).await;
+        drop(stage.send("admin", method, path, body).await);
     }
     stage.at(1).await;
     stage.ready.server.write_record.as_ref().unwrap().close().await;
@@ -395,7 +396,7 @@ async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
                 it.verb, it.object.name, it.outcome, it.unconditional, it.removed_finalizers
             )),
             Fact::Held(it) => {
-                held.push((it.until - it.at, it.event, it.object.owner.unwrap().kind))
+                held.push((it.until - it.at, it.event, it.object.owner.unwrap().kind));
             }
             Fact::Truncated => panic!("{text}"),
         }
