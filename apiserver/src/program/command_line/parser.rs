@@ -19,8 +19,8 @@ pub(crate) fn program() -> Command {
     flags::parser()
         .about("A small Kubernetes API server that enforces API Priority and Fairness")
         .override_usage("apiserver [flags] | apiserver <command>")
-        // Without clap's blank line above the usage, so that `-h` fits a screen.
-        .help_template("{about}\n{usage-heading} {usage}\n\n{all-args}{after-help}")
+        // Without clap's blank lines around the usage, so that `-h` fits a screen.
+        .help_template("{about}\n{usage-heading} {usage}\n{all-args}{after-help}")
         .subcommand(run())
         .subcommand(stale_check::parser())
         .subcommand(super::cluster::parser())
