@@ -139,6 +139,18 @@ kubeadmConfigPatches:
 }
 
 #[test]
+fn a_file_cannot_give_the_server_a_certificate_for_kubelets() {
+    let home = Home::new();
+    let flags = "{kubelet-client-certificate: /in/a, kubelet-client-key: b, \
+        kubelet-certificate-authority: /etc/kubernetes/pki/ca.crt}";
+    let (said, _) = start(&home, "1.35", &with_files(flags));
+    for flag in ["client-certificate", "client-key", "certificate-authority"] {
+        assert!(said.contains(&format!("extraArgs.kubelet-{flag} has no effect")), "{said}");
+    }
+    assert!(!said.contains("The API server reads"), "{said}");
+}
+
+#[test]
 fn the_certificate_has_the_added_names() {
     let home = Home::new();
     home.write(

@@ -9,9 +9,9 @@ use super::{ConfigError, Warnings};
 use crate::program::clusters::state::Cluster;
 use crate::settings::flags;
 
-/// These say where kube-apiserver listens and stores inside its node. Here they would open a port
-/// of this machine, or reach its etcd and its files.
-const OF_THE_NODE: [&str; 10] = [
+/// These say where kube-apiserver listens and stores inside its node, and how it reaches kubelets.
+/// Here they would open a port of this machine, reach its etcd and its files, or turn on dialling.
+const OF_THE_NODE: [&str; 13] = [
     "bind-address",
     "secure-port",
     "cert-dir",
@@ -22,6 +22,9 @@ const OF_THE_NODE: [&str; 10] = [
     "etcd-cafile",
     "etcd-certfile",
     "etcd-keyfile",
+    "kubelet-client-certificate",
+    "kubelet-client-key",
+    "kubelet-certificate-authority",
 ];
 
 /// The files that kubeadm generates unless they are mounted. This server has keys of its own then.
@@ -118,10 +121,11 @@ pub(super) fn of_server(
 pub(super) fn format(name: &str) -> Option<Format> {
     match name {
         "runtime-config" => None,
+        "load" => Some(Format::Plain),
         "admission-control-config-file" => Some(Format::Admission),
         "authorization-config" => Some(Format::Webhooks),
         _ if name.ends_with("-webhook-config-file") => Some(Format::Kubeconfig),
-        _ => ["file", "-config", "-path", "-dir"]
+        _ => ["file", "-config", "-path", "-dir", "-certificate", "-client-key", "-authority"]
             .iter()
             .any(|end| name.ends_with(end))
             .then_some(Format::Plain),
