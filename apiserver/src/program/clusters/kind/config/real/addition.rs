@@ -23,15 +23,14 @@ const PROGRAMS: &str = "/usr/local/bin";
 const PROGRAM: &str = "kube-apiserver";
 /// The file in which a node's image has its version of Kubernetes.
 const NODE_VERSION: &str = "/kind/version";
-/// Starts the patch that a later run replaces, because the image may have changed.
+/// These start the patches that a later run replaces, because the file may have changed.
 const RELEASE_MARK: &str = "# apiserver kind-config: the release of the image\n";
+const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read for this version\n";
 
 /// Lists to which a flag adds. Any other flag replaces the file's.
 const ADDING: [&str; 4] =
     ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
-/// Flags that name a file to read, besides those that `format` knows by their ending.
-const READ: [&str; 4] =
-    ["load", "kubelet-client-certificate", "kubelet-client-key", "kubelet-certificate-authority"];
+/// Flags that name a file to write.
 const WRITTEN: [&str; 2] = ["audit-log-path", "log-creates"];
 
 #[derive(Default, PartialEq)]
@@ -74,25 +73,34 @@ impl Addition {
 
     /// The value of a flag in the server's container.
     fn value(&mut self, server: &mut Server, name: &str, value: &str) -> Result<String, Error> {
-        let (path, is_written) = (Path::new(value), WRITTEN.contains(&name));
-        let format = if READ.contains(&name) { Some(Format::Plain) } else { format(name) };
-        match name {
-            "secure-port" => return Err(Error::OfKind("secure-port", "apiServerPort")),
-            "bind-address" => return Err(Error::OfKind("bind-address", "apiServerAddress")),
-            _ if ADDING.contains(&name) => return Ok(joined(server.value(name), value)),
-            _ if format.is_none() && !is_written => return Ok(value.to_owned()),
+        match (name, value.split_once('=')) {
+            ("secure-port", _) => Err(Error::OfKind("secure-port", "apiServerPort")),
+            ("bind-address", _) => Err(Error::OfKind("bind-address", "apiServerAddress")),
             // The check of all flags refuses or ignores these.
-            "data-dir" | "cert-dir" => return Ok(value.to_owned()),
-            _ => {}
+            ("data-dir" | "cert-dir", _) => Ok(value.to_owned()),
+            ("oidc-jwks-file", Some((issuer, path))) => {
+                Ok(format!("{issuer}={}", self.path(server, name, path.trim())?))
+            }
+            _ if ADDING.contains(&name) => Ok(joined(server.value(name), value)),
+            _ if format(name).is_some() || WRITTEN.contains(&name) => {
+                self.path(server, name, value)
+            }
+            _ => Ok(value.to_owned()),
         }
+    }
+
+    /// The path in the server's container of the file that a flag names.
+    fn path(&mut self, server: &mut Server, name: &str, value: &str) -> Result<String, Error> {
+        let path = Path::new(value);
         let is_in_volume = path.is_absolute()
             && !matches!(server.mounts.in_container(path), Err(FileError::NoVolume(_)));
         if is_in_volume || value.is_empty() || (name, value) == ("audit-log-path", "-") {
             return Ok(value.to_owned());
         }
         let unmounted = |why| Err(Error::Unmounted(format!("--{name}={value}"), why));
-        match format {
-            _ if is_written => unmounted("the server would write it"),
+        match format(name) {
+            _ if WRITTEN.contains(&name) => unmounted("the server would write it"),
+            _ if path.is_dir() && name != "load" => unmounted("it is a directory"),
             Some(Format::Plain) if path.is_file() || path.is_dir() => {
                 self.mount(server, path, name, MOUNTS)?;
                 Ok(format!("{MOUNTS}/{name}"))
@@ -167,26 +175,45 @@ impl Addition {
             node.push_item("kubeadmConfigPatches", format!("{mark}{}", yaml(&patch)).into());
         }
         if !self.volumes.is_empty() {
-            let mut patch = json!({ "kind": CLUSTER, "patch": yaml(&json!(self.volumes)) });
-            if let Some((group, version)) = api_version.and_then(|it| it.split_once('/')) {
-                patch.set("group", group);
-                patch.set("version", version);
-            }
-            node.push_item("kubeadmConfigPatchesJSON6902", patch);
+            add_json_patch(node, api_version, &yaml(&json!(self.volumes)));
         }
     }
 
-    /// A node's JSON patches apply after our flags, and may undo them.
+    /// A node's JSON patches apply after our flags, and may undo them. A second flag of the same
+    /// name would override ours, or add to it.
     pub(super) fn check_kept(&self, server: &Server) -> Result<(), Error> {
         let release = self.release.map(|release| (RELEASE.to_owned(), release.to_string()));
         let mut flags = self.flags.iter().chain(&release);
-        let lost = flags.find(|(name, value)| kubeadm::last(&server.flags, name) != Some(value));
+        let lost = flags.find(|flag| {
+            !server.flags.contains(flag)
+                || server.flags.iter().any(|other| other.0 == flag.0 && other.1 != flag.1)
+        });
         lost.map_or(Ok(()), |(name, _)| Err(Error::Overridden(name.clone())))
     }
 }
 
-/// Removes the release that an earlier run took from the image.
-pub(super) fn remove_release(node: &mut Value) {
+/// Makes kind fail if it uses this format. Else it might start kube-apiserver, without our flags.
+pub(super) fn refuse(node: &mut Value, api_version: &str) {
+    // kind's error shows the path.
+    let path = "/apiserver kind-config cannot read the patches for this version of kubeadm";
+    let test = json!([{ "op": "test", "path": path, "value": true }]);
+    add_json_patch(node, Some(api_version), &format!("{REFUSAL_MARK}{}", yaml(&test)));
+}
+
+fn add_json_patch(node: &mut Value, api_version: Option<&str>, text: &str) {
+    let mut patch = json!({ "kind": CLUSTER, "patch": text });
+    if let Some((group, version)) = api_version.and_then(|it| it.split_once('/')) {
+        patch.set("group", group);
+        patch.set("version", version);
+    }
+    node.push_item("kubeadmConfigPatchesJSON6902", patch);
+}
+
+/// Removes the patches that an earlier run has marked.
+pub(super) fn remove_marked(node: &mut Value) {
+    if let Some(Value::Array(patches)) = node.get_mut("kubeadmConfigPatchesJSON6902") {
+        patches.retain(|patch| !patch.text("patch").starts_with(REFUSAL_MARK));
+    }
     if let Some(Value::Array(patches)) = node.get_mut("kubeadmConfigPatches") {
         patches.retain(|patch| !patch.as_str().is_some_and(|it| it.starts_with(RELEASE_MARK)));
     }

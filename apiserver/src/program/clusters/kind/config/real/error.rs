@@ -38,9 +38,11 @@ pub(crate) enum Error {
     Unmounted(String, &'static str),
     #[error("{0:?} in apiServer.extraVolumes has the name or mountPath of a volume that is needed")]
     Volume(String),
+    #[error("extraMounts has the containerPath {0}, but /opt/apiserver is needed for the server")]
+    Mount(String),
     #[error(
         "--{0} would not apply: the first control plane node's kubeadmConfigPatchesJSON6902 \
-         override it, or apiServer.extraArgs has it twice"
+         override it, or apiServer.extraArgs has it twice or in another spelling"
     )]
     Overridden(String),
     #[error("the server would not start: {}", .0.join("\n"))]

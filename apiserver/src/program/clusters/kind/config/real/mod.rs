@@ -58,29 +58,29 @@ fn add_server(file: &mut Value, binary: &Path, flags: &Flags) -> Result<(), Erro
         (0..nodes.len()).filter(|at| nodes[*at].role == Role::ControlPlane).collect();
     let first = *planes.first().ok_or(ConfigError::NoControlPlane)?;
     let image = &nodes[first].image;
-    addition::remove_release(&mut file["nodes"][first]);
+    addition::remove_marked(&mut file["nodes"][first]);
 
-    let formats = formats(image);
-    let (mut additions, mut unreadable) = (Vec::new(), None);
-    for format in formats {
+    let (mut additions, mut unreadable) = (Vec::new(), Vec::new());
+    for format in formats(image) {
         match Server::read(file, first, format) {
             Ok(server) => additions.push((*format, Addition::new(server, image, binary, flags)?)),
-            // The file's own patches may fit only one format. With the other, no cluster starts.
-            Err(error) => unreadable = unreadable.or(Some(error)),
+            // The file's own patches may fit only one format.
+            Err(error) => unreadable.push((*format, error)),
         }
     }
     let node = &mut file["nodes"][first];
-    match (&additions[..], unreadable) {
-        ([], Some(error)) => return Err(error.into()),
-        ([(_, one), rest @ ..], None) if rest.iter().all(|(_, other)| other == one) => {
+    match &additions[..] {
+        [] => return Err(unreadable.remove(0).1.into()),
+        [(_, one), rest @ ..] if unreadable.is_empty() && rest.iter().all(|it| it.1 == *one) => {
             one.patch(node, None);
         }
         _ => additions.iter().for_each(|(format, addition)| addition.patch(node, Some(format))),
     }
+    unreadable.iter().for_each(|(format, _)| addition::refuse(node, format));
     let mounts: BTreeMap<_, _> = additions.iter().flat_map(|(_, it)| &it.mounts).collect();
     for at in planes {
         for (on_node, here) in &mounts {
-            mount(&mut file["nodes"][at], here, on_node);
+            mount(&mut file["nodes"][at], here, on_node)?;
         }
     }
     for (format, addition) in &additions {
@@ -101,10 +101,21 @@ fn formats(image: &str) -> &'static [&'static str] {
 }
 
 /// Adds a read-only mount to a node, or replaces that of an earlier run.
-fn mount(node: &mut Value, here: &str, on_node: &str) {
+fn mount(node: &mut Value, here: &str, on_node: &str) -> Result<(), Error> {
+    // Docker would create our mount point in the user's directory.
+    let mut points = node.items("extraMounts").iter().map(|it| it.text("containerPath"));
+    let is_above =
+        |point: &&str| Path::new(on_node).ancestors().skip(1).any(|it| it == Path::new(point));
+    if let Some(point) = points.find(is_above) {
+        return Err(Error::Mount(point.to_owned()));
+    }
     let mount = json!({ "hostPath": here, "containerPath": on_node, "readOnly": true });
-    match node.items_mut("extraMounts").find(|it| it["containerPath"] == on_node) {
+    match node
+        .items_mut("extraMounts")
+        .find(|it| Path::new(it.text("containerPath")) == Path::new(on_node))
+    {
         Some(earlier) => *earlier = mount,
         None => node.push_item("extraMounts", mount),
     }
+    Ok(())
 }

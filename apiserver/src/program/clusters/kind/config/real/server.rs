@@ -26,7 +26,7 @@ const USUAL: [(&str, &str); 5] = [
 ];
 
 pub(super) struct Server {
-    /// `apiServer.extraArgs`
+    /// `apiServer.extraArgs`, by the names that the server takes them for.
     pub(super) flags: Flags,
     /// `apiServer.extraVolumes`
     pub(super) volumes: Vec<Value>,
@@ -51,7 +51,14 @@ impl Server {
             cluster.take(VOLUMES, "a list of volumes")?,
             Path::new(&or(cluster.text("certificatesDir")?, KEYS_DIRECTORY)),
         );
-        let flags = cluster.peek_flags("apiServer.extraArgs")?;
+        let mut flags = cluster.peek_flags("apiServer.extraArgs")?;
+        for (name, _) in &mut flags {
+            if name.contains('=') {
+                return Err(ConfigError::UnknownFlag(name.clone()));
+            }
+            *name =
+                flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
+        }
         Ok(Self { flags, volumes: volumes.unwrap_or_default(), mounts })
     }
 

@@ -238,6 +238,37 @@ fn a_list_of_flags_is_not_replaced_in_the_format_that_needs_a_map() {
 }
 
 #[test]
+fn kind_fails_in_a_format_that_cannot_be_read_until_the_file_is_corrected() {
+    let body = "
+kubeadmConfigPatchesJSON6902:
+- group: kubeadm.k8s.io
+  version: v1beta3
+  kind: ClusterConfiguration
+  patch: '[{op: add, path: /apiServer/extraVolumes, value: [{mountPath: /a, readOnly: null}]}]'";
+    let folder = Folder::new();
+    let corrected = folder.printed(body, "").replace("null}", "true}");
+    assert!(matches!(Server::read(&value(&corrected), 0, V1BETA3), Err(ConfigError::Patch(..))));
+    assert_eq!(pod(&corrected, V1BETA4).1, [PROGRAM, VERSION]);
+    assert_eq!(pod(&folder.rewrite(corrected, "").unwrap(), V1BETA3).1, ["/a", PROGRAM, VERSION]);
+}
+
+#[test]
+fn a_second_flag_of_the_same_meaning_cannot_undo_a_given_one() {
+    let folder = Folder::new();
+    let respelt = with_server("extraArgs: {anonymous_auth: \"true\"}");
+    folder.fails(&respelt, "--anonymous-auth=false", "--anonymous-auth would not apply");
+    folder.fails(&with_server("extraArgs: {token-auth-file=/a: b}"), "", "unknown flag");
+    let twice = "
+kubeadmConfigPatchesJSON6902:
+- group: kubeadm.k8s.io
+  version: v1beta4
+  kind: ClusterConfiguration
+  patch: '[{op: add, path: /apiServer/extraArgs, value: [
+    {name: requestheader-allowed-names, value: a}, {name: requestheader-allowed-names, value: b}]}]'";
+    folder.fails(twice, "--requestheader-allowed-names=b", "would not apply");
+}
+
+#[test]
 fn what_would_undo_an_addition_is_an_error() {
     let folder = Folder::new();
     let replacing = "nodes: [{image: 'a:v1.34.0', kubeadmConfigPatchesJSON6902: [{kind: \
@@ -247,6 +278,8 @@ fn what_would_undo_an_addition_is_an_error() {
     let volume =
         with_server(&format!("extraVolumes: [{{name: a, hostPath: /a, mountPath: {PROGRAM}}}]"));
     folder.fails(&volume, "", "\"a\" in apiServer.extraVolumes");
+    let above = "nodes: [{extraMounts: [{hostPath: /a, containerPath: /opt/}]}]";
+    folder.fails(above, "", "extraMounts has the containerPath /opt/");
 }
 
 #[test]
@@ -281,8 +314,14 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
     let mut mounts = Server::read(&value(&printed), 0, V1BETA3).unwrap().mounts;
     let place = mounts.in_container(Path::new(&paths[2])).unwrap();
     assert_eq!((place.path, place.is_read_only), (folder.path("tokens").into(), true));
+    let keys = "--oidc-issuer-url=https://a.test --oidc-client-id=a \
+        --oidc-jwks-file=https://a.test=@tokens --load=@";
+    let (flags, _) = pod(&folder.printed("", keys), V1BETA3);
+    assert!(flags.contains("oidc-jwks-file=https://a.test=/opt/apiserver/oidc-jwks-file"));
+    assert!(flags.contains("load=/opt/apiserver/load"));
     for (flag, why) in [
         ("--token-auth-file=@none", "no such file"),
+        ("--token-auth-file=@", "it is a directory"),
         ("--load=-", "no such file"),
         ("--log-creates=@tokens", "would write it"),
         ("--audit-log-path=logs/audit", "would write it"),
