@@ -52,7 +52,7 @@ fn a_check_that_shows_nothing_says_why() {
     for (script, expected, text, runs) in [
         ("true", 4, "nothing was checked: no server of ours", 1),
         ("exit 7", 3, fails, 1),
-        (WRITE, 4, "nothing was checked: --watch-lag=owned=300ms held no event", 2),
+        (WRITE, 4, "nothing was checked: --watch-lag=owned=300ms,builtin=300ms held no event", 2),
         (&format!("{WRITE}; exit 7"), 3, fails, 2),
     ] {
         let script = format!("echo output; {script}");

@@ -12,7 +12,8 @@ use crate::system::exit::Exit;
 pub(crate) const NAME: &str = "stale-check";
 pub(crate) const USAGE: &str =
     "The command goes behind \"--\": apiserver stale-check [flags] -- COMMAND\n";
-const DEFAULT_LAG: &str = "owned=300ms";
+/// `owned` alone misses children without an owner reference, such as namespaces.
+const DEFAULT_LAG: &str = "owned=300ms,builtin=300ms";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Arguments {

@@ -27,11 +27,11 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
         call.request.record.warn(warning);
     }
     let attempt = call.attempt(metadata::text(&object, "name"), options.dry_run);
-    let written = call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await;
+    let written =
+        call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await?;
     if let Some(attempt) = attempt {
-        attempt.wrote(written.as_ref().map(|written| (201, written)));
+        attempt.wrote(201, &written);
     }
-    let written = written?;
     call.log_create(&options);
     call.presenter(accepted)?.object(201, &written)
 }

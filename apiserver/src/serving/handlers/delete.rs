@@ -8,6 +8,7 @@ use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
 use serde_json::{Value, json};
 
+use super::attempt::Attempt;
 use super::options::{ListOptions, delete_options_of_query};
 use super::{Call, body_type};
 use crate::serving::request::read_body;
@@ -29,11 +30,12 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     call.warn_of_orphans(&options);
     let key = call.resource.key(&call.namespace, &call.name);
     let attempt = call.attempt(&call.name, options.dry_run);
-    let deleted = call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await;
+    let deleted =
+        call.deletion().delete_for(&key, &call.name, &options, call.deleter(false)).await?;
     if let Some(attempt) = attempt {
-        attempt.deleted(deleted.as_ref().err());
+        attempt.deleted();
     }
-    match deleted? {
+    match deleted {
         // The empty result of a dry run is returned for every kind.
         // The empty object of a dry run is not for a conversion webhook.
         Deleted::Gone(object) if object.metadata.name.is_empty() => {
@@ -89,13 +91,8 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         tokio::task::yield_now().await;
         let deletion = call.deletion();
         let attempt = call.attempt(name, options.dry_run);
-        let deleted =
-            deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await;
-        if let Some(attempt) = attempt {
-            attempt.deleted(deleted.as_ref().err());
-        }
-        match deleted {
-            Ok(_) => {}
+        match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
+            Ok(_) => attempt.iter().for_each(Attempt::deleted),
             // Another client has already deleted it.
             Err(status) if status.code == 404 => {}
             Err(status) => return Err(status),

@@ -7,7 +7,7 @@ use http::header::CONTENT_TYPE;
 use serde_json::Value;
 
 use super::options::{Write, WriteQuery};
-use super::update::{has_version, update_or_create};
+use super::update::update_or_create;
 use super::{Call, unknown_format};
 use crate::serving::request::{Authorized, read_body};
 use crate::serving::response::Reply;
@@ -86,7 +86,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         decode: &|value| context.decode(value),
     };
     let warnings = parking_lot::Mutex::new(Vec::new());
-    let attempt = call.attempt_change(options.dry_run, || sets_version(&text));
+    let attempt = call.attempt(&call.name, options.dry_run);
     let written = context
         .update(|live| {
             let (mut object, problems) = patcher.patched(live)?;
@@ -96,21 +96,13 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
             Ok(UpdatedObject { object, applied: false, uid: None })
         })
         .await;
-    if let Some(attempt) = attempt {
-        attempt.wrote(written.as_ref().map(|written| (200, written)));
+    if let (Some(attempt), Ok(written)) = (attempt, &written) {
+        attempt.wrote(200, written);
     }
     // The warnings are sent even if the write failed.
     warnings.into_inner().into_iter().for_each(|warning| call.request.record.warn(warning));
     let written = written?;
     call.respond(200, &written, accepted)
-}
-
-/// Whether a patch has a resourceVersion, as a field or as the path of an operation.
-fn sets_version(patch: &[u8]) -> bool {
-    match api::json::parse(patch).unwrap_or_default() {
-        Value::Array(steps) => steps.iter().any(|it| it["path"] == "/metadata/resourceVersion"),
-        object => has_version(&object),
-    }
 }
 
 /// Sorts an applied document's keys, as kube-apiserver's audit log does for YAML.
@@ -170,12 +162,11 @@ async fn apply(
     let create = (call.subresource.is_none()
         || call.resource.strategy.traits().is_created_by_status_apply)
         .then_some(create);
-    let attempt = call.attempt_change(options.dry_run, || has_version(applied));
-    let result = update_or_create(&context, |live| apply(Some(live)), create).await;
+    let attempt = call.attempt(&call.name, options.dry_run);
+    let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     if let Some(attempt) = attempt {
-        attempt.wrote(result.as_ref().map(|(code, written)| (*code, written)));
+        attempt.wrote(code, &written);
     }
-    let (code, written) = result?;
     if code == 201 {
         call.log_create(options);
     }

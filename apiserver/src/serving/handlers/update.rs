@@ -28,20 +28,15 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let respelt = call.resource.is_typed().then(|| {
         with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body))
     });
-    let attempt = call.attempt_change(options.dry_run, || has_version(&object));
-    let result = put(&call, &options, &context, &object, respelt.flatten()).await;
+    let attempt = call.attempt(&call.name, options.dry_run);
+    let (code, written) = put(&call, &options, &context, &object, respelt.flatten()).await?;
     if let Some(attempt) = attempt {
-        attempt.wrote(result.as_ref().map(|(code, written)| (*code, written)));
+        attempt.wrote(code, &written);
     }
-    let (code, written) = result?;
     if code == 201 {
         call.log_create(&options);
     }
     call.respond(code, &written, accepted)
-}
-
-pub(super) fn has_version(object: &Value) -> bool {
-    !metadata::text(object, "resourceVersion").is_empty()
 }
 
 /// Updates the object, or creates it if the resource allows create on update. managedFields see

@@ -356,7 +356,7 @@ async fn owned_stays_the_name_of_a_resource_that_has_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
+async fn the_record_has_each_write_that_changes_an_object_and_each_held_change_once() {
     let folder = tempfile::tempdir().unwrap();
     let flags = format!("--watch-lag=owned=1s --record-writes={}", folder.path().display());
     let stage = Stage::new(&flags).await;
@@ -391,10 +391,8 @@ async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
     let (mut writes, mut held) = (Vec::new(), Vec::new());
     for fact in facts {
         match fact {
-            Fact::Write(it) => writes.push(format!(
-                "{} {} {:?} {} {:?}",
-                it.verb, it.object.name, it.outcome, it.unconditional, it.removed_finalizers
-            )),
+            Fact::Write(it) => writes
+                .push(format!("{} {:?} {:?}", it.object.name, it.outcome, it.removed_finalizers)),
             Fact::Held(it) => {
                 held.push((it.until - it.at, it.event, it.object.owner.unwrap().kind));
             }
@@ -402,14 +400,11 @@ async fn the_record_has_the_outcome_of_each_write_and_each_held_change_once() {
         }
     }
     let expected = [
-        "create lag Created false []",
-        "create child Created false []",
-        "create a Created false []",
-        "create a AlreadyExists false []",
-        "update a Unchanged true []",
-        "update a Conflict false []",
-        "delete a Deleted false []",
-        r#"update a Changed true ["a/b"]"#,
+        "lag Created []",
+        "child Created []",
+        "a Created []",
+        "a Deleted []",
+        r#"a Changed ["a/b"]"#,
     ];
     assert_eq!(writes, expected);
     assert_eq!(held, [(1000, Change::Added, "Pool.example.com".to_owned())]);

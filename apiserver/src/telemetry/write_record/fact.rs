@@ -19,20 +19,14 @@ pub(crate) enum Fact {
     Truncated,
 }
 
-/// A client's write that succeeded or got 409.
+/// A client's write that has changed an object.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Write {
     /// When it arrived.
     pub(crate) at: Millis,
-    pub(crate) verb: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub(crate) subresource: String,
     pub(crate) outcome: Outcome,
     pub(crate) object: Names,
-    /// It is an update or a patch without a resourceVersion.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) unconditional: bool,
     /// The object had a deletionTimestamp before.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) terminating: bool,
@@ -45,11 +39,8 @@ pub(crate) struct Write {
 pub(crate) enum Outcome {
     Created,
     Changed,
-    Unchanged,
     /// The object may still wait for its finalizers.
     Deleted,
-    Conflict,
-    AlreadyExists,
 }
 
 /// A change that `--watch-lag` has held from at least one open watch.

@@ -2,9 +2,10 @@
 //!
 //! A correct burst also creates while its first children are held, and a correct controller may
 //! replace children more often with lag. Neither has more children at once than without lag.
+//! One that only deletes later does, but it creates no other children than without lag.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Children, History, Suspect, and_others, path};
 use crate::telemetry::write_record::fact::{Millis, Outcome, Write};
@@ -17,7 +18,7 @@ struct Family<'a> {
     peak: usize,
     /// Until when the latest creations are held.
     unseen: VecDeque<Millis>,
-    /// The last create that raised the peak while others were held, and their number.
+    /// The last create with a new name that raised the peak while others were held, and their number.
     blind_create: Option<(&'a Write, usize)>,
 }
 
@@ -25,7 +26,9 @@ struct Family<'a> {
 type Families<'a> = BTreeMap<(&'a str, &'a str), Vec<Family<'a>>>;
 
 pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Suspect> {
-    let (baseline, lagging) = (families(baseline), families(lagging));
+    let writes = baseline.iter().flat_map(|history| &history.writes);
+    let usual: BTreeSet<_> = writes.map(|write| resource_and_name(write)).collect();
+    let (baseline, lagging) = (families(baseline, &usual), families(lagging, &usual));
     let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
         let grown: Vec<_> = with_usual_peaks(families, baseline.get(key)?)
             .into_iter()
@@ -47,12 +50,17 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     suspects.collect()
 }
 
-fn families<'a>(run: &[History<'a>]) -> Families<'a> {
+fn resource_and_name(write: &Write) -> (&str, &str) {
+    (&write.object.resource, &write.object.name)
+}
+
+/// `usual` has the objects of the run without lag.
+fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Families<'a> {
     let mut all = Families::new();
     for history in run {
         let (mut children, mut families) = (Children::default(), BTreeMap::<_, Family<'_>>::new());
         for &write in &history.writes {
-            children.apply(write);
+            children.apply(write, write.object.owner.as_ref().map(|owner| owner.uid.as_str()));
             let (resource, Some(owner)) = (write.object.resource.as_str(), &write.object.owner)
             else {
                 continue;
@@ -63,7 +71,8 @@ fn families<'a>(run: &[History<'a>]) -> Families<'a> {
                 while family.unseen.front().is_some_and(|until| *until <= write.at) {
                     family.unseen.pop_front();
                 }
-                if living > family.peak && !family.unseen.is_empty() {
+                let is_new = !usual.contains(&resource_and_name(write));
+                if is_new && living > family.peak && !family.unseen.is_empty() {
                     family.blind_create = Some((write, family.unseen.len()));
                 }
                 family.unseen.extend(history.unseen_until(&write.object));

@@ -3,7 +3,6 @@
 //! A write that is made while an event is held proves nothing: a correct controller makes many. So
 //! each pattern also asks for a result that the run without lag does not have.
 
-mod abandoned;
 mod duplicates;
 mod finalizers;
 #[cfg(test)]
@@ -11,7 +10,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use crate::telemetry::write_record::fact::{Change, Fact, Held, Millis, Names, Outcome, Write};
+use crate::telemetry::write_record::fact::{Change, Fact, Millis, Names, Outcome, Write};
 
 /// One kind of suspect write, however often it was made.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,7 +25,6 @@ pub(super) fn suspects(baseline: &[Vec<Fact>], lagging: &[Vec<Fact>]) -> Vec<Sus
         [baseline, lagging].map(|run| Vec::from_iter(run.iter().map(|facts| History::of(facts))));
     let mut suspects = duplicates::find(&baseline, &lagging);
     suspects.extend(finalizers::find(&baseline, &lagging));
-    suspects.extend(abandoned::find(&lagging));
     suspects
 }
 
@@ -34,8 +32,8 @@ pub(super) fn suspects(baseline: &[Vec<Fact>], lagging: &[Vec<Fact>]) -> Vec<Sus
 struct History<'a> {
     /// In the order of their results.
     writes: Vec<&'a Write>,
-    /// By the object's uid, in the order of their commits.
-    held: BTreeMap<&'a str, Vec<&'a Held>>,
+    /// Until when each creation was held, by the object's uid.
+    held: BTreeMap<&'a str, Millis>,
 }
 
 impl<'a> History<'a> {
@@ -44,25 +42,18 @@ impl<'a> History<'a> {
         for fact in facts {
             match fact {
                 Fact::Write(write) => history.writes.push(write),
-                Fact::Held(held) => history.held.entry(&held.object.uid).or_default().push(held),
-                Fact::Truncated => {}
+                Fact::Held(held) if held.event == Change::Added => {
+                    history.held.insert(&held.object.uid, held.until);
+                }
+                Fact::Held(_) | Fact::Truncated => {}
             }
         }
-        history.held.values_mut().for_each(|changes| changes.sort_by_key(|held| held.at));
         history
     }
 
     /// Until when the creation of an object was held, if it was.
     fn unseen_until(&self, object: &Names) -> Option<Millis> {
-        let first = self.held.get(object.uid.as_str())?.first()?;
-        (first.event == Change::Added).then_some(first.until)
-    }
-
-    /// The last change of an object that was held at a time.
-    fn held_at(&self, object: &Names, time: Millis) -> Option<&'a Held> {
-        let changes = self.held.get(object.uid.as_str())?;
-        let committed = changes.partition_point(|held| held.at <= time);
-        changes[..committed].last().copied().filter(|held| held.until > time)
+        self.held.get(object.uid.as_str()).copied()
     }
 }
 
@@ -76,18 +67,16 @@ struct Children<'a> {
 }
 
 impl<'a> Children<'a> {
-    fn apply(&mut self, write: &'a Write) {
+    /// `owner` is the uid of the object's owner after the write.
+    fn apply(&mut self, write: &'a Write, owner: Option<&'a str>) {
         let object = &write.object;
-        if !matches!(write.outcome, Outcome::Created | Outcome::Changed | Outcome::Deleted) {
-            return;
-        }
         if let Some(former) = self.owners.remove(object.uid.as_str()) {
             self.of(former, &object.resource).remove(object.uid.as_str());
         }
         let lives = write.outcome != Outcome::Deleted && !write.terminating;
-        if let Some(owner) = object.owner.as_ref().filter(|_| lives) {
-            self.owners.insert(&object.uid, &owner.uid);
-            self.of(&owner.uid, &object.resource).insert(&object.uid, object);
+        if let Some(owner) = owner.filter(|_| lives) {
+            self.owners.insert(&object.uid, owner);
+            self.of(owner, &object.resource).insert(&object.uid, object);
         }
     }
 

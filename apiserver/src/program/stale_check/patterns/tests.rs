@@ -2,7 +2,8 @@ use serde_json::json;
 
 use super::*;
 
-/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool, whose changes are held for `lag`.
+/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool, and `/NAME` is a namespace
+/// without an owner. The changes of both are held for `lag`.
 fn record(lag: Millis, steps: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
     for step in steps.split(", ") {
@@ -14,13 +15,16 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
             object["resource"] = json!("pods");
             object["owner"] = json!({ "kind": "Pool", "name": owner, "uid": owner });
         }
-        let mut write = json!({ "fact": "write", "at": at, "verb": "update", "outcome": action, "object": object });
+        if let Some(name) = name.strip_prefix('/') {
+            object = json!({ "resource": "namespaces", "name": name, "uid": format!("/{name}") });
+        }
+        let mut write = json!({ "fact": "write", "at": at, "outcome": action, "object": object });
         if action == "finalized" {
             (write["outcome"], write["terminating"]) = (json!("changed"), json!(true));
             write["removedFinalizers"] = json!(["a/b"]);
         }
         facts.push(write);
-        if lag > 0 && name.contains('.') && ["created", "changed"].contains(&action) {
+        if lag > 0 && name.contains(['.', '/']) && ["created", "changed"].contains(&action) {
             let event = if action == "created" { "ADDED" } else { "MODIFIED" };
             facts.push(
                 json!({ "fact": "held", "at": at, "until": at + lag, "event": event, "object": object }),
@@ -50,11 +54,11 @@ fn more_children_at_once_are_suspect_also_under_other_names_and_after_a_cleanup(
 }
 
 #[test]
-fn bursts_replacements_rejected_creates_and_further_owners_are_not() {
+fn bursts_replacements_updates_and_further_owners_are_not() {
     let baseline = "0 created a.1, 1 created a.2, 2 created b.1";
     for lagging in [
         "0 created a.x, 1 created a.y",
-        "0 created a.1, 1 created a.2, 9 alreadyExists a.1, 10 alreadyExists a.2",
+        "0 created a.1, 1 created a.2, 9 changed a.1, 10 changed a.2",
         "0 created a.1, 1 created a.2, 2 deleted a.1, 3 created a.3",
         "0 created b.1, 301 created b.2",
         "0 created c.1, 1 created c.2, 2 created d.1, 3 created d.2, 4 created e.1",
@@ -62,6 +66,12 @@ fn bursts_replacements_rejected_creates_and_further_owners_are_not() {
     ] {
         assert_eq!(found(baseline, lagging), "", "{lagging}");
     }
+}
+
+#[test]
+fn the_same_children_are_not_suspect_if_the_oldest_is_deleted_later() {
+    let baseline = "0 created a.1, 1 created a.2, 2 deleted a.1, 3 created a.3";
+    assert_eq!(found(baseline, "0 created a.1, 1 created a.2, 3 created a.3, 301 deleted a.1"), "");
 }
 
 #[test]
@@ -74,18 +84,34 @@ fn a_finalizer_is_suspect_only_if_it_waits_for_its_children_without_lag() {
     assert_eq!(found(leaves, leaves), "");
     assert_eq!(found(waits, waits), "");
     assert_eq!(found(waits, "0 created b.1, 300 finalized b"), "");
+    assert_eq!(found("0 created b.1, 5 deleted b", leaves), expected, "it still waits");
+    assert_eq!(found("0 created b.1", leaves), "", "the run has not come so far");
 }
 
 #[test]
-fn conflicts_are_suspect_only_if_they_end_long_before_the_change_arrives() {
-    let conflicts = |times: &[u32], then: &str| {
-        let steps: String = times.iter().map(|at| format!(", {at} conflict a.1")).collect();
-        found("0 changed a.1", &format!("0 changed a.1{steps}{then}"))
-    };
-    let expected = "a write to pods is given up with lag | \
-        n/a.1: update got 409 5 times in a row while a change of it was held";
-    assert_eq!(conflicts(&[5, 15, 25, 35, 45], ""), expected);
-    assert_eq!(conflicts(&[5, 15, 25, 35, 45], ", 60 changed a.1"), "");
-    assert_eq!(conflicts(&[5, 10, 20, 40, 80, 160], ""), "");
-    assert_eq!(conflicts(&[5, 15], ""), "");
+fn a_finalizer_may_keep_some_children_in_both_runs() {
+    let keeps = "0 created a.1, 1 deleted a.1, 2 finalized a, 3 created b.1, 4 deleted b.1, \
+        5 finalized b, 6 created kept.1, 7 finalized kept";
+    assert_eq!(found(keeps, keeps), "");
+    assert_eq!(found(keeps, &keeps.replace("kept", "renamed")), "");
+    let expected = "the finalizer a/b of pools leaves pods behind with lag | \
+        n/c: removed while the creation of its child c.1 was held";
+    assert_eq!(found(keeps, &format!("{keeps}, 8 created c.1, 9 finalized c")), expected);
+}
+
+#[test]
+fn a_child_that_can_have_no_owner_reference_is_known_by_its_name() {
+    for (child, is_child) in [("db", true), ("db-x-y", true), ("n-db", true), ("dbs", false)] {
+        let baseline =
+            format!("0 created db, 1 created /{child}, 2 deleted /{child}, 3 finalized db");
+        let lagging = format!("0 created db, 1 created /{child}, 3 finalized db");
+        let expected = format!(
+            "the finalizer a/b of pools leaves namespaces behind with lag | \
+             n/db: removed while the creation of its child {child} was held"
+        );
+        assert_eq!(found(&baseline, &lagging), if is_child { &expected } else { "" });
+        assert_eq!(found(&lagging, &lagging), "");
+        let older = format!("0 created /{child}, 1 created db, 3 finalized db");
+        assert_eq!(found(&baseline, &older), "");
+    }
 }
