@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api::json::Fields as _;
 use serde_json::Value;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 use tokio::sync::{Notify, mpsc};
 
 use crate::messages::Part;
@@ -19,6 +19,8 @@ use crate::web_socket::{self, Receiver, Sender};
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
 /// How long a command may go on reading the input of a client that has left.
 const ABANDONED_MAX: Duration = Duration::from_secs(300);
+/// How much it may print meanwhile: enough to echo the input that the sockets on the way can hold.
+const ABANDONED_BYTES_MAX: u64 = 32 << 20;
 /// The silence after which a backend is pinged, because a runtime ends a connection that is idle.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// The ID of those pings. A client's IDs are odd, and a server's even.
@@ -71,16 +73,17 @@ pub(crate) async fn run(
     let (mut from_backend, mut to_backend) = tokio::io::split(backend);
     let (channels, accepted, (pinged, pings)) =
         (streams.channels(), Notify::new(), mpsc::channel(1));
-    let (status, has_left) = tokio::select! {
+    let (status, has_left_input) = tokio::select! {
         left = input(&mut receiver, &mut to_backend, &channels, &accepted, pings) => (None, left),
         status = output(&mut from_backend, &mut sender, &channels, &accepted, pinged) => (status, false),
     };
     // A runtime drops the input that the command has not read yet when its connection ends. A
     // terminal has no end of input to wait for.
     let unread_input = async move {
-        if has_left && streams.stdin && !streams.tty {
-            let mut sink = tokio::io::sink();
-            let discarding = tokio::io::copy(&mut from_backend, &mut sink);
+        if has_left_input && !streams.tty {
+            let (mut output, mut sink) =
+                ((&mut from_backend).take(ABANDONED_BYTES_MAX), tokio::io::sink());
+            let discarding = tokio::io::copy(&mut output, &mut sink);
             drop(tokio::time::timeout(ABANDONED_MAX, discarding).await);
         }
         drop((from_backend, to_backend));
@@ -113,6 +116,8 @@ struct Translator {
     open: Vec<u8>,
     /// The channel of the current message.
     channel: Option<u8>,
+    /// Whether the client has sent any standard input.
+    has_input: bool,
 }
 
 impl Translator {
@@ -132,6 +137,7 @@ impl Translator {
                     }
                 }
                 (Some(channel), [_, ..]) if self.open.contains(&channel) => {
+                    self.has_input |= channel == STDIN;
                     spdy::put_data(&mut frames, stream_of(channel), bytes);
                 }
                 _ => {}
@@ -141,8 +147,8 @@ impl Translator {
     }
 }
 
-/// Opens the streams, and passes on the client's messages until it leaves; `false` if they are not
-/// accepted. Failed writes are ignored, because the backend's last output says why it has left.
+/// Opens the streams, and passes on the client's messages until it leaves. Returns whether it has
+/// sent input. Failed writes are ignored, because the backend's last output says why it has left.
 async fn input(
     client: &mut Receiver<impl AsyncRead>,
     mut backend: impl AsyncWrite + Unpin,
@@ -159,7 +165,7 @@ async fn input(
     }
     let mut open = channels.to_vec();
     open.retain(|channel| matches!(*channel, STDIN | RESIZE));
-    let mut translator = Translator { open, channel: None };
+    let mut translator = Translator { open, channel: None, has_input: false };
     loop {
         let frames = tokio::select! {
             parts = client.next() => match parts {
@@ -173,7 +179,7 @@ async fn input(
     if translator.open.contains(&STDIN) {
         drop(write(&mut backend, &spdy::end(stream_of(STDIN))).await);
     }
-    true
+    translator.has_input
 }
 
 /// Passes on the backend's output, and returns the command's Status. `None` if the client has left.
@@ -230,7 +236,7 @@ async fn output(
 #[cfg(test)]
 mod tests {
     use futures_util::{SinkExt as _, StreamExt as _};
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, duplex};
+    use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
     use tokio_tungstenite::WebSocketStream;
     use tokio_tungstenite::tungstenite::Message;
     use tokio_tungstenite::tungstenite::protocol::Role;
@@ -287,7 +293,8 @@ mod tests {
         let parts =
             [(true, "\0"), (false, "\x04a"), (true, "\x01"), (false, "\0b"), (true, "\x04c")];
         let parts = parts.map(|(is_first, text)| Part { is_first, bytes: text.into() });
-        let mut translator = Translator { open: vec![STDIN, RESIZE], channel: None };
+        let mut translator =
+            Translator { open: vec![STDIN, RESIZE], channel: None, has_input: false };
         assert_eq!(translator.frames(parts.into()), [data(1, b"\x04a"), data(9, b"c")].concat());
         let close = [(true, CLOSE), (false, STDIN), (false, RESIZE)];
         let frames = close.map(|(is_first, byte)| {
@@ -354,9 +361,28 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_leaves_ends_the_backends_connection() {
-        let (client, mut backend) = opened(Streams::default(), &[(7, "error")]).await;
+    async fn endless_output_is_cut_off_after_the_client_has_left() {
+        let streams = Streams { stdin: true, stdout: true, ..Streams::default() };
+        let expected = [(1, "stdin"), (3, "stdout"), (7, "error")];
+        let (mut client, mut backend) = opened(streams, &expected).await;
+        client.send(Message::binary(&b"\0in"[..])).await.unwrap();
+        client.close(None).await.unwrap();
+        expect(&mut backend, &[data(1, b"in"), spdy::end(1)].concat()).await;
+        let (frame, mut taken) = (data(3, &[0; CHUNK_BYTES]), 0);
+        while backend.write_all(&frame).await.is_ok() {
+            taken += frame.len() as u64;
+            assert!(taken < 2 * ABANDONED_BYTES_MAX);
+        }
+        assert!(taken > ABANDONED_BYTES_MAX / 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_that_leaves_no_input_ends_the_backends_connection() {
+        let streams = Streams { stdin: true, ..Streams::default() };
+        let (client, mut backend) = opened(streams, &[(1, "stdin"), (7, "error")]).await;
         drop(client);
-        assert_eq!(backend.read(&mut [0]).await.unwrap(), 0);
+        let left = tokio::time::Instant::now();
+        backend.read_to_end(&mut Vec::new()).await.unwrap();
+        assert_eq!(left.elapsed(), Duration::ZERO);
     }
 }
