@@ -179,14 +179,15 @@ fn both_programs_end_when_their_parent_is_killed() {
 #[test]
 fn as_kube_apiserver_the_first_version_is_that_of_kubernetes() {
     let assets = assets();
-    let version = || {
+    let version = |argument| {
         let mut command = Command::new(assets.path().join("kube-apiserver"));
-        String::from_utf8(command.arg("--version").output().unwrap().stdout).unwrap()
+        String::from_utf8(command.arg(argument).output().unwrap().stdout).unwrap()
     };
-    let text = version();
+    assert!(version("version").starts_with("apiserver "));
+    let text = version("--version");
     assert!(text.starts_with("Kubernetes v1.37.2\napiserver "), "{text}");
     fs::write(assets.path().join("emulated-version"), "1.34\n").unwrap();
-    let text = version();
+    let text = version("--version");
     assert!(text.starts_with("Kubernetes v1.34.3\napiserver "), "{text}");
     assert!(text.ends_with(" (Kubernetes v1.34.3)\n"), "{text}");
 }

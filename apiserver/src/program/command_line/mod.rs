@@ -146,7 +146,8 @@ pub(crate) fn invocation_with(
                 Exit::failure(["name a shell: bash, elvish, fish, powershell or zsh".to_owned()])
             }
         }),
-        Some((parser::VERSION, _)) => Err(version(persona, &matches)),
+        // kube-apiserver has no such command, so it is this program's under every name.
+        Some((parser::VERSION, _)) => Err(version(Persona::Own, &matches)),
         _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
         _ => {
             let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
