@@ -14,8 +14,9 @@ use rustix::fs::{
     fstat, getxattr, open, stat,
 };
 use rustix::process::{
-    FlockType, Pid, Resource, Rlimit, Signal, fcntl_getlk, geteuid, getrlimit, kill_process,
-    kill_process_group, setrlimit, setsid, test_kill_process_group,
+    FlockType, Pid, Resource, Rlimit, Signal, WaitId, WaitIdOptions, fcntl_getlk, geteuid,
+    getrlimit, kill_process, kill_process_group, setrlimit, setsid, test_kill_process_group,
+    waitid,
 };
 use rustix::termios::{LocalModes, tcgetattr};
 
@@ -114,6 +115,14 @@ pub(crate) fn signal_group(leader: &Child, signal: i32) {
 /// Whether a process is left in that group.
 pub(crate) fn has_group(leader: &Child) -> bool {
     test_kill_process_group(Pid::from_child(leader)).is_ok()
+}
+
+/// Whether a child was stopped because its process group used the terminal from the background.
+pub(crate) fn waits_for_terminal(child: &Child) -> bool {
+    let options = WaitIdOptions::STOPPED | WaitIdOptions::NOHANG;
+    let status = waitid(WaitId::Pid(Pid::from_child(child)), options).ok().flatten();
+    let signal = status.and_then(|status| status.stopping_signal());
+    matches!(signal.and_then(Signal::from_named_raw), Some(Signal::TTIN | Signal::TTOU))
 }
 
 pub(crate) const REPORTS_IGNORED_SIGNALS: bool = cfg!(target_os = "linux");

@@ -135,6 +135,56 @@ fn an_interruption_ends_all_of_the_suite_and_leaves_no_file() {
 }
 
 #[test]
+fn a_kill_ends_the_suite_too_and_leaves_no_file() {
+    let project = Project::new();
+    // The output is copied only once the suite is guarded.
+    let mut child = project.command(&["--", "sh", "-c", "echo $$; sleep 600"]).spawn().unwrap();
+    let lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let suite = lines.map(Result::unwrap).find_map(|line| line.parse().ok()).unwrap();
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let is_gone = || !os::is_running(suite) && project.home.path().read_dir().unwrap().count() == 0;
+    assert!((0..1200).any(|_| {
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        is_gone()
+    }));
+}
+
+#[test]
+fn a_suite_that_the_terminal_stops_is_an_error() {
+    let (code, _, error) = Project::new().check(&["--", "sh", "-c", "kill -TTIN 0"]);
+    assert!(code == 2 && error.contains("asked the terminal for input"), "{error}");
+}
+
+#[test]
+fn a_partial_check_is_not_clean() {
+    let object = r#""object":{"resource":"pods","name":"a","uid":"1"}"#;
+    let write = &format!(r#"{{"fact":"write","at":1,"outcome":"created",{object}}}"#);
+    let held =
+        &format!("{write}\n{}{object}}}", r#"{"fact":"held","at":1,"until":2,"event":"ADDED","#);
+    let truncated = &format!("{held}\n{}", r#"{"fact":"truncated"}"#);
+    for (records, output, expected, text) in [
+        (&[held, write][..], "ok  \ta\t1s\nok  \ta\t(cached)", 0, "on 1 of 2 servers, "),
+        (&[held], "", 4, "2 servers received writes without lag, but 1 with it"),
+        (&[held, held], "ok  \ta\t1s\nok  \tb\t(cached)", 4, "Go took results from its cache"),
+        (&[held, truncated], "", 4, "record is truncated"),
+    ] {
+        let project = Project::new();
+        for (name, records) in [("without-lag", &[write, write][..]), ("with-lag", records)] {
+            let folder = project.root.path().join(name);
+            fs::create_dir(&folder).unwrap();
+            fs::write(folder.join("ending.json"), r#"{"exitCode":0,"lag":"1s"}"#).unwrap();
+            fs::write(folder.join("output.txt"), output).unwrap();
+            for (index, record) in records.iter().enumerate() {
+                fs::write(folder.join(format!("{index}.jsonl")), format!("{record}\n")).unwrap();
+            }
+        }
+        let (code, report, error) = project.check(&["--from=."]);
+        assert!(code == expected && report.contains(text), "{code} {report} {error}");
+    }
+}
+
+#[test]
 fn a_bad_command_line_runs_nothing() {
     let project = Project::new();
     for (arguments, flags, expected, text) in [

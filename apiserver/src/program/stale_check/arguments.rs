@@ -49,7 +49,7 @@ pub(crate) fn parser() -> Command {
             "Run COMMAND on this server twice, without and with watch lag, and name the tests \
              that differ and the writes that suggest a stale read. The suite's output goes to \
              standard error. The exit code is 1 for a suspect, 2 for an error, 3 if the suite \
-             fails without lag, 4 if nothing was checked, and 5 if it only fails with lag.",
+             fails without lag, 4 if not all was checked, and 5 if it only fails with lag.",
         )
         .override_usage("apiserver stale-check [flags] -- COMMAND [ARGUMENT]...")
         .arg(lag.help(format!("What lags in the second run, as for a server [{DEFAULT_LAG}]")))

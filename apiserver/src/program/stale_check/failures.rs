@@ -1,18 +1,20 @@
-//! The names of failed tests in the output of go, gotestsum, Ginkgo, pytest, unittest and cargo.
+//! Which tests failed, from the output of go, gotestsum, Ginkgo, pytest, unittest and cargo.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use regex::Regex;
 use serde_json::Value;
 
 static COLOUR: LazyLock<Regex> = LazyLock::new(|| pattern(r"\x1b\[[0-9;]*[A-Za-z]"));
-static GO: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"(?:--- FAIL:|^=== FAIL: \S+) (\S+) \([0-9.]+s\)"));
-static SPEC: LazyLock<Regex> =
-    LazyLock::new(|| pattern(r"^\[(?:FAIL|Fail|PANICKED!|Panic!|TIMEDOUT|Timeout\.\.\.)\] (.+)"));
-static OTHERS: LazyLock<[Regex; 3]> = LazyLock::new(|| {
+static GO: LazyLock<Regex> = LazyLock::new(|| pattern(r"--- FAIL: (\S+) \([0-9.]+s\)"));
+static PACKAGE: LazyLock<Regex> = LazyLock::new(|| pattern(r"^(?:ok  |FAIL)\t(\S+)"));
+static SPEC: LazyLock<Regex> = LazyLock::new(|| {
+    pattern(r"^\[(?:FAIL|Fail|PANICKED!|Panic!|ABORTED|TIMEDOUT|Timeout\.\.\.)\] (.+)")
+});
+static OTHERS: LazyLock<[Regex; 4]> = LazyLock::new(|| {
     [
+        r"^=== FAIL: \S+ (\S+) \([0-9.]+s\)",
         r"^(?:FAILED|ERROR) (\S+\.py(?:::[^\s\[]+(?:\[.*?\])?)?)(?: - |$)",
         r"^(?:FAIL|ERROR): \w+ \(([\w.]+)\)",
         r"^---- (\S+) stdout ----$",
@@ -29,10 +31,20 @@ fn pattern(text: &str) -> Regex {
 #[derive(Default)]
 pub(super) struct Failures {
     tests: BTreeSet<String>,
+    /// Whether Go took a package's result from its cache each time.
+    is_cached: BTreeMap<String, bool>,
+    /// By the package that `go test -json` names, since it mixes their lines.
+    progress: BTreeMap<String, Progress>,
+}
+
+/// What one Go package has printed so far.
+#[derive(Default)]
+struct Progress {
     /// Ginkgo has the same labels before error messages, but names specs only in its summary.
     is_in_summary: bool,
     /// The next Go test that fails is the one that has run the failed specs.
     follows_specs: bool,
+    has_failed_test: bool,
 }
 
 impl Failures {
@@ -40,21 +52,37 @@ impl Failures {
         // `go test -json` wraps each line.
         let event =
             line.starts_with('{').then(|| serde_json::from_str::<Value>(line).ok()).flatten();
-        let line = event.as_ref().and_then(|event| event["Output"].as_str()).unwrap_or(line);
-        let line = COLOUR.replace_all(line, "");
+        let field = |name: &str| event.as_ref().and_then(|event| event[name].as_str());
+        let line = COLOUR.replace_all(field("Output").unwrap_or(line), "");
         let line = line.trim();
+        let progress =
+            self.progress.entry(field("Package").unwrap_or_default().into()).or_default();
         let name = |pattern: &Regex| Some(pattern.captures(line)?.get(1)?.as_str().to_owned());
-        if line.starts_with("Summarizing ") && line.contains(" Failure") {
-            (self.is_in_summary, self.follows_specs) = (true, true);
-        } else if self.is_in_summary && line.starts_with("Ran ") {
-            self.is_in_summary = false;
-        } else if let Some(spec) = name(&SPEC).filter(|_| self.is_in_summary) {
+        if let Some(package) = name(&PACKAGE) {
+            // It did not build, crashed or timed out.
+            if !std::mem::take(progress).has_failed_test && line.starts_with("FAIL") {
+                self.tests.insert(format!("{package} (the package)"));
+            }
+            *self.is_cached.entry(package).or_insert(true) &= line.contains("\t(cached)");
+        } else if line.starts_with("Ginkgo ran ") {
+            *progress = Progress::default();
+        } else if line.starts_with("Summarizing ") && line.contains(" Failure") {
+            (progress.is_in_summary, progress.follows_specs) = (true, true);
+        } else if progress.is_in_summary && line.starts_with("Ran ") {
+            progress.is_in_summary = false;
+        } else if let Some(spec) = name(&SPEC).filter(|_| progress.is_in_summary) {
             self.tests.insert(spec);
         } else if let Some(test) = name(&GO) {
-            self.tests.extend(Some(test).filter(|_| !std::mem::take(&mut self.follows_specs)));
+            progress.has_failed_test = true;
+            self.tests.extend(Some(test).filter(|_| !std::mem::take(&mut progress.follows_specs)));
         } else {
             self.tests.extend(OTHERS.iter().find_map(name));
         }
+    }
+
+    /// The number of Go packages whose tests did not run.
+    pub(super) fn cached_packages(&self) -> usize {
+        self.is_cached.values().filter(|is_cached| **is_cached).count()
     }
 
     /// Leaves out a Go test if one of its subtests is named.
@@ -84,6 +112,20 @@ mod tests {
             ),
             (r#"{"Action":"output","Test":"TestA","Output":"--- FAIL: TestA (1.00s)\n"}"#, "TestA"),
             ("=== FAIL: internal/pool TestA (0.51s)\r", "TestA"),
+            (
+                "--- FAIL: TestA (0.10s)\nFAIL\ta/b\t1s\npanic: x\nFAIL\ta\t1s\nFAIL\ta/c [build failed]",
+                "TestA|a (the package)|a/c (the package)",
+            ),
+            (
+                r#"{"Package":"a","Output":"Summarizing 1 Failure:\n"}
+{"Package":"b","Output":"--- FAIL: TestB (1.00s)\n"}
+{"Package":"c","Output":"FAIL\tc\t1s\n"}
+{"Package":"a","Output":"  [FAIL] Pool\n"}
+{"Package":"a","Output":"--- FAIL: TestAPIs (1.00s)\n"}"#,
+                "Pool|TestB|c (the package)",
+            ),
+            ("Summarizing 1 Failure:\nGinkgo ran 1 suite\n--- FAIL: TestA (0s)", "TestA"),
+            ("Summarizing 1 Failure:\n=== FAIL: pool TestA (0s)", "TestA"),
             (ginkgo, "Pool [It] grows|Pool [It] shrinks|TestPlain"),
             (
                 "FAILED t/a.py::test_b[x - y] - assert [1] == 2\nERROR t/a.py::T::test_c",

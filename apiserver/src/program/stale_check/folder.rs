@@ -18,6 +18,7 @@ const ENDING: &str = "ending.json";
 pub(super) struct Run {
     pub(super) ending: Ending,
     pub(super) failed_tests: BTreeSet<String>,
+    pub(super) cached_packages: usize,
     /// The facts of each server to which a client has written.
     pub(super) servers: Vec<Vec<Fact>>,
 }
@@ -88,7 +89,8 @@ impl Folder {
                 servers.push(facts);
             }
         }
-        Ok(Run { ending, failed_tests: failures.tests(), servers })
+        let cached_packages = failures.cached_packages();
+        Ok(Run { ending, failed_tests: failures.tests(), cached_packages, servers })
     }
 
     fn records(&self) -> io::Result<BTreeSet<PathBuf>> {

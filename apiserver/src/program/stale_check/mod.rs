@@ -37,6 +37,8 @@ pub(super) enum Error {
     Damaged { path: PathBuf, line: usize, source: serde_json::Error },
     #[error("{0}")]
     Setup(String),
+    #[error("the command was killed: it asked the terminal for input, which it cannot get here")]
+    Terminal,
     #[error("interrupted; the command was ended, and nothing was checked")]
     Interrupted(i32),
 }
@@ -70,8 +72,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<ExitCode, Error> {
 
 fn run_twice(suite: &Suite) -> Result<Report, Error> {
     let mut runner = Runner::new(suite)?;
-    let temporary = temporary_directory()?;
-    let directory = suite.keep.as_deref().unwrap_or(temporary.path());
+    let directory = suite.keep.as_deref().unwrap_or(runner.temporary.path());
     let [without_lag, with_lag] = Folder::pair(directory)?;
     with_lag.check_unused()?;
     runner.run(&without_lag, None)?;
@@ -90,9 +91,4 @@ fn report_on(directory: &Path) -> Result<Report, Error> {
         Some(report) => Ok(report),
         None => Ok(report::compare(&baseline, &with_lag.read()?)),
     }
-}
-
-/// Its name is short, because the suite may put sockets below it.
-fn temporary_directory() -> Result<tempfile::TempDir, Error> {
-    tempfile::Builder::new().prefix("stale").tempdir().map_err(Error::at(&std::env::temp_dir()))
 }

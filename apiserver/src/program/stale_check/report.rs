@@ -19,7 +19,7 @@ pub(super) enum Verdict {
     Suspect = 1,
     FailsWithoutLag = 3,
     FailsWithLag = 5,
-    NothingChecked = 4,
+    Incomplete = 4,
     Clean = 0,
 }
 
@@ -32,8 +32,7 @@ pub(super) struct Report {
 pub(super) fn unusable(baseline: &Run) -> Option<Report> {
     baseline.servers.is_empty().then(|| {
         let mut lines = failures_without_lag(baseline);
-        let verdict =
-            if lines.is_empty() { Verdict::NothingChecked } else { Verdict::FailsWithoutLag };
+        let verdict = if lines.is_empty() { Verdict::Incomplete } else { Verdict::FailsWithoutLag };
         lines.extend([NO_SERVER, NO_SERVER_ADVICE].map(str::to_owned));
         Report { lines, verdict }
     })
@@ -52,11 +51,17 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
             "nothing was checked: --watch-lag={lag} held no event from a watch; name other \
              resources, or lag all with --watch-lag=300ms"
         ),
-        _ => format!("--watch-lag={lag} held events of {}", held.join(", ")),
+        (_, servers) => {
+            let holds = |facts: &&Vec<Fact>| facts.iter().any(|it| matches!(it, Fact::Held(_)));
+            let servers = match (servers.iter().filter(holds).count(), servers.len()) {
+                (_, 1) => "1 server".to_owned(),
+                (holding, all) => format!("{holding} of {all} servers"),
+            };
+            format!("on {servers}, --watch-lag={lag} held events of {}", held.join(", "))
+        }
     }];
-    if facts(baseline).chain(facts(lagging)).any(|fact| *fact == Fact::Truncated) {
-        lines.push("a server's record is truncated, so its later writes were not checked".into());
-    }
+    let gaps = gaps(baseline, lagging);
+    lines.extend(gaps.iter().map(|gap| format!("not all was checked: {gap}")));
     lines.extend(failures_without_lag(baseline));
     let (code, fails_without_lag) = (lagging.ending.exit_code, baseline.ending.exit_code != 0);
     let differing = Vec::from_iter(lagging.failed_tests.difference(&baseline.failed_tests));
@@ -77,8 +82,8 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
         Verdict::FailsWithoutLag
     } else if code != 0 || !differing.is_empty() {
         Verdict::FailsWithLag
-    } else if held.is_empty() {
-        Verdict::NothingChecked
+    } else if held.is_empty() || !gaps.is_empty() {
+        Verdict::Incomplete
     } else {
         Verdict::Clean
     };
@@ -86,6 +91,23 @@ pub(super) fn compare(baseline: &Run, lagging: &Run) -> Report {
         lines.push("no write suggests a stale read".into());
     }
     Report { lines, verdict }
+}
+
+/// Why a part of the suite was not checked.
+fn gaps(baseline: &Run, lagging: &Run) -> Vec<String> {
+    let mut gaps = Vec::new();
+    let (usual, servers) = (baseline.servers.len(), lagging.servers.len());
+    // A failure may well end the suite early.
+    if (1..usual).contains(&servers) && lagging.ending.exit_code == 0 {
+        gaps.push(format!("{usual} servers received writes without lag, but {servers} with it"));
+    }
+    if lagging.cached_packages > 0 {
+        gaps.push("Go took results from its cache; pass -count=1 to go test".into());
+    }
+    if facts(baseline).chain(facts(lagging)).any(|fact| *fact == Fact::Truncated) {
+        gaps.push("a server's record is truncated; run fewer tests at once".into());
+    }
+    gaps
 }
 
 fn facts(run: &Run) -> impl Iterator<Item = &Fact> {

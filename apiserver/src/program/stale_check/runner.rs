@@ -1,6 +1,6 @@
 //! One run of the suite: its processes, signals and output.
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::{self, PipeReader, Read as _, Write as _};
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -11,10 +11,11 @@ use std::time::Duration;
 
 use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
+use tempfile::TempDir;
 
 use super::arguments::Suite;
 use super::folder::{Ending, Folder};
-use super::{Error, environment, temporary_directory};
+use super::{Error, environment};
 use crate::program::run::{RunError, exit_code};
 use crate::program::run_environment::Environment;
 use crate::settings::flags;
@@ -28,6 +29,7 @@ const POLL: Duration = Duration::from_millis(20);
 pub(super) struct Runner<'a> {
     suite: &'a Suite,
     signals: Signals,
+    pub(super) temporary: TempDir,
     /// The first signal that has asked this process to stop.
     interruption: Option<i32>,
 }
@@ -37,7 +39,11 @@ impl<'a> Runner<'a> {
         // nohup ignores it.
         let hangup = Some(SIGHUP).filter(|signal| !os::is_ignored(*signal));
         let signals = Signals::new([SIGINT, SIGQUIT, SIGTERM, SIGCHLD].into_iter().chain(hangup));
-        Ok(Self { suite, signals: signals.map_err(RunError::Wait)?, interruption: None })
+        let signals = signals.map_err(RunError::Wait)?;
+        // The name is short, because the suite may put sockets below it.
+        let temporary = tempfile::Builder::new().prefix("stale").tempdir();
+        let temporary = temporary.map_err(Error::at(&std::env::temp_dir()))?;
+        Ok(Self { suite, signals, temporary, interruption: None })
     }
 
     /// Runs the suite, and fills the folder.
@@ -51,8 +57,8 @@ impl<'a> Runner<'a> {
 
         // As under `run`, this server takes the place of the user's cluster.
         let server = TestServer::start_blocking_with(settings).map_err(RunError::from)?;
-        let temporary = temporary_directory()?;
-        let directory = temporary.path();
+        let directory = &self.temporary.path().join(if lag.is_some() { "2" } else { "1" });
+        fs::create_dir(directory).map_err(Error::at(directory))?;
         let kubeconfig = directory.join("kubeconfig");
         server.access.write(&kubeconfig).map_err(RunError::from)?;
         let mut environment =
@@ -90,6 +96,7 @@ impl<'a> Runner<'a> {
             .spawn();
         let mut child =
             spawned.map_err(|source| RunError::Spawn { program: program.clone(), source })?;
+        let guard = guard(&child, self.temporary.path());
         let (copying, copied) = mpsc::sync_channel(1);
         thread::spawn(move || copying.send(copy(reader, output)));
         let status = self.wait(&mut child);
@@ -98,16 +105,22 @@ impl<'a> Runner<'a> {
         if !wait_until(|| !os::has_group(&child)) {
             os::signal_group(&child, SIGKILL);
         }
+        drop(guard.and_then(|mut guard| guard.kill().and_then(|()| guard.wait())));
         // A daemon may keep the pipe open.
         copied.recv_timeout(GRACE).unwrap_or(Ok(())).map_err(Error::at(folder))?;
-        Ok(status.map_err(RunError::Wait)?)
+        status
     }
 
     /// Passes the first signal on to all processes of the suite. A second one kills them.
-    fn wait(&mut self, child: &mut Child) -> io::Result<ExitStatus> {
+    fn wait(&mut self, child: &mut Child) -> Result<ExitStatus, Error> {
         loop {
-            if let Some(status) = child.try_wait()? {
+            if let Some(status) = child.try_wait().map_err(RunError::Wait)? {
                 return Ok(status);
+            }
+            if os::waits_for_terminal(child) {
+                os::signal_group(child, SIGKILL);
+                drop(child.wait());
+                return Err(Error::Terminal);
             }
             for signal in self.signals.wait().filter(|signal| *signal != SIGCHLD) {
                 os::signal_group(child, self.interruption.map_or(signal, |_| SIGKILL));
@@ -120,6 +133,20 @@ impl<'a> Runner<'a> {
         let pending = self.signals.pending().find(|signal| *signal != SIGCHLD);
         self.interruption.or(pending).map_or(Ok(()), |signal| Err(Error::Interrupted(signal)))
     }
+}
+
+/// Starts a shell that cleans up if this process is killed, which closes the shell's input. A kill
+/// of our process group reaches neither it nor the suite.
+fn guard(suite: &Child, temporary: &Path) -> io::Result<Child> {
+    Command::new("/bin/sh")
+        .args(["-c", r#"read -r _; kill -KILL "-$0"; sleep 1; rm -rf "$1""#])
+        .arg(suite.id().to_string())
+        .arg(temporary)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::null())
+        .process_group(0)
+        .spawn()
 }
 
 /// Whether it came true within [`GRACE`].
