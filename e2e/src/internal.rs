@@ -1,8 +1,11 @@
 //! Items for this crate's program and tests. They may change in any commit.
 
 pub use crate::bench::cluster::comparison::Comparison;
+pub use crate::bench::cluster::real::Phases;
+pub use crate::bench::cluster::real::kubeadm::measure_inside as measure_inside_kubeadm;
 pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::bench::kind::measure as measure_kind;
+pub use crate::bench::process::etcd_version;
 pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
 

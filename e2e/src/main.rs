@@ -28,6 +28,9 @@ enum Command {
     /// The process that `bench --only floor` starts.
     #[command(hide = true)]
     BenchFloor,
+    /// The process that `bench --only kubeadm` starts in each cluster.
+    #[command(hide = true)]
+    BenchKubeadm(bench::InsideKubeadm),
     /// Send mutants of valid objects to the server and to kube-apiserver, and compare.
     Diff(diff::Diff),
     Suite(suite::Suite),
@@ -47,6 +50,7 @@ fn main() -> ExitCode {
         Command::Ratchet(ratchet) => ratchet.run(),
         Command::Bench(bench) => bench.run(),
         Command::BenchFloor => e2e::internal::serve_floor().map(|()| ExitCode::SUCCESS),
+        Command::BenchKubeadm(inside) => inside.run(),
         Command::Diff(diff) => diff.run(),
         Command::Suite(suite) => suite.run(),
         Command::Crash(crash) => crash.run(),

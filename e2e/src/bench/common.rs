@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use crate::case::{Body, Call, Sender};
 use crate::clock::poll;
 use crate::error::Error;
+use crate::http::Response;
 use crate::target::Target;
 
 pub(super) const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
@@ -60,7 +61,10 @@ pub(super) fn allow(target: &Target) -> Result<(), Error> {
 
 /// Sends a request that must succeed, and parses the response body.
 pub(super) fn call(target: &Target, call: &Call) -> Result<Value, Error> {
-    let response = target.call(call)?;
+    parse_success(call, &target.call(call)?)
+}
+
+pub(super) fn parse_success(call: &Call, response: &Response) -> Result<Value, Error> {
     if !(200..300).contains(&response.head.status) {
         let body = String::from_utf8_lossy(&response.body);
         return Err(Error::Http(format!("{} for {}: {body}", response.head.status, call.path)));

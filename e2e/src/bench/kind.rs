@@ -6,12 +6,11 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-use serde_json::json;
 use tempfile::TempDir;
 
 use super::common::{call, folder, version};
 use super::contender::Program;
-use super::process::{Process, free_port};
+use super::process::{Process, free_port, write_kubeconfig};
 use super::report::{megabytes, milliseconds, percentile};
 use super::{Baseline, Plan};
 use crate::case::{Call, Sender};
@@ -152,16 +151,8 @@ fn start_control_plane(baseline: &Baseline) -> Result<Duration, Error> {
     let (folder, start) = (folder()?, now());
     let program = Program::KubeApiserver { baseline: baseline.clone(), replicas: 1 };
     let running = program.start(folder.path())?;
-    let (server, path) = (running.target(), folder.path().join("kubeconfig"));
-    let cluster = json!({ "server": server.address.url(), "insecure-skip-tls-verify": true });
-    let token = server.token(&Sender::Named("admin".to_owned()))?;
-    let kubeconfig = json!({
-        "apiVersion": "v1", "kind": "Config", "current-context": "a",
-        "clusters": [{ "name": "a", "cluster": cluster }],
-        "users": [{ "name": "a", "user": { "token": token } }],
-        "contexts": [{ "name": "a", "context": { "cluster": "a", "user": "a" } }],
-    });
-    fs::write(&path, kubeconfig.to_string()).map_err(Error::file(&path))?;
+    let path = folder.path().join("kubeconfig");
+    write_kubeconfig(&path, running.target(), "admin")?;
     let mut others = Vec::new();
     for (name, check) in [("kube-controller-manager", "/healthz"), ("kube-scheduler", "/readyz")] {
         let port = free_port()?;

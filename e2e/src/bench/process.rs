@@ -5,9 +5,13 @@ use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
+use serde_json::json;
+
 use crate::binary::home;
+use crate::case::Sender;
 use crate::error::Error;
 use crate::http::Address;
+use crate::target::Target;
 
 /// A child process that is killed on drop.
 pub(crate) struct Process(Child);
@@ -64,6 +68,32 @@ pub(crate) fn etcd(binary: &Path, folder: &Path) -> Result<(Process, String), Er
     Ok((Process::start(binary, &folder.join("etcd.log"), &flags)?, client))
 }
 
+/// The version of an etcd binary, such as `3.6.4`.
+///
+/// # Errors
+///
+/// If it does not run, or names no version.
+pub fn etcd_version(binary: &Path) -> Result<String, Error> {
+    let output = Command::new(binary).arg("--version").output().map_err(Error::file(binary))?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let version = printed.lines().find_map(|line| line.strip_prefix("etcd Version: "));
+    let missing = || Error::program(binary.display().to_string(), "--version names no etcd");
+    version.map(str::to_owned).ok_or_else(missing)
+}
+
+/// Writes a kubeconfig for one of the target's users.
+pub(super) fn write_kubeconfig(path: &Path, server: &Target, user: &str) -> Result<(), Error> {
+    let cluster = json!({ "server": server.address.url(), "insecure-skip-tls-verify": true });
+    let token = server.token(&Sender::Named(user.to_owned()))?;
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "a",
+        "clusters": [{ "name": "a", "cluster": cluster }],
+        "users": [{ "name": "a", "user": { "token": token } }],
+        "contexts": [{ "name": "a", "context": { "cluster": "a", "user": "a" } }],
+    });
+    std::fs::write(path, kubeconfig.to_string()).map_err(Error::file(path))
+}
+
 /// Starts kube-apiserver. `flags` must include `--etcd-servers`.
 pub(super) fn kube_apiserver(
     binary: &Path,
@@ -74,18 +104,22 @@ pub(super) fn kube_apiserver(
     if !key.exists() {
         make_key(&key)?;
     }
-    let usual = [
+    let mut usual = vec![
         format!("--secure-port={port}"),
         "--bind-address=127.0.0.1".to_owned(),
         format!("--cert-dir={}", folder.join("certificates").display()),
-        "--authorization-mode=RBAC".to_owned(),
         format!("--token-auth-file={}", home().join("data/tokens.csv").display()),
         "--service-cluster-ip-range=10.0.0.0/24".to_owned(),
         "--service-account-issuer=https://kubernetes.default.svc".to_owned(),
         format!("--service-account-key-file={}", key.display()),
         format!("--service-account-signing-key-file={}", key.display()),
     ];
-    let process = Process::start(binary, &folder.join("apiserver.log"), &[&usual, flags].concat())?;
+    // Unlike most flags, a second one would add to the first.
+    if !flags.iter().any(|flag| flag.starts_with("--authorization-mode=")) {
+        usual.push("--authorization-mode=RBAC".to_owned());
+    }
+    usual.extend_from_slice(flags);
+    let process = Process::start(binary, &folder.join("apiserver.log"), &usual)?;
     Ok((process, Address::parse(&format!("https://127.0.0.1:{port}"))?))
 }
 

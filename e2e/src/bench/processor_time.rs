@@ -18,11 +18,17 @@ impl Stopwatch {
         processes.into_iter().map(read).collect::<Result<_, _>>().map(Self)
     }
 
+    /// Also counts what the process has used so far.
+    pub(super) fn from_process_start(process: u32) -> Self {
+        Self(vec![(process, Reading::default())])
+    }
+
     pub(super) fn used(&self) -> Result<Duration, Error> {
         self.0.iter().map(|(process, start)| Ok(Reading::of(*process)?.since(start))).sum()
     }
 }
 
+#[derive(Default)]
 struct Reading {
     total: Duration,
     /// Exact, but without the threads that have ended.

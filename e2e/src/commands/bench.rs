@@ -12,6 +12,9 @@ use e2e::{Error, binary};
 
 use super::print_line;
 
+const OLD_ETCD: &str = "warning: use etcd 3.6 for a fair baseline; 3.4 before 3.4.31 denies \
+                        kube-apiserver streaming lists and consistent reads from its cache";
+
 /// Benchmarks the server with on-disk storage. Measures startup time and memory; GETs, LISTs,
 /// applies, 429s, durable PATCHes and CREATEs sent over TLS by an ordinary user; the cost of API
 /// Priority and Fairness; large lists; watch fan-out; and a cluster workload.
@@ -52,7 +55,7 @@ pub(crate) struct Bench {
     only: Vec<Part>,
 }
 
-/// The flags of the parts `cluster`, `floor`, `scale` and `etcd`.
+/// The flags of the parts `cluster`, `floor`, `scale`, `etcd`, `kubeadm` and `control-plane`.
 #[derive(Debug, clap::Args)]
 struct Cluster {
     /// Number of pods in the cluster; also the small size that `scale` compares with.
@@ -77,10 +80,23 @@ struct Cluster {
     /// Replica counts for the part `etcd`; one run for each.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     replicas: Vec<NonZeroUsize>,
-    /// Another binary of this server for `cluster` and `floor`, as a column NAME; may be repeated.
+    /// Number of pods that `kubeadm` rolls out. Its node has room for 110, old and new together.
+    #[arg(long, default_value_t = 30, value_parser = clap::value_parser!(u32).range(1..=80))]
+    kubeadm_pods: u32,
+    /// Number of pods that `control-plane` rolls out.
+    #[arg(long, default_value_t = 3_000, value_parser = clap::value_parser!(u32).range(1..))]
+    control_plane_pods: u32,
+    /// Number of simulated kubelets of `control-plane`.
+    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..=2_000))]
+    control_plane_nodes: u32,
+    /// Seconds for which the clusters of `kubeadm` and `control-plane` are idle.
+    #[arg(long, default_value_t = 60)]
+    idle_seconds: u64,
+    /// Another binary of this server for `cluster`, `floor`, `kubeadm` and `control-plane`, as a
+    /// column NAME; may be repeated.
     #[arg(long, value_name = "NAME=PATH", value_parser = column)]
     also: Vec<(&'static str, PathBuf)>,
-    /// Number of runs of `cluster` and `floor`, whose medians are printed.
+    /// Number of runs of the parts that take `--also`, whose medians are printed.
     #[arg(long, default_value = "1")]
     runs: NonZeroUsize,
 }
@@ -114,6 +130,25 @@ enum Part {
     /// `kind create cluster`, and an idle cluster. kube-controller-manager and kube-scheduler must
     /// lie beside `--kube-apiserver`.
     Kind,
+    /// The start, idle time and a rollout in a real cluster of `e2e/cluster/run`.
+    Kubeadm,
+    /// The same with many simulated kubelets. kube-controller-manager and kube-scheduler must lie
+    /// beside `--kube-apiserver`.
+    ControlPlane,
+}
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct InsideKubeadm {
+    pods: usize,
+    idle_seconds: u64,
+}
+
+impl InsideKubeadm {
+    pub(crate) fn run(self) -> Result<ExitCode, Error> {
+        let idle = Duration::from_secs(self.idle_seconds);
+        print_line(&e2e::internal::measure_inside_kubeadm(self.pods, idle)?);
+        Ok(ExitCode::SUCCESS)
+    }
 }
 
 impl Bench {
@@ -134,6 +169,13 @@ impl Bench {
             "{cores} cores, {} connections, client and server together",
             plan.connections
         ));
+        if let Some(baseline) = &plan.baseline {
+            let version = e2e::internal::etcd_version(&baseline.etcd)?;
+            print_line(&format!("etcd {version}"));
+            if version.starts_with("3.4.") {
+                print_line(OLD_ETCD);
+            }
+        }
         self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster))?;
         Ok(ExitCode::SUCCESS)
     }
@@ -170,6 +212,18 @@ impl Part {
             Self::Kind => {
                 let idle = Duration::from_secs(flags.rest_seconds);
                 print_line(&e2e::internal::measure_kind(plan, idle)?);
+            }
+            Self::Kubeadm => {
+                let idle = Duration::from_secs(flags.idle_seconds);
+                print_line(&comparison.kubeadm(plan, size(flags.kubeadm_pods), idle)?.to_string());
+            }
+            Self::ControlPlane => {
+                let idle = Duration::from_secs(flags.idle_seconds);
+                let (pods, nodes) =
+                    (size(flags.control_plane_pods), size(flags.control_plane_nodes));
+                print_line(
+                    &comparison.control_plane(plan, Size { pods, nodes }, idle)?.to_string(),
+                );
             }
             Self::Etcd => {
                 for &encoding in &flags.encodings {

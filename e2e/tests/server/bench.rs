@@ -86,3 +86,16 @@ fn the_floor_is_measured_for_each_binary() {
     assert_eq!(floors.map(|line| line.matches(" ms").count()).collect::<Vec<_>>(), [2, 2]);
     assert!(table.contains("second  times better"), "{table}");
 }
+
+#[test]
+fn the_parts_with_real_components_say_what_they_lack() {
+    for (arguments, reason) in [
+        ("bench --only=control-plane --server-binary=absent", "--kube-apiserver and --etcd"),
+        ("bench-kubeadm 1 0", "only under e2e/cluster/run"),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"));
+        let output = command.args(arguments.split(' ')).env_clear().output().unwrap();
+        assert_eq!(output.status.code(), Some(2), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(reason), "{output:?}");
+    }
+}

@@ -56,7 +56,10 @@ impl Comparison {
         std::iter::once(named(Program::ours(plan))).chain(others)
     }
 
-    fn medians(&self, mut run: impl FnMut() -> Result<Table, Error>) -> Result<Table, Error> {
+    pub(super) fn medians(
+        &self,
+        mut run: impl FnMut() -> Result<Table, Error>,
+    ) -> Result<Table, Error> {
         let runs = (0..self.runs.get()).map(|_| run()).collect::<Result<Vec<_>, _>>()?;
         let mut table = runs[0].clone();
         for (column, (_, figures)) in table.columns.iter_mut().enumerate() {

@@ -6,6 +6,7 @@ mod http_2;
 mod manifests;
 mod objects;
 mod protobuf;
+pub(crate) mod real;
 mod scale;
 pub(crate) mod sender;
 mod session;

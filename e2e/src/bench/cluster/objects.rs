@@ -62,7 +62,7 @@ pub(super) fn pods_of_app(app: usize) -> String {
     format!("/api/v1/pods?labelSelector=app%3Dapp-{app}")
 }
 
-fn image(container: &str) -> String {
+pub(super) fn image(container: &str) -> String {
     format!("example.test/store/{container}:2.4.1")
 }
 

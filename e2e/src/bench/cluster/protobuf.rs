@@ -1,4 +1,7 @@
-//! A minimal protobuf writer, so that the benchmark does not depend on the encoder it measures.
+//! A minimal protobuf writer and reader, so that the benchmark does not depend on the codec that it
+//! measures.
+
+const MAGIC: &[u8] = b"k8s\0";
 
 const VARINT: u64 = 0;
 const LENGTH_DELIMITED: u64 = 2;
@@ -37,7 +40,7 @@ impl Message {
     /// The request body for this object: the magic number and a `runtime.Unknown`.
     pub(super) fn into_body(self, api_version: &str, kind: &str) -> Vec<u8> {
         let unknown = Self::of(1, Self::of(1, api_version).with(2, kind)).with(2, self);
-        [b"k8s\0", unknown.as_ref()].concat()
+        [MAGIC, unknown.as_ref()].concat()
     }
 
     fn varint(&mut self, mut value: u64) {
@@ -49,6 +52,36 @@ impl Message {
     }
 }
 
+/// The object in a body such as [`Message::into_body`] returns.
+pub(super) fn object_of(body: &[u8]) -> Option<&[u8]> {
+    field(body.strip_prefix(MAGIC)?, &[2])
+}
+
+/// The string or message at a path of field numbers.
+pub(super) fn field<'a>(mut message: &'a [u8], path: &[u64]) -> Option<&'a [u8]> {
+    let Some((&wanted, below)) = path.split_first() else { return Some(message) };
+    loop {
+        let (key, number) = (take_varint(&mut message)?, take_varint(&mut message)?);
+        match key & 7 {
+            VARINT => {}
+            LENGTH_DELIMITED => {
+                let (value, rest) = message.split_at_checked(usize::try_from(number).ok()?)?;
+                if key >> 3 == wanted {
+                    return field(value, below);
+                }
+                message = rest;
+            }
+            _ => return None,
+        }
+    }
+}
+
+fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
+    let (digits, rest) = bytes.split_at(bytes.iter().position(|&byte| byte < 0x80)? + 1);
+    *bytes = rest;
+    Some(digits.iter().rev().fold(0_u64, |value, &byte| value << 7 | u64::from(byte & 0x7f)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -57,5 +90,15 @@ mod tests {
     fn an_object_is_wrapped_with_its_type() {
         let body = Message::of(19, "a").number(3, 300_u16).into_body("v1", "Pod");
         assert_eq!(body, b"k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x07\x9a\x01\x01a\x18\xac\x02");
+    }
+
+    #[test]
+    fn a_nested_field_is_found_behind_others() {
+        let inner = Message::of(1, [b'x'; 200]).number(7, 300_u16).with(19, "a");
+        let body = Message::of(1, inner).into_body("v1", "Pod");
+        let object = object_of(&body).unwrap();
+        assert_eq!(field(object, &[1, 19]), Some(b"a".as_slice()));
+        assert_eq!(field(object, &[1, 9]), None);
+        assert_eq!(field(&object[..100], &[1]), None);
     }
 }

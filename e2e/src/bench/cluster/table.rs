@@ -37,7 +37,7 @@ impl Figure {
         Self::new(name, kilobytes as f64 / 1_024.0, Unit::Megabytes)
     }
 
-    fn text(&self) -> String {
+    pub(super) fn text(&self) -> String {
         let value = self.value;
         match self.unit {
             Unit::ProcessorMilliseconds => format!("{value:.3} ms"),
@@ -60,9 +60,20 @@ pub struct Table {
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        writeln!(f, "{}; ms are the server's processor time for one operation", self.title)?;
+        self.write_rows(f, Figure::text)
+    }
+}
+
+impl Table {
+    /// All but the title, with `text` for each cell.
+    pub(super) fn write_rows(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        text: impl Fn(&Figure) -> String,
+    ) -> fmt::Result {
         let Some(((_, ours), others)) = self.columns.split_first() else { return Ok(()) };
         let width = ours.iter().map(|figure| figure.name.len()).max().unwrap_or_default();
-        writeln!(f, "{}; ms are the server's processor time for one operation", self.title)?;
         write!(f, "  {:width$}", "")?;
         self.columns.iter().try_for_each(|(server, _)| write!(f, "{server:>25}"))?;
         writeln!(f, "{}", if others.is_empty() { "" } else { "  times better" })?;
@@ -70,7 +81,7 @@ impl fmt::Display for Table {
             write!(f, "  {:width$}", own.name)?;
             let cells: Vec<_> =
                 self.columns.iter().filter_map(|(_, figures)| figures.get(row)).collect();
-            cells.iter().try_for_each(|cell| write!(f, "{:>25}", cell.text()))?;
+            cells.iter().try_for_each(|cell| write!(f, "{:>25}", text(cell)))?;
             // Each server is compared with the last one.
             if let [first @ .., last] = &cells[..]
                 && !first.is_empty()

@@ -74,7 +74,7 @@ impl Watcher {
         &self.event
     }
 
-    fn next(&mut self) -> io::Result<usize> {
+    pub(super) fn next(&mut self) -> io::Result<usize> {
         let event = &mut self.event;
         event.clear();
         match self.encoding {

@@ -1,0 +1,101 @@
+//! The phases in a cluster of `e2e/cluster/run`. Its processes and network can only be seen from
+//! inside, so this program starts itself there.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::meter::{Measured, Usage};
+use crate::binary::home;
+use crate::error::Error;
+
+const ETCD_URL: &str = "http://127.0.0.1:2379";
+
+const TIMEOUT: &str = "--timeout=10m";
+
+/// Without `etcd`, the cluster has its default one.
+pub(super) fn run(
+    server: &Path,
+    etcd: Option<&Path>,
+    pods: usize,
+    idle: Duration,
+) -> Result<Usage, Error> {
+    let own = std::env::current_exe().map_err(Error::io("finding the running program"))?;
+    let mut command = Command::new(home().join("cluster/run"));
+    if let Some(etcd) = etcd {
+        command.arg("--etcd").arg(etcd);
+    }
+    command.arg(server).arg("--").arg(own).arg("bench-kubeadm");
+    command.args([pods.to_string(), idle.as_secs().to_string()]);
+    let printed = output(&mut command)?;
+    serde_json::from_str(printed.lines().last().unwrap_or_default())
+        .map_err(|why| Error::program("e2e bench-kubeadm", why.to_string()))
+}
+
+/// Measures the cluster of `e2e/cluster/run` that this process is in, and returns a line of JSON.
+///
+/// # Errors
+///
+/// Outside such a cluster, and if a step fails.
+pub fn measure_inside(pods: usize, idle: Duration) -> Result<String, Error> {
+    // Not `KUBECONFIG`, which elsewhere is the user's own cluster.
+    let outside = || Error::program("e2e bench-kubeadm", "it runs only under e2e/cluster/run");
+    let state = PathBuf::from(std::env::var_os("CLUSTER_STATE").ok_or_else(outside)?);
+    let kubectl = |arguments: &str| {
+        let mut command = Command::new("kubectl");
+        command.arg("--kubeconfig").arg(state.join("kubeconfig")).current_dir(&state);
+        output(command.args(arguments.split(' '))).map(drop)
+    };
+    for condition in ["create", "condition=Ready"] {
+        kubectl(&format!(
+            "-n kube-system wait --for={condition} pod/kube-apiserver-node {TIMEOUT}"
+        ))?;
+    }
+    let printed = output(&mut Command::new("server-pids"))?;
+    let pids: Vec<u32> = printed.split_whitespace().filter_map(|pid| pid.parse().ok()).collect();
+    let [server, etcd] = pids[..] else { return Err(Error::program("server-pids", printed)) };
+    let path = state.join("deployment.json");
+    std::fs::write(&path, deployment()).map_err(Error::file(&path))?;
+    let rolled_out = format!("rollout status deployment/web {TIMEOUT}");
+    let steps = [
+        "create --filename=deployment.json",
+        "expose deployment web --port=80",
+        &format!("scale deployment web --replicas={pods}"),
+        &rolled_out,
+        "rollout restart deployment/web",
+        &rolled_out,
+        &format!("delete deployment web --cascade=foreground {TIMEOUT}"),
+    ];
+    let measured = Measured { server, etcd, etcd_url: ETCD_URL };
+    let usage = measured.measure(idle, || steps.into_iter().try_for_each(kubectl))?;
+    Ok(json!(usage).to_string())
+}
+
+fn deployment() -> String {
+    let labels = json!({ "app": "web" });
+    let container = json!({ "name": "web", "image": "local/busybox:1" });
+    let spec = json!({ "terminationGracePeriodSeconds": 0, "containers": [container] });
+    let deployment = json!({
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": { "name": "web", "labels": labels },
+        "spec": {
+            "selector": { "matchLabels": labels },
+            "template": { "metadata": { "labels": labels }, "spec": spec },
+        },
+    });
+    deployment.to_string()
+}
+
+/// The standard output of a command that must succeed. Its standard error is the error's text.
+fn output(command: &mut Command) -> Result<String, Error> {
+    let program = PathBuf::from(command.get_program());
+    let output = command.stdin(Stdio::null()).output().map_err(Error::file(&program))?;
+    if !output.status.success() {
+        let said = String::from_utf8_lossy(&output.stderr);
+        return Err(Error::program(program.display().to_string(), said.trim_end()));
+    }
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}

@@ -1,0 +1,117 @@
+//! Measures a server and its etcd, phase by phase.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::bench::common::call;
+use crate::bench::processor_time::Stopwatch;
+use crate::case::{Call, Sender};
+use crate::clock::now;
+use crate::error::Error;
+use crate::http::Address;
+use crate::target::Target;
+use crate::usage;
+
+/// The result of one run on one server.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Usage {
+    pub(super) etcd_version: String,
+    pub(super) phases: Vec<Phase>,
+    /// The wall time of the last phase.
+    pub(super) rollout_took: Duration,
+    pub(super) server_kilobytes: u64,
+    pub(super) etcd_kilobytes: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) struct Phase {
+    pub(super) server: Duration,
+    pub(super) etcd: Duration,
+    pub(super) ranges: f64,
+    pub(super) transactions: f64,
+}
+
+/// The processes to measure.
+pub(super) struct Measured<'a> {
+    pub(super) server: u32,
+    pub(super) etcd: u32,
+    pub(super) etcd_url: &'a str,
+}
+
+impl Measured<'_> {
+    /// Call this once the cluster is up: the first phase is all that the processes have used so far.
+    /// The second is `idle` long, and the third is `rollout`.
+    pub(super) fn measure(
+        &self,
+        idle: Duration,
+        rollout: impl FnOnce() -> Result<(), Error>,
+    ) -> Result<Usage, Error> {
+        let etcd = Target::new(Address::parse(self.etcd_url)?, "");
+        let mut meter = Meter {
+            stopwatches: [self.server, self.etcd].map(Stopwatch::from_process_start),
+            calls: [0.0; 2],
+        };
+        let up = self.end_phase(&mut meter, &etcd)?;
+        std::thread::sleep(idle);
+        let idle = self.end_phase(&mut meter, &etcd)?;
+        let start = now();
+        rollout()?;
+        let rollout_took = now() - start;
+        let rollout = self.end_phase(&mut meter, &etcd)?;
+        let version = call(&etcd, &Call::of("GET", "/version").sent_by(Sender::Anonymous))?;
+        let memory = |process| usage::kilobytes(process, "VmRSS").unwrap_or_default();
+        Ok(Usage {
+            etcd_version: version["etcdserver"].as_str().unwrap_or("unknown").to_owned(),
+            phases: vec![up, idle, rollout],
+            rollout_took,
+            server_kilobytes: memory(self.server),
+            etcd_kilobytes: memory(self.etcd),
+        })
+    }
+
+    /// The stopwatches do not run while etcd writes its metrics.
+    fn end_phase(&self, meter: &mut Meter, etcd: &Target) -> Result<Phase, Error> {
+        let used = (meter.stopwatches[0].used()?, meter.stopwatches[1].used()?);
+        let metrics = etcd.call(&Call::of("GET", "/metrics").sent_by(Sender::Anonymous))?;
+        let metrics = String::from_utf8_lossy(&metrics.body);
+        let calls = [handled(&metrics, "Range")?, handled(&metrics, "Txn")?];
+        let (ranges, transactions) = (calls[0] - meter.calls[0], calls[1] - meter.calls[1]);
+        let stopwatches = [Stopwatch::start([self.server])?, Stopwatch::start([self.etcd])?];
+        *meter = Meter { stopwatches, calls };
+        Ok(Phase { server: used.0, etcd: used.1, ranges, transactions })
+    }
+}
+
+/// The readings at the start of a phase.
+struct Meter {
+    /// Of the server and of etcd.
+    stopwatches: [Stopwatch; 2],
+    /// Ranges and transactions.
+    calls: [f64; 2],
+}
+
+/// How many calls of a gRPC method etcd has answered, with any code.
+fn handled(metrics: &str, method: &str) -> Result<f64, Error> {
+    let label = format!("grpc_method=\"{method}\"");
+    let series = metrics.lines().filter_map(|line| line.strip_prefix("grpc_server_handled_total{"));
+    let series = series.filter(|line| line.contains(&label));
+    let values = series.filter_map(|line| line.rsplit_once(' ')?.1.parse::<f64>().ok());
+    let sum = values.reduce(|sum, value| sum + value);
+    sum.ok_or_else(|| Error::program("etcd", format!("its metrics do not count {method}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calls_are_summed_over_codes() {
+        let metrics = "grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"Range\"} 1e+06\n\
+                       grpc_server_handled_total{grpc_code=\"Canceled\",grpc_method=\"Range\"} 2\n\
+                       grpc_server_handled_total{grpc_code=\"OK\",grpc_method=\"DeleteRange\"} 4\n\
+                       grpc_server_started_total{grpc_method=\"Range\"} 8\n";
+        assert_eq!(handled(metrics, "Range").unwrap(), 1_000_002.0);
+        assert!(handled(metrics, "Txn").is_err());
+    }
+}
