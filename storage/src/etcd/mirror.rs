@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use tonic::Status;
 
 use super::client::{Connection, Failed, RETRIES, SILENCE_MAX, SILENCE_MIN};
@@ -22,7 +23,8 @@ use crate::mvcc::Index;
 use crate::registry::Options;
 use crate::sled::tools::Contents;
 
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// How long after the copy was last known to be current it is checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How long the copy may be behind before reads fail.
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// How often history that etcd has compacted is freed. It is kept for at least as long.
@@ -69,6 +71,8 @@ pub(super) struct Mirror {
     /// The sequence number and result of the last finished read.
     last_read: watch::Sender<(u64, Result<Target, Error>)>,
     read_wanted: Notify,
+    /// The copy has all that etcd had acknowledged by this time.
+    current_at: Mutex<Instant>,
 }
 
 impl Mirror {
@@ -82,6 +86,7 @@ impl Mirror {
             reads_begun: AtomicU64::new(0),
             last_read: watch::Sender::new((0, Err(Error::Closed))),
             read_wanted: Notify::new(),
+            current_at: Mutex::new(Instant::now()),
         }
     }
 
@@ -100,16 +105,20 @@ impl Mirror {
     /// Waits until the engine has all that etcd had acknowledged before this call. Fails if etcd is
     /// restored meanwhile, so that the caller does not act on what it read before.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
-        let numbering = self.position.borrow().numbering;
+        let (asked, numbering) = (Instant::now(), self.position.borrow().numbering);
         let target = timeout(2 * LAG_MAX, self.target()).await.map_err(|_| late())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
-        self.reach(target).await
+        self.reach(target, asked).await
     }
 
-    pub(super) async fn reach(&self, target: Target) -> Result<(), Error> {
-        timeout(LAG_MAX, self.reached(target)).await.map_err(|_| late())?
+    /// `asked` is a time before the call to etcd that gave the target.
+    pub(super) async fn reach(&self, target: Target, asked: Instant) -> Result<(), Error> {
+        timeout(LAG_MAX, self.reached(target)).await.map_err(|_| late())??;
+        let mut current_at = self.current_at.lock();
+        *current_at = asked.max(*current_at);
+        Ok(())
     }
 
     async fn reached(&self, target: Target) -> Result<(), Error> {
@@ -170,11 +179,12 @@ impl Mirror {
         }
     }
 
-    /// Monitors etcd's availability, so that requests and `/readyz` can fail without waiting.
+    /// Monitors etcd's availability, so that requests and `/readyz` can fail without waiting. A
+    /// request that has reached etcd serves as a check.
     pub(super) async fn keep_checking(&self) {
         let mut patience = SILENCE_MIN;
         loop {
-            sleep(CHECK_INTERVAL).await;
+            self.until_check_is_due().await;
             let mut check = pin!(self.check(&mut patience));
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
@@ -191,6 +201,14 @@ impl Mirror {
             if is_late {
                 drop(check.await);
             }
+        }
+    }
+
+    async fn until_check_is_due(&self) {
+        let mut due = Instant::now() + CHECK_INTERVAL;
+        while due > Instant::now() {
+            sleep_until(due).await;
+            due = *self.current_at.lock() + CHECK_INTERVAL;
         }
     }
 

@@ -168,7 +168,7 @@ impl Etcd {
 
     async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, Error> {
         self.check_available()?;
-        let decided_on = self.mirror.position.borrow().numbering;
+        let (asked, decided_on) = (Instant::now(), self.mirror.position.borrow().numbering);
         let Link { etcd, numbering } = self.mirror.link().await?;
         let known = *self.mirror.position.borrow();
         if known.numbering != numbering || decided_on != numbering {
@@ -179,8 +179,12 @@ impl Etcd {
             let rejection = write.rejection(&known, response);
             return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()));
         }
+        // Behind a gRPC proxy the connection outlives a restore.
+        if response.header.cluster_id != known.cluster_id {
+            drop(other_history(&etcd));
+        }
         // The change is committed even if the copy is slow to show it.
-        drop(self.mirror.reach(Target::change(numbering, response.header.revision)).await);
+        drop(self.mirror.reach(Target::change(numbering, response.header.revision), asked).await);
         Ok(numbering.ours(response.header.revision))
     }
 
@@ -193,6 +197,7 @@ impl Etcd {
     ) -> Result<Revision, Error> {
         let (Link { etcd, numbering }, layout) =
             (self.mirror.link().await?, &self.mirror.prefix.layout);
+        let asked = Instant::now();
         etcd.delete(layout.whole()).await?;
         let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();
         let stored = numbering.entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
@@ -200,7 +205,7 @@ impl Etcd {
             return Err(Error::Conflict(Box::new(stored)));
         }
         let revision = etcd.delete(layout.data(key)).await?.ok_or(Error::KeyNotFound)?;
-        drop(self.mirror.reach(Target::change(numbering, revision)).await);
+        drop(self.mirror.reach(Target::change(numbering, revision), asked).await);
         Ok(numbering.ours(revision))
     }
 
