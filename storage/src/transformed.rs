@@ -110,7 +110,10 @@ impl Transformed {
             Err(Error::KeyExists(found)) => Err(Error::KeyExists(self.reader.read(&found)?.into())),
             // A conflict on a fence or a guard has no value.
             Err(Error::Conflict(found)) if !found.value.is_empty() => {
-                Err(Error::Conflict(self.reader.read(&found)?.into()))
+                // Another replica may have a key that this one lacks. The feed is about to stall on it.
+                let found =
+                    self.reader.read(&found).map_err(|why| Error::ReadOnly(why.to_string()));
+                Err(Error::Conflict(found?.into()))
             }
             Err(error) => Err(error),
         }
@@ -287,6 +290,15 @@ mod tests {
         let fenced = KeyValue { key: Key::new("/a"), value: Bytes::new(), created, modified };
         let conflict = Err(Error::Conflict(Box::new(fenced)));
         assert_eq!(store.outcome(conflict.clone()), conflict);
+    }
+
+    #[test]
+    fn a_conflict_with_an_unreadable_value_makes_the_store_unavailable() {
+        let store = Transformed::new(Arc::new(Memory::new()), Arc::new(Signed::default()));
+        let (created, modified) = Default::default();
+        let found = KeyValue { key: Key::new("/a"), value: "-1".into(), created, modified };
+        let outcome = store.outcome(Err(Error::Conflict(Box::new(found))));
+        assert!(matches!(outcome, Err(Error::ReadOnly(_))), "{outcome:?}");
     }
 
     #[tokio::test(start_paused = true)]

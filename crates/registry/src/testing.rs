@@ -66,7 +66,10 @@ pub struct TestCluster {
 impl TestCluster {
     /// Starts without plugins and hooks.
     pub async fn start() -> Self {
-        let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+        Self::on(Arc::new(Memory::new())).await
+    }
+
+    pub(crate) async fn on(backend: Arc<dyn Backend>) -> Self {
         let resources = Resources::for_features(Features::default(), &RuntimeConfig::default());
         let catalog = Catalog::open(&backend, resources, AboutServer::default()).await.unwrap();
         let registry = Registry {

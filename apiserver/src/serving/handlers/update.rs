@@ -83,8 +83,10 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
     propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
     create: Option<impl Fn() -> F>,
 ) -> Result<(u16, Written), Status> {
+    let key = context.resource.key(context.namespace, context.name);
     for _ in 0..TRIES {
         if let Some(create) = &create
+            && context.store.cache.peek(&key).is_none()
             && context.live().await?.is_none()
         {
             match create().await {

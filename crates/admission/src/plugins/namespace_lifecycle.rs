@@ -33,7 +33,12 @@ impl Plugin for NamespaceLifecycle {
         object: &'a mut Value,
         _: &'a mut Pass,
     ) -> Admitting<'a, Mutated> {
-        Box::pin(async { check_namespace(request, object).await.map(|()| Mutated::Unchanged) })
+        Box::pin(async {
+            if !is_cached_as_active(request) {
+                check_namespace(request, object).await?;
+            }
+            Ok(Mutated::Unchanged)
+        })
     }
 
     fn restrict(&self, request: &Attributes<'_>, _: &Value) -> Result<(), Status> {
@@ -49,8 +54,23 @@ impl Plugin for NamespaceLifecycle {
         request: &'a Attributes<'a>,
         object: &'a Value,
     ) -> Admitting<'a, Option<Box<dyn Reservation>>> {
-        Box::pin(async { check_namespace(request, object).await.map(|()| None) })
+        Box::pin(async {
+            // An Event that outlives its namespace expires by itself.
+            let is_event = matches!(request.group_kind(), ("" | "events.k8s.io", "Event"));
+            if !(is_event && is_cached_as_active(request)) {
+                check_namespace(request, object).await?;
+            }
+            Ok(None)
+        })
     }
+}
+
+/// Saves a call to etcd, but may miss a deletion that another replica has just begun.
+fn is_cached_as_active(request: &Attributes<'_>) -> bool {
+    let served = request.registry.served();
+    let namespaces = served.stores.find("", "namespaces").filter(|store| store.is_shared());
+    let cached = namespaces.and_then(|it| it.cache.peek(&it.resource.key("", request.namespace)));
+    cached.is_some_and(|namespace| namespace.object.metadata.deletion_timestamp.is_none())
 }
 
 /// Whether the request's namespace is being deleted; a 404 if there is none.

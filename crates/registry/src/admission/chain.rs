@@ -81,13 +81,8 @@ impl Chain {
         object: &mut Value,
     ) -> Result<Mutated, Status> {
         let mut passes = self.first_passes(request);
-        // Plugins read other objects from the caches, which must hold all that was stored before.
         if !passes.is_empty() {
-            let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
-            if let Some(store) = store {
-                let seen = store.cache.wait_until(Freshness::Consistent).await;
-                seen.map_err(|error| errors::read(&error))?;
-            }
+            catch_up(request).await?;
         }
         let step = self.start(Step::Admit, request);
         let mutated = run_pass(&mut passes, request, object).await?;
@@ -185,6 +180,24 @@ impl Chain {
             Mutated::Unchanged => Some(changed).filter(|changed| changed != object),
         })
     }
+}
+
+/// Plugins read other objects from the caches, which must hold all that was stored before. To know
+/// that of other replicas costs a call to etcd. Writes for which kube-apiserver never looks past its
+/// caches are spared that, and so are Events, which only need their namespace.
+async fn catch_up(request: &Attributes<'_>) -> Result<(), Status> {
+    let store = request.registry.catalog.peek().stores.of(request.resource).cloned();
+    let Some(store) = store else { return Ok(()) };
+    let asks_etcd = match (request.group_kind(), request.subresource) {
+        (("" | "events.k8s.io", "Event"), _) | (_, "status" | "binding" | "token") => false,
+        // A LimitRange or a quota also limits their updates.
+        (("", "Pod" | "PersistentVolumeClaim"), _) => true,
+        _ => request.operation == Operation::Create,
+    };
+    if !asks_etcd && store.follows_shared_store() {
+        return Ok(());
+    }
+    store.cache.wait_until(Freshness::Consistent).await.map_err(|error| errors::read(&error))
 }
 
 async fn run_pass(

@@ -209,6 +209,12 @@ impl ObjectStore {
         self.backend.is_shared()
     }
 
+    /// Whether the store is shared and its changes arrive. The caches then have all writes that this
+    /// replica has acknowledged, and the others a moment later.
+    pub(crate) fn follows_shared_store(&self) -> bool {
+        self.is_shared() && self.backend.status().failure.is_none()
+    }
+
     /// The cached objects of a namespace, or all if it is empty.
     #[must_use]
     pub fn peek_in(&self, namespace: &str) -> Vec<ObjectEntry> {

@@ -1,6 +1,7 @@
 //! Create, update and delete against a store in memory.
 
 mod admission_order;
+mod shared_store;
 
 use kinds::services::NodePorts;
 use serde_json::{Value, json};

@@ -10,14 +10,16 @@ use kinds::raw::RawMember;
 use patch::managed::keep_times_if_unchanged;
 use serde_json::{Value, json};
 use storage::Revision;
+use storage::cache::Freshness;
 use validation::field::{Error, ErrorList, Shown};
 
 use super::committing::Committing;
+use super::reservations::Reserved;
 use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
 use crate::admission::{Mutated, Phase};
-use crate::errors;
 use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
+use crate::{conversion, errors};
 
 /// The new object on its way through the steps of an update.
 struct Draft {
@@ -31,7 +33,22 @@ struct Draft {
     has_zero_deletion_time: bool,
 }
 
-impl WriteContext<'_> {
+/// The object that an attempt starts from.
+struct Base {
+    entry: ObjectEntry,
+    /// False if another replica may have changed it before the request began.
+    is_current: bool,
+}
+
+/// How an attempt ends, decided before the object is touched.
+enum Decision<'c> {
+    /// A dry run, or an update that changes nothing.
+    Respond(Written),
+    Remove(Value, RawTexts),
+    Store(Value, RawTexts, Reserved<'c>),
+}
+
+impl<'c> WriteContext<'c> {
     /// Replaces the stored object with the result of `propose`, and retries after a concurrent
     /// write. A result with a stale resourceVersion is rejected.
     pub async fn update(
@@ -39,13 +56,11 @@ impl WriteContext<'_> {
         propose: impl Fn(&Value) -> Result<UpdatedObject, Status>,
     ) -> Result<Written, Status> {
         let key = self.resource.key(self.namespace, self.name);
-        for _ in 0..CONFLICT_TRIES {
-            let Some(existing) = self.existing(&key).await? else {
-                return Err(Status::not_found(self.resource.group_resource(), self.name));
-            };
-            let live = self.in_this_release(&existing.object);
-            let updated = self.converting(|| propose(&live)).await??;
-            match self.storing(&key, &existing, live, updated).await {
+        for attempt in 0..CONFLICT_TRIES {
+            let base = self.base(&key, attempt == 0).await?;
+            let live = self.in_this_release(&base.entry.object);
+            let updated = self.converting(|| propose(&live)).await.flatten();
+            match self.storing(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
                 // If the client set a resourceVersion, the retry rejects it.
                 Err(StoreError::Conflict) => {}
@@ -53,6 +68,25 @@ impl WriteContext<'_> {
             }
         }
         Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
+    }
+
+    /// As in kube-apiserver, a client's first attempt starts from the cache and does not ask etcd:
+    /// the commit fails if the object has changed. It would not if a hook's role or namespace has.
+    async fn base(&self, key: &str, is_first: bool) -> Result<Base, Status> {
+        if is_first
+            && self.options.user.is_some()
+            && !self.options.dry_run
+            && !self.registry.hooks.has_hook(self)
+            && self.store.follows_shared_store()
+            && let Some(cached) = self.store.cache.peek(key)
+            && let Ok(mut served) =
+                conversion::as_served(self.registry, self.resource, vec![cached]).await
+            && let Some(entry) = served.pop()
+        {
+            return Ok(Base { entry, is_current: false });
+        }
+        let missing = || Status::not_found(self.resource.group_resource(), self.name);
+        Ok(Base { entry: self.existing(key).await?.ok_or_else(missing)?, is_current: true })
     }
 
     /// Decodes an object that another release may have stored, as kube-apiserver does on each read.
@@ -72,26 +106,39 @@ impl WriteContext<'_> {
     fn storing<'a>(
         &'a self,
         key: &'a str,
-        existing: &'a ObjectEntry,
+        base: &'a Base,
         old: Value,
-        updated: UpdatedObject,
+        updated: Result<UpdatedObject, Status>,
     ) -> BoxFuture<'a, Result<Written, StoreError>> {
-        Box::pin(self.store_changed(key, existing, old, updated))
+        Box::pin(self.store_changed(key, base, old, updated))
     }
 
     /// One attempt. The order of the calls in these steps shows in responses.
     async fn store_changed(
         &self,
         key: &str,
-        existing: &ObjectEntry,
+        Base { entry: existing, is_current }: &Base,
         live: Value,
-        updated: UpdatedObject,
+        updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
-        let mut draft = self.track(updated, existing, &live).await?;
-        self.mutate(&mut draft, existing, &live).await?;
-        self.prepare(&mut draft, existing, &live).await?;
-        self.validate(&mut draft, existing, &live).await?;
-        self.commit(draft, key, existing, live).await
+        let decided = async {
+            let mut draft = self.track(updated?, existing, &live).await?;
+            self.mutate(&mut draft, existing, &live).await?;
+            self.prepare(&mut draft, existing, &live).await?;
+            self.validate(&mut draft, existing, &live).await?;
+            self.decide(draft, key, existing, &live).await
+        };
+        let decided = decided.await;
+        // No commit will check what these outcomes rest on.
+        if !is_current && matches!(decided, Ok(Decision::Respond(_)) | Err(StoreError::Rejected(_)))
+        {
+            let current = self.store.cache.get(key, Freshness::Consistent).await;
+            let current = current.map_err(|error| errors::read(&error))?;
+            if current.is_none_or(|current| current.modified != existing.modified) {
+                return Err(StoreError::Conflict);
+            }
+        }
+        self.commit(decided?, key, existing.modified, live).await
     }
 
     /// Checks the preconditions, and updates managedFields before any of the request is reset.
@@ -215,16 +262,15 @@ impl WriteContext<'_> {
         self.registry.admission.validate(&request, &self.round_tripped(object)).await
     }
 
-    /// Reserves and stores, unless the update deletes the object, changes nothing or is a dry run.
-    async fn commit(
+    /// Takes the reservations, unless the update deletes the object, changes nothing or is a dry run.
+    async fn decide(
         &self,
         draft: Draft,
         key: &str,
         existing: &ObjectEntry,
-        old: Value,
-    ) -> Result<Written, StoreError> {
+        live: &Value,
+    ) -> Result<Decision<'c>, StoreError> {
         let Draft { mut object, raw, changed_raw, .. } = draft;
-        let live = &old;
         self.resource.drop_empty(&mut object);
         self.resource.strategy.normalize(&mut object);
         // `selfLink` is never stored.
@@ -232,8 +278,7 @@ impl WriteContext<'_> {
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
             self.preview_allocation(&mut object, Some(live)).await?;
-            self.remove(key, existing.modified, live).await?;
-            return Ok(self.unstored(object, raw));
+            return Ok(Decision::Remove(object, raw));
         }
         // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
         let is_converted = self.resource.reviewed.is_some()
@@ -245,26 +290,44 @@ impl WriteContext<'_> {
             && (!self.resource.is_typed() || self.resource.is_lossy() || object == *live);
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
         if is_unchanged && !self.store.is_stale(key).await {
-            return Ok(Written::Stored(Arc::clone(existing)));
+            return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let request = self.attributes(self.name, Some(live));
         if self.options.dry_run {
             self.reserve(&request, &mut object).await?.cancel().await;
-            return Ok(self.dry_run_result(object, raw).await?);
+            return Ok(Decision::Respond(self.dry_run_result(object, raw).await?));
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
         if may_be_stored && self.store.holds(key, existing.modified, &stored).await {
-            return Ok(Written::Stored(Arc::clone(existing)));
+            return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let reserved = self.reserve(&request, &mut stored).await?;
-        drop(old);
-        let updated = self
-            .store
-            .write(key, stored, (&raw, None), Some(existing.modified), reserved.conditions())
-            .await;
-        reserved.settle(updated.as_ref().err()).await;
-        Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
+        Ok(Decision::Store(stored, raw, reserved))
+    }
+
+    async fn commit(
+        &self,
+        decision: Decision<'_>,
+        key: &str,
+        expected: Revision,
+        old: Value,
+    ) -> Result<Written, StoreError> {
+        match decision {
+            Decision::Respond(written) => Ok(written),
+            Decision::Remove(object, raw) => {
+                self.remove(key, expected, &old).await?;
+                Ok(self.unstored(object, raw))
+            }
+            Decision::Store(stored, raw, reserved) => {
+                drop(old);
+                let conditions = reserved.conditions();
+                let updated =
+                    self.store.write(key, stored, (&raw, None), Some(expected), conditions).await;
+                reserved.settle(updated.as_ref().err()).await;
+                Ok(self.written(updated.map_err(|error| store_error(&error))?).await?)
+            }
+        }
     }
 
     async fn restrict(&self, object: &Value, live: &Value) -> Result<(), Status> {
