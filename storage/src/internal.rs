@@ -35,3 +35,13 @@ pub fn memory_with(stored: crate::Snapshot<Vec<crate::KeyValue>>) -> crate::memo
     let index = crate::mvcc::Index::restore(stored.revision, stored.value);
     crate::memory::Memory::holding(index, options)
 }
+
+/// Runs `work` on this thread. If it is long, the thread's other tasks move to another one.
+pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
+    use tokio::runtime::{Handle, RuntimeFlavor};
+    let threads = || Handle::try_current().map(|handle| handle.runtime_flavor());
+    match is_long.then(threads) {
+        Some(Ok(RuntimeFlavor::MultiThread)) => tokio::task::block_in_place(work),
+        _ => work(),
+    }
+}

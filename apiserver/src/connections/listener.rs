@@ -122,7 +122,7 @@ impl Listener {
                 }
                 drop(permit);
             };
-            connections.spawn_on(serving, &self.workers.least_busy());
+            connections.spawn_on(serving, &self.workers.choose(connections.len()));
         }
         drop(self.socket);
         connections.close();

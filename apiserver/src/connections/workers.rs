@@ -11,10 +11,16 @@ use tokio::runtime::{Builder, Handle, Runtime};
 
 /// More would only cost memory.
 const WORKERS_MAX: usize = 8;
+/// The components of a cluster with a few nodes have fewer connections.
+const FEW_CONNECTIONS: usize = 32;
 
 /// Threads that run until the last clone is dropped. The default is none: the caller's runtime.
 #[derive(Clone, Default)]
-pub struct Workers(Arc<[Worker]>);
+pub struct Workers {
+    threads: Arc<[Worker]>,
+    /// While fewer connections are open, a new one stays on the caller's runtime.
+    kept: usize,
+}
 
 struct Worker(Option<Runtime>);
 
@@ -33,17 +39,24 @@ impl Workers {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(1).thread_name("connections").enable_all();
         let workers = (0..count).map(|_| Ok(Worker(Some(builder.build()?))));
-        workers.collect::<io::Result<_>>().map(Self)
+        Ok(Self { threads: workers.collect::<io::Result<_>>()?, kept: 0 })
     }
 
-    /// The worker with the fewest connections and streams.
-    pub(super) fn least_busy(&self) -> Handle {
-        let least = self.handles().min_by_key(|runtime| runtime.metrics().num_alive_tasks());
+    /// Leaves the first connections to the caller's runtime, which also talks to etcd and feeds the
+    /// caches. If requests are sparse, each hand-over has to wake a sleeping thread.
+    pub(crate) fn only_for_many(self) -> Self {
+        Self { kept: FEW_CONNECTIONS, ..self }
+    }
+
+    /// The runtime for a new connection: the worker with the fewest connections and streams.
+    pub(super) fn choose(&self, open_connections: usize) -> Handle {
+        let workers = self.handles().filter(|_| open_connections >= self.kept);
+        let least = workers.min_by_key(|runtime| runtime.metrics().num_alive_tasks());
         least.map_or_else(Handle::current, Handle::clone)
     }
 
     pub(crate) fn handles(&self) -> impl Iterator<Item = &Handle> {
-        self.0.iter().filter_map(|worker| worker.0.as_ref()).map(Runtime::handle)
+        self.threads.iter().filter_map(|worker| worker.0.as_ref()).map(Runtime::handle)
     }
 }
 
@@ -66,7 +79,7 @@ mod tests {
     async fn connections_are_spread_evenly() {
         let workers = Workers::of(3).unwrap();
         let counts = [(); 6].map(|()| {
-            let worker = workers.least_busy();
+            let worker = workers.choose(0);
             worker.spawn(pending::<()>());
             worker.metrics().num_alive_tasks()
         });
@@ -74,8 +87,15 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn few_connections_can_stay_on_the_callers_runtime() {
+        let workers = Workers::of(2).unwrap().only_for_many();
+        let stays = |open| workers.choose(open).id() == Handle::current().id();
+        assert_eq!([0, FEW_CONNECTIONS - 1, FEW_CONNECTIONS].map(stays), [true, true, false]);
+    }
+
+    #[tokio::test]
     async fn tasks_end_with_their_workers() {
-        let task = Workers::of(1).unwrap().least_busy().spawn(pending::<()>());
+        let task = Workers::of(1).unwrap().choose(0).spawn(pending::<()>());
         assert!(task.await.unwrap_err().is_cancelled());
     }
 }

@@ -32,7 +32,7 @@ use crate::settings::flags::variable;
 use crate::start::{self, Ready};
 use crate::system::exit::Exit;
 
-/// Worker threads for the controllers and the watch cache. Connections use other threads.
+/// Worker threads for the controllers and the watch cache. `Workers` has those of connections.
 const OWN_THREADS: usize = 2;
 
 /// Runs the program with the process's arguments.
@@ -196,7 +196,8 @@ fn serve(
     }
     let parent = config.ends_with_parent.then_some(parent);
     let mut builder = Builder::new_multi_thread();
-    builder.worker_threads(OWN_THREADS);
+    // A real cluster has its own controllers, and a second thread would only be woken for nothing.
+    builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     until_stopped(builder, parent, async |shutdown| {
         let ready = start::start_program(settings, shutdown, Arc::new(SystemClock)).await?;
         tokio::spawn(return_free_memory());

@@ -97,6 +97,7 @@ pub(crate) async fn start_program(
     clock: Arc<dyn Clock>,
 ) -> Result<Ready, String> {
     let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
+    let workers = if settings.cluster_mode.is_some() { workers.only_for_many() } else { workers };
     let setup = Setup { clock, workers, tokens: None };
     start_with(settings, shutdown, setup).await.map_err(|error| error.to_string())
 }

@@ -4,7 +4,6 @@ use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::Poll;
 
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
 /// The JSON size from which work counts as long: a few milliseconds.
@@ -15,11 +14,7 @@ pub const LONG_OBJECTS_MIN: usize = 200;
 /// Runs `work` on this thread. If it is long, the thread's other tasks move to another one, so that
 /// on two cores they need not wait for a list to be encoded.
 pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
-    let threads = || Handle::try_current().map(|handle| handle.runtime_flavor());
-    match is_long.then(threads) {
-        Some(Ok(RuntimeFlavor::MultiThread)) => tokio::task::block_in_place(work),
-        _ => work(),
-    }
+    storage::internal::run_blocking(is_long, work)
 }
 
 /// Evaluates admission expressions, at most two at a time: they may take seconds and much memory

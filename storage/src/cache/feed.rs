@@ -11,11 +11,14 @@ use super::state::State;
 use super::timeline::Timeline;
 use super::{Cache, Decoder, Entry};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
+use crate::internal::run_blocking;
 
 /// The maximum number of new caches that are queued for filling.
 const JOINS_MAX: usize = 16;
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: usize = 32;
+/// From this many objects on, filling a cache would hold up the thread's connections.
+const LONG_FILL_MIN: usize = 1000;
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
 /// The retry interval while the backend has unreadable values, as with an unknown encryption key.
@@ -74,7 +77,8 @@ impl<D: Decoder> AnyCache for Cache<D> {
 }
 
 fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Arc<Entry<D::Object>>> {
-    stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect()
+    let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
+    run_blocking(stored.len() >= LONG_FILL_MIN, decode)
 }
 
 /// The caches of one backend, before their [`Feed`] runs.
