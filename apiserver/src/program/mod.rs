@@ -45,7 +45,7 @@ pub fn main() -> ExitCode {
     }
     let failure = match arguments.get(1) {
         Some(command) if command == apf::NAME => apf::UNREADABLE.into(),
-        Some(command) if command == stale_check::arguments::NAME => stale_check::FAILED.into(),
+        Some(command) if command == command_line::stale_check::NAME => stale_check::FAILED.into(),
         _ => ExitCode::FAILURE,
     };
     let added = std::env::var_os(variable::NAME).filter(|value| !value.is_empty());

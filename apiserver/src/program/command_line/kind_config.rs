@@ -5,11 +5,19 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command, value_parser};
 
 use super::parser;
-use crate::program::clusters::kind::real::Request;
 use crate::settings::flags;
 use crate::system::exit::Exit;
 
 pub(super) const NAME: &str = "kind-config";
+
+/// The arguments of the command.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Request {
+    pub(crate) file: Option<PathBuf>,
+    pub(crate) binary: Option<PathBuf>,
+    /// The server's flags, by name and value.
+    pub(crate) flags: Vec<(String, String)>,
+}
 
 pub(super) fn parser() -> Command {
     let path = |id| Arg::new(id).value_name("FILE").value_parser(value_parser!(PathBuf));

@@ -1,8 +1,9 @@
 //! Reads the whole command line: a command, or the flags of a server.
 
 pub(crate) mod cluster;
-mod kind_config;
+pub(crate) mod kind_config;
 pub(crate) mod parser;
+pub(crate) mod stale_check;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
@@ -13,11 +14,9 @@ use clap::parser::ValueSource;
 use features::Release;
 
 use self::cluster::ClusterCommand;
-use crate::program::clusters::kind::real;
 use crate::program::commands::apf::{self, Apf};
 use crate::program::commands::{Subcommand, kind_assets};
 use crate::program::envtest::{Etcd, Persona};
-use crate::program::stale_check::arguments as stale_check;
 use crate::settings::config::{Config, Settings, VERSION};
 use crate::settings::flags::{self, Mode, variable};
 use crate::system::exit::Exit;
@@ -54,7 +53,7 @@ pub(crate) enum Invocation {
     Apf(Apf),
     Cluster(ClusterCommand),
     KindAssets(PathBuf),
-    KindConfig(real::Request),
+    KindConfig(kind_config::Request),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.

@@ -6,7 +6,6 @@ use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
 use clap_complete::Shell;
 
 use crate::program::commands::{self, with_help};
-use crate::program::stale_check::arguments as stale_check;
 use crate::settings::flags::{self, OUTPUT, temporary_default};
 
 pub(super) const RUN: &str = "run";
@@ -22,7 +21,7 @@ pub(crate) fn program() -> Command {
         // Without clap's blank lines around the usage, so that `-h` fits a screen.
         .help_template("{about}\n{usage-heading} {usage}\n{all-args}{after-help}")
         .subcommand(run())
-        .subcommand(stale_check::parser())
+        .subcommand(super::stale_check::parser())
         .subcommand(super::cluster::parser())
         .subcommand(commands::kind_assets::parser())
         .subcommand(super::kind_config::parser())

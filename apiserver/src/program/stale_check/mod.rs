@@ -2,7 +2,6 @@
 //!
 //! `runner` leaves each run in a `folder`. The `report` is a pure function of the two folders' contents.
 
-pub(crate) mod arguments;
 mod environment;
 mod failures;
 mod folder;
@@ -14,10 +13,10 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use self::arguments::{Arguments, Suite};
 use self::folder::Folder;
 use self::report::Report;
 use self::runner::Runner;
+use super::command_line::stale_check::{Arguments, Suite};
 use super::run::RunError;
 
 /// The exit code for an error, since 1 means a suspect.

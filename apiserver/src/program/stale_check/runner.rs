@@ -13,9 +13,9 @@ use signal_hook::consts::{SIGCHLD, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM};
 use signal_hook::iterator::Signals;
 use tempfile::TempDir;
 
-use super::arguments::Suite;
 use super::folder::{Ending, Folder};
 use super::{Error, environment};
+use crate::program::command_line::stale_check::Suite;
 use crate::program::run::{RunError, exit_code};
 use crate::program::run_environment::Environment;
 use crate::settings::flags;

@@ -12,7 +12,7 @@ mod server;
 mod tests;
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use api::json::Fields as _;
 use features::Release;
@@ -25,15 +25,8 @@ use super::ConfigError;
 use super::file::{API_VERSION, Config, release_of};
 use super::kubeadm::{Flags, V1BETA3, V1BETA4};
 use crate::program::clusters::topology::Role;
+use crate::program::command_line::kind_config::Request;
 use crate::system::manifests::files;
-
-/// The arguments of the command.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Request {
-    pub(crate) file: Option<PathBuf>,
-    pub(crate) binary: Option<PathBuf>,
-    pub(crate) flags: Flags,
-}
 
 /// Returns the text of the file.
 pub(crate) fn run(request: &Request) -> Result<String, Error> {

@@ -24,13 +24,13 @@ pub(crate) enum Arguments {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Suite {
-    pub(super) program: OsString,
-    pub(super) arguments: Vec<OsString>,
+    pub(crate) program: OsString,
+    pub(crate) arguments: Vec<OsString>,
     /// The value of `--watch-lag` in the second run.
-    pub(super) lag: String,
+    pub(crate) lag: String,
     /// The user's `APISERVER_FLAGS`.
-    pub(super) flags: String,
-    pub(super) keep: Option<PathBuf>,
+    pub(crate) flags: String,
+    pub(crate) keep: Option<PathBuf>,
 }
 
 pub(crate) fn parser() -> Command {
