@@ -17,6 +17,9 @@ use crate::web_socket::{self, Receiver, Sender};
 
 /// How long a backend may take to accept the streams.
 const ACCEPT_MAX: Duration = Duration::from_secs(30);
+/// Older releases of client-go discard a message that arrives before they have set up their streams.
+/// kube-apiserver gives them time by calling the kubelet only after the handshake.
+const REFUSAL_PAUSE: Duration = Duration::from_millis(200);
 /// How long a command may go on reading the input of a client that has left.
 const ABANDONED_MAX: Duration = Duration::from_secs(300);
 /// How much it may print meanwhile: enough to echo the input that the sockets on the way can hold.
@@ -95,6 +98,7 @@ pub(crate) async fn run(
 
 /// Serves a client whose command has not started.
 pub(crate) async fn fail(client: impl AsyncRead + AsyncWrite, status: &Value) {
+    tokio::time::sleep(REFUSAL_PAUSE).await;
     let (sender, receiver) = web_socket::open(client);
     finish(sender, receiver, status).await;
 }
@@ -286,6 +290,15 @@ mod tests {
             assert_eq!(next(&mut client).await, expected);
         }
         assert!(client.next().await.unwrap().unwrap().is_close());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_refusal_leaves_the_client_time_to_set_up_its_streams() {
+        let ((client, near), start) = (duplex(1024), tokio::time::Instant::now());
+        tokio::spawn(async { fail(near, &serde_json::json!({ "code": 500 })).await });
+        let mut client = WebSocketStream::from_raw_socket(client, Role::Client, None).await;
+        assert_eq!(next(&mut client).await, b"\x03{\"code\":500}");
+        assert_eq!(start.elapsed(), REFUSAL_PAUSE);
     }
 
     #[test]
