@@ -64,13 +64,16 @@ class LibraryTest(unittest.TestCase):
         upload.write_stdin(data)
         upload.close(timeout=PATIENCE_SECONDS)
         result = self.start("sh", "-c", "until [ -s /tmp/sum ]; do sleep 0.1; done; cat /tmp/sum")
-        self.assertEqual(result.readline_stdout(PATIENCE_SECONDS), f"{hashlib.sha256(data).hexdigest()}  -")
+        # readline_stdout misses a line that the client reads together with the end of the connection.
+        result.run_forever(PATIENCE_SECONDS)
+        self.assertEqual(result.read_stdout(), f"{hashlib.sha256(data).hexdigest()}  -\n")
 
     def test_a_terminal_is_resized(self) -> None:
         script = 'until [ "$(stty size 2>&1)" = "50 132" ]; do sleep 0.1; done; echo resized >&2'
         process = self.start("sh", "-c", script, stdin=True, tty=True)
         process.write_channel(RESIZE_CHANNEL, json.dumps({"Width": 132, "Height": 50}))
-        self.assertEqual(process.readline_stdout(PATIENCE_SECONDS), "resized\r")
+        process.run_forever(PATIENCE_SECONDS)
+        self.assertEqual(process.read_stdout(), "resized\r\n")
 
     def test_a_missing_container_and_a_user_without_the_right_are_refused(self) -> None:
         with self.assertRaisesRegex(ApiException, "400 Bad Request.*container absent is not valid for pod target"):
