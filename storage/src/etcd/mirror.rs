@@ -106,7 +106,7 @@ impl Mirror {
     /// restored meanwhile, so that the caller does not act on what it read before.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
         let (asked, numbering) = (Instant::now(), self.position.borrow().numbering);
-        let target = timeout(2 * LAG_MAX, self.target()).await.map_err(|_| late())??;
+        let target = timeout(2 * LAG_MAX, self.target()).await.map_err(|_| self.why_late())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
@@ -188,7 +188,7 @@ impl Mirror {
             let mut check = pin!(self.check(&mut patience));
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
-                Err(_) => (Err(late()), true),
+                Err(_) => (Err(self.why_late()), true),
             };
             match (checked, self.engine.failure()) {
                 (Ok(()), Some(_)) if self.engine.check_not_suspended().is_ok() => {
@@ -202,6 +202,11 @@ impl Mirror {
                 drop(check.await);
             }
         }
+    }
+
+    /// A read may wait behind another until its time is up, although the cause is known.
+    fn why_late(&self) -> Error {
+        self.link.borrow().as_ref().err().cloned().map_or_else(late, Error::ReadOnly)
     }
 
     async fn until_check_is_due(&self) {

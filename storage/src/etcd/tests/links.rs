@@ -227,3 +227,16 @@ async fn the_size_of_the_database_is_that_of_its_file() {
     member.kill();
     assert!(database_bytes(&settings).await.is_err());
 }
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
+    let mut member = Member::new().await;
+    let store = member.open("/a").await;
+    store.catch_up().await.unwrap();
+    member.kill();
+    store.catch_up().await.unwrap_err();
+    eventually(async || store.status().failure.is_some()).await;
+    let failure = store.status().failure.unwrap();
+    assert!(failure.starts_with("etcd at 127.0.0.1:"), "{failure}");
+}
