@@ -1,11 +1,8 @@
 //! Limits the number of connections, in total and per client address.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::Arc;
 
-use parking_lot::Mutex;
-
+use super::tally::{Permit, Tally};
 use crate::settings::config::Bounds;
 
 /// Hands out a permit for each connection.
@@ -13,20 +10,7 @@ use crate::settings::config::Bounds;
 pub(super) struct ConnectionLimiter {
     all_max: usize,
     each_max: usize,
-    taken: Arc<Mutex<Taken>>,
-}
-
-#[derive(Default)]
-struct Taken {
-    all: usize,
-    /// Addresses without connections have no entry.
-    by_address: BTreeMap<IpAddr, usize>,
-}
-
-/// A connection's permit, released on drop.
-pub(super) struct Permit {
-    taken: Arc<Mutex<Taken>>,
-    address: IpAddr,
+    taken: Tally<IpAddr>,
 }
 
 impl ConnectionLimiter {
@@ -35,39 +19,18 @@ impl ConnectionLimiter {
     }
 
     fn new(all_max: usize, each_max: usize) -> Self {
-        Self { all_max, each_max, taken: Arc::default() }
+        Self { all_max, each_max, taken: Tally::default() }
     }
 
     /// A permit for a connection from `address`; `None` if a limit is reached.
-    pub(super) fn take(&self, address: IpAddr) -> Option<Permit> {
-        let address = host(address);
-        let mut taken = self.taken.lock();
-        let of_address = taken.by_address.get(&address).copied().unwrap_or_default();
-        if taken.all >= self.all_max || of_address >= self.each_max {
-            return None;
-        }
-        taken.all += 1;
-        taken.by_address.insert(address, of_address + 1);
-        Some(Permit { taken: Arc::clone(&self.taken), address })
+    pub(super) fn take(&self, address: IpAddr) -> Option<Permit<IpAddr>> {
+        self.taken.take(host(address), |all, own| all < self.all_max && own < self.each_max)
     }
 
     /// The number of permits held.
     #[cfg(test)]
     pub(super) fn taken(&self) -> usize {
-        self.taken.lock().all
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let mut taken = self.taken.lock();
-        taken.all -= 1;
-        if let Some(of_address) = taken.by_address.get_mut(&self.address) {
-            *of_address -= 1;
-            if *of_address == 0 {
-                taken.by_address.remove(&self.address);
-            }
-        }
+        self.taken.permits()
     }
 }
 
@@ -86,7 +49,7 @@ fn host(address: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
 
-    fn take(limiter: &ConnectionLimiter, address: &str) -> Option<Permit> {
+    fn take(limiter: &ConnectionLimiter, address: &str) -> Option<Permit<IpAddr>> {
         limiter.take(address.parse().unwrap())
     }
 
@@ -117,6 +80,6 @@ mod tests {
         let limiter = ConnectionLimiter::new(9, 9);
         drop(take(&limiter, "192.0.2.1"));
         assert_eq!(limiter.taken(), 0);
-        assert!(limiter.taken.lock().by_address.is_empty());
+        assert_eq!(limiter.taken.holders(), 0);
     }
 }

@@ -18,6 +18,7 @@ pub(crate) mod secure_serving;
 mod serve;
 pub mod signals;
 mod stall_timeout;
+pub(crate) mod tally;
 #[cfg(test)]
 mod tests;
 mod tls;

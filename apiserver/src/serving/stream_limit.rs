@@ -1,9 +1,6 @@
 //! Limits the open connections to backends, so that a few users cannot take all.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
-
-use parking_lot::Mutex;
+use crate::connections::tally::{self, Tally};
 
 /// Flow control does not limit them, and one HTTP/2 connection can ask for hundreds.
 const STREAMS_MAX: usize = 4096;
@@ -11,42 +8,14 @@ const STREAMS_MAX: usize = 4096;
 const HELD_PER_FREE: usize = 3;
 
 #[derive(Default)]
-pub(super) struct StreamLimit(Arc<Mutex<Held>>);
-
-#[derive(Default)]
-struct Held {
-    all: usize,
-    /// Users without streams have no entry.
-    by_user: BTreeMap<String, usize>,
-}
+pub(super) struct StreamLimit(Tally<String>);
 
 /// The right to one stream, released on drop.
-pub(super) struct Permit {
-    held: Arc<Mutex<Held>>,
-    user: String,
-}
+pub(super) type Permit = tally::Permit<String>;
 
 impl StreamLimit {
     pub(super) fn take(&self, user: &str) -> Option<Permit> {
-        let mut held = self.0.lock();
-        let own = held.by_user.get(user).copied().unwrap_or_default();
-        if own >= HELD_PER_FREE * (STREAMS_MAX - held.all) {
-            return None;
-        }
-        held.all += 1;
-        held.by_user.insert(user.to_owned(), own + 1);
-        Some(Permit { held: Arc::clone(&self.0), user: user.to_owned() })
-    }
-}
-
-impl Drop for Permit {
-    fn drop(&mut self) {
-        let mut held = self.held.lock();
-        held.all -= 1;
-        match held.by_user.get_mut(&self.user) {
-            Some(own) if *own > 1 => *own -= 1,
-            _ => _ = held.by_user.remove(&self.user),
-        }
+        self.0.take(user.to_owned(), |all, own| own < HELD_PER_FREE * (STREAMS_MAX - all))
     }
 }
 
@@ -63,7 +32,7 @@ mod tests {
         held[0].pop();
         assert!(limit.take("a").is_none() && limit.take("h").is_some());
         drop(held);
-        assert!(limit.0.lock().by_user.is_empty());
+        assert_eq!(limit.0.holders(), 0);
         assert_eq!(all_of("h").len(), 3072);
     }
 }

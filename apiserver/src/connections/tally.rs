@@ -1,0 +1,67 @@
+//! Counts permits, in total and for each holder.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+
+/// Its clones share the counts.
+#[derive(Clone)]
+pub(crate) struct Tally<K>(Arc<Mutex<Counts<K>>>);
+
+struct Counts<K> {
+    all: usize,
+    /// Holders without a permit have no entry.
+    by_holder: BTreeMap<K, usize>,
+}
+
+/// Counted until it is dropped.
+pub(crate) struct Permit<K: Ord> {
+    tally: Tally<K>,
+    holder: K,
+}
+
+impl<K> Default for Tally<K> {
+    fn default() -> Self {
+        Self(Arc::new(Mutex::new(Counts { all: 0, by_holder: BTreeMap::new() })))
+    }
+}
+
+impl<K: Ord + Clone> Tally<K> {
+    /// A permit, if `has_room` accepts the number of all permits and that of the holder's own.
+    pub(crate) fn take(
+        &self,
+        holder: K,
+        has_room: impl FnOnce(usize, usize) -> bool,
+    ) -> Option<Permit<K>> {
+        let mut counts = self.0.lock();
+        let own = counts.by_holder.get(&holder).copied().unwrap_or_default();
+        if !has_room(counts.all, own) {
+            return None;
+        }
+        counts.all += 1;
+        counts.by_holder.insert(holder.clone(), own + 1);
+        Some(Permit { tally: self.clone(), holder })
+    }
+
+    #[cfg(test)]
+    pub(crate) fn permits(&self) -> usize {
+        self.0.lock().all
+    }
+
+    #[cfg(test)]
+    pub(crate) fn holders(&self) -> usize {
+        self.0.lock().by_holder.len()
+    }
+}
+
+impl<K: Ord> Drop for Permit<K> {
+    fn drop(&mut self) {
+        let mut counts = self.tally.0.lock();
+        counts.all -= 1;
+        match counts.by_holder.get_mut(&self.holder) {
+            Some(own) if *own > 1 => *own -= 1,
+            _ => _ = counts.by_holder.remove(&self.holder),
+        }
+    }
+}
