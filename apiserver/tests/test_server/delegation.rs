@@ -316,8 +316,13 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     put(&mut admin, &edited).await;
     wait_for_code(&mut admin, &objects, 503).await;
     wait_for_code(&mut admin, &API_SERVICE.replace("v1.a", "v2.a"), 200).await;
-    let group = admin.get("/apis/a.example.com").await.1;
-    assert_eq!(group["preferredVersion"]["version"], "v1");
+    // Requests follow the stored APIService at once, and discovery once a controller has read it.
+    let preferred = async {
+        while admin.get("/apis/a.example.com").await.1["preferredVersion"]["version"] != "v1" {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), preferred).await.unwrap();
 }
 
 #[tokio::test]
