@@ -10,14 +10,10 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use http::uri::PathAndQuery;
-use hyper::client::conn::http2::{self, SendRequest};
-use hyper_util::rt::{TokioExecutor, TokioIo};
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
-use tonic::body::Body;
 use tonic::client::Grpc;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, Streaming};
@@ -25,11 +21,12 @@ use tonic_prost::ProstCodec;
 
 use super::Settings;
 use super::member::Member;
+use super::transport::{Sender, Transport};
 use super::wire::{self, RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use super::wire::{
     CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, WatchRequest, WatchResponse,
 };
-use crate::backend::{BoxFuture, Error};
+use crate::backend::Error;
 
 /// How long a member may be silent before the next is tried; about the time of an election.
 pub(super) const SILENCE_MIN: Duration = Duration::from_secs(2);
@@ -110,8 +107,7 @@ impl Client {
 #[derive(Debug)]
 pub(super) struct Connection {
     member: Member,
-    sender: SendRequest<Body>,
-    driver: JoinHandle<hyper::Result<()>>,
+    transport: Transport,
     /// When bytes last arrived.
     heard: Arc<Mutex<Instant>>,
     /// The idle timeout for small reads, adapted to the duration of the last one.
@@ -127,12 +123,8 @@ impl Connection {
         patience: Duration,
     ) -> Result<Self, Failed> {
         let heard = Arc::new(Mutex::new(Instant::now()));
-        let opened = async {
-            let socket = member.dial(tls, Arc::clone(&heard)).await?;
-            let handshake = http2::handshake(TokioExecutor::new(), TokioIo::new(socket));
-            handshake.await.map_err(std::io::Error::other)
-        };
-        let (sender, driver) = match timeout(patience, opened).await {
+        let opened = async { Transport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
+        let transport = match timeout(patience, opened).await {
             Ok(Ok(opened)) => opened,
             Ok(Err(error)) => {
                 return Err(Failed::new(member, Status::unavailable(error.to_string())));
@@ -141,8 +133,7 @@ impl Connection {
         };
         Ok(Self {
             member: member.clone(),
-            sender,
-            driver: tokio::spawn(driver),
+            transport,
             heard,
             patience: Mutex::new(patience),
             abandoned: watch::Sender::new(None),
@@ -215,7 +206,7 @@ impl Connection {
     }
 
     fn grpc(&self, bytes_max: usize) -> Grpc<Sender> {
-        Grpc::with_origin(Sender(self.sender.clone()), self.member.origin())
+        Grpc::with_origin(self.transport.sender(), self.member.origin())
             .max_decoding_message_size(bytes_max)
     }
 
@@ -249,31 +240,6 @@ impl Connection {
         let mut abandoned = self.abandoned.subscribe();
         let why = abandoned.wait_for(Option::is_some).await.ok().and_then(|why| why.clone());
         why.unwrap_or_else(|| Failed::new(&self.member, Status::cancelled("closed")))
-    }
-}
-
-impl Drop for Connection {
-    fn drop(&mut self) {
-        self.driver.abort();
-    }
-}
-
-struct Sender(SendRequest<Body>);
-
-impl tower::Service<http::Request<Body>> for Sender {
-    type Response = http::Response<hyper::body::Incoming>;
-    type Error = hyper::Error;
-    type Future = BoxFuture<'static, hyper::Result<Self::Response>>;
-
-    fn poll_ready(
-        &mut self,
-        context: &mut std::task::Context<'_>,
-    ) -> std::task::Poll<hyper::Result<()>> {
-        self.0.poll_ready(context)
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        Box::pin(self.0.send_request(request))
     }
 }
 

@@ -15,6 +15,7 @@ mod scan;
 #[cfg(test)]
 mod tests;
 mod transaction;
+mod transport;
 mod wire;
 
 use std::sync::{Arc, Weak};

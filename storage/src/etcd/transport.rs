@@ -1,0 +1,123 @@
+//! gRPC's requests on an HTTP/2 connection.
+//!
+//! It uses h2 directly, so that a call's headers and message leave in one write. hyper passes them
+//! through two more tasks and needs up to four writes, each of which wakes etcd.
+
+use std::future::poll_fn;
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use h2::client::{Builder, ResponseFuture, SendRequest};
+use h2::{Reason, RecvStream};
+use http_body::{Body, Frame};
+use tokio::task::AbortHandle;
+use tokio::task::coop::unconstrained;
+
+use super::member::Socket;
+use crate::backend::BoxFuture;
+
+/// What etcd may send ahead on one call, and on all together.
+const STREAM_WINDOW_BYTES: u32 = 2 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 5 << 20;
+const HEADER_BYTES_MAX: u32 = 16 << 10;
+/// The limit on calls until etcd has stated its own.
+const FIRST_STREAMS_MAX: usize = 100;
+
+type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// An HTTP/2 connection, which closes when this is dropped.
+#[derive(Debug)]
+pub(super) struct Transport {
+    requests: SendRequest<Bytes>,
+    driver: AbortHandle,
+}
+
+impl Transport {
+    pub(super) async fn open(socket: Box<dyn Socket>) -> io::Result<Self> {
+        let handshake = Builder::new()
+            .initial_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .max_header_list_size(HEADER_BYTES_MAX)
+            .initial_max_send_streams(FIRST_STREAMS_MAX)
+            .enable_push(false)
+            .handshake(socket);
+        let (requests, driver) = handshake.await.map_err(io::Error::other)?;
+        Ok(Self { requests, driver: tokio::spawn(driver).abort_handle() })
+    }
+
+    pub(super) fn sender(&self) -> Sender {
+        Sender(self.requests.clone())
+    }
+}
+
+impl Drop for Transport {
+    fn drop(&mut self) {
+        self.driver.abort();
+    }
+}
+
+/// Makes a call with one message. If the body does not end with that, the stream stays open, as a
+/// watch needs.
+pub(super) struct Sender(SendRequest<Bytes>);
+
+impl Sender {
+    fn send(&mut self, request: http::Request<tonic::body::Body>) -> Result<ResponseFuture, Error> {
+        let (head, mut body) = request.into_parts();
+        // Unconstrained, because a body that only yields to other tasks would seem to have no end.
+        let mut ready_frame = || {
+            unconstrained(poll_fn(|context| Pin::new(&mut body).poll_frame(context))).now_or_never()
+        };
+        let message = ready_frame().flatten().transpose()?.and_then(|it| it.into_data().ok());
+        let message = message.ok_or("a call has no message")?;
+        let is_complete = matches!(ready_frame(), Some(None));
+        let (response, mut stream) =
+            self.0.send_request(http::Request::from_parts(head, ()), false)?;
+        // If etcd has already ended the call, the response says why.
+        drop(stream.send_data(message, is_complete));
+        Ok(response)
+    }
+}
+
+impl tower::Service<http::Request<tonic::body::Body>> for Sender {
+    type Response = http::Response<Incoming>;
+    type Error = Error;
+    type Future = BoxFuture<'static, Result<Self::Response, Error>>;
+
+    fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Error>> {
+        self.0.poll_ready(context).map_err(Error::from)
+    }
+
+    fn call(&mut self, request: http::Request<tonic::body::Body>) -> Self::Future {
+        let sent = self.send(request);
+        Box::pin(async move { Ok(sent?.await?.map(Incoming)) })
+    }
+}
+
+/// The body of a response.
+pub(super) struct Incoming(RecvStream);
+
+impl Body for Incoming {
+    type Data = Bytes;
+    type Error = h2::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, h2::Error>>> {
+        let frame = match ready!(self.0.poll_data(context)) {
+            Some(data) => data.and_then(|data| {
+                self.0.flow_control().release_capacity(data.len())?;
+                Ok(Some(Frame::data(data)))
+            }),
+            None => ready!(self.0.poll_trailers(context)).map(|it| it.map(Frame::trailers)),
+        };
+        match frame {
+            // Such a reset only ends the body. tonic then reports the missing status.
+            Err(reset) if reset.reason() == Some(Reason::NO_ERROR) => Poll::Ready(None),
+            frame => Poll::Ready(frame.transpose()),
+        }
+    }
+}
