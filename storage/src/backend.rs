@@ -362,6 +362,12 @@ pub trait Backend: Send + Sync + fmt::Debug + 'static {
     /// The store's current size and health.
     fn status(&self) -> Status;
 
+    /// Completes once a shared store has a [`Status::failure`]. A store that is shared must
+    /// implement this, and the future must not keep it open.
+    fn failing(&self) -> BoxFuture<'static, ()> {
+        Box::pin(std::future::pending())
+    }
+
     /// Whether other processes change the store too.
     fn is_shared(&self) -> bool {
         false

@@ -7,9 +7,10 @@ use parking_lot::{Mutex, RwLock};
 use tokio::sync::mpsc;
 
 use crate::backend::{
-    At, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot, Status,
-    WATCH_EVENTS_MAX, Watch,
+    At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
+    Status, WATCH_EVENTS_MAX, Watch,
 };
+use crate::failure::Failure;
 use crate::mvcc::{Index, stored_bytes};
 use crate::registry::Options;
 
@@ -38,7 +39,7 @@ pub(crate) struct Engine {
     index: RwLock<Index>,
     options: Options,
     watchers: Mutex<Vec<Watcher>>,
-    failure: Mutex<Option<String>>,
+    failure: Failure,
     full: AtomicBool,
     /// Set while the index is known to be invalid, until [`Self::reset`].
     is_suspended: AtomicBool,
@@ -65,7 +66,7 @@ impl Engine {
             index: RwLock::new(index),
             options,
             watchers: Mutex::default(),
-            failure: Mutex::default(),
+            failure: Failure::default(),
             full: AtomicBool::new(false),
             is_suspended: AtomicBool::new(false),
         }
@@ -198,12 +199,12 @@ impl Engine {
     /// Makes the store read-only.
     pub(crate) fn fail(&self, why: &str) {
         tracing::error!(why, "the store failed and is read-only");
-        *self.failure.lock() = Some(why.to_owned());
+        self.failure.set(why);
     }
 
     /// Makes the store writable again.
     pub(crate) fn heal(&self) {
-        *self.failure.lock() = None;
+        self.failure.clear();
     }
 
     /// Records whether the disk is full.
@@ -246,7 +247,11 @@ impl Engine {
     }
 
     pub(crate) fn failure(&self) -> Option<String> {
-        self.failure.lock().clone()
+        self.failure.get()
+    }
+
+    pub(crate) fn failing(&self) -> BoxFuture<'static, ()> {
+        self.failure.begun()
     }
 
     pub(crate) fn status(&self) -> Status {

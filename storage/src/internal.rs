@@ -1,5 +1,7 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+pub use crate::ticks::{next_tick, tick_after};
+
 /// How many changes a cache has received from its backend.
 #[must_use]
 pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>) -> u64 {

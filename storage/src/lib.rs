@@ -11,6 +11,7 @@ mod compaction;
 mod conformance;
 mod engine;
 pub mod etcd;
+mod failure;
 pub mod fault;
 #[doc(hidden)]
 pub mod internal;
@@ -20,6 +21,7 @@ pub mod mvcc;
 mod os;
 mod registry;
 pub mod sled;
+mod ticks;
 pub mod transformed;
 
 pub use backend::{

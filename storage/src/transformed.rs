@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
 use tokio::sync::mpsc;
 
 use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Event, Fence, Guard, Key, KeyValue, Page,
     Revision, Snapshot, Status, Watch, WatchEnd,
 };
+use crate::failure::Failure;
 
 /// The number of events that are decoded ahead of a watcher. The inner watch buffers the rest.
 const READ_AHEAD: usize = 64;
@@ -44,7 +44,7 @@ pub struct Transformed {
 struct Reader {
     transformer: Arc<dyn Transformer>,
     /// The error of the value that cannot be read. A new watch clears it.
-    stalled: Mutex<Option<String>>,
+    stalled: Failure,
 }
 
 impl Reader {
@@ -67,13 +67,13 @@ impl Reader {
                     if !std::mem::replace(&mut has_stalled, true) {
                         tracing::error!(%error, "the store's changes are no longer followed");
                     }
-                    *self.stalled.lock() = Some(error.to_string());
+                    self.stalled.set(&error.to_string());
                     tokio::time::sleep(RETRY).await;
                 }
             }
         };
         if has_stalled {
-            *self.stalled.lock() = None;
+            self.stalled.clear();
         }
         Arc::new(Event {
             kind: event.kind,
@@ -87,11 +87,11 @@ impl Transformed {
     /// Wraps a store. Its watches need a tokio runtime.
     #[must_use]
     pub fn new(inner: Arc<dyn Backend>, transformer: Arc<dyn Transformer>) -> Self {
-        Self { inner, reader: Arc::new(Reader { transformer, stalled: Mutex::default() }) }
+        Self { inner, reader: Arc::new(Reader { transformer, stalled: Failure::default() }) }
     }
 
     fn check_following(&self) -> Result<(), Error> {
-        self.reader.stalled.lock().clone().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
+        self.reader.stalled.get().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
     }
 
     fn stored(&self, mut change: Change) -> Result<Change, Error> {
@@ -145,7 +145,7 @@ impl Backend for Transformed {
                 Ok(value) => Ok(Snapshot { revision, value }),
                 // This can follow a restore of etcd. The caches retry until it works.
                 Err(error) if revision == self.inner.status().revision => {
-                    *self.reader.stalled.lock() = Some(error.to_string());
+                    self.reader.stalled.set(&error.to_string());
                     tokio::time::sleep(RETRY).await;
                     Err(Error::ReadOnly(error.to_string()))
                 }
@@ -181,7 +181,7 @@ impl Backend for Transformed {
 
     fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
         let mut inner = self.inner.watch(prefix, after)?;
-        *self.reader.stalled.lock() = None;
+        self.reader.stalled.clear();
         let (events, live) = mpsc::channel(READ_AHEAD);
         let too_slow = Arc::new(AtomicBool::new(false));
         let (reader, ended_slow) = (Arc::clone(&self.reader), Arc::clone(&too_slow));
@@ -210,7 +210,13 @@ impl Backend for Transformed {
 
     fn status(&self) -> Status {
         let status = self.inner.status();
-        Status { failure: status.failure.or_else(|| self.reader.stalled.lock().clone()), ..status }
+        Status { failure: status.failure.or_else(|| self.reader.stalled.get()), ..status }
+    }
+
+    fn failing(&self) -> BoxFuture<'static, ()> {
+        let either =
+            futures_util::future::select(self.inner.failing(), self.reader.stalled.begun());
+        Box::pin(async move { drop(either.await) })
     }
 
     fn is_shared(&self) -> bool {
@@ -305,8 +311,10 @@ mod tests {
     async fn an_unreadable_value_stops_reads_writes_and_watches_until_it_can_be_read() {
         let (inner, signed) = (Arc::new(Memory::new()), Arc::new(Signed::default()));
         let store = Transformed::new(Arc::clone(&inner) as _, Arc::clone(&signed) as _);
-        let mut watch = store.watch("", Revision::FIRST).unwrap();
+        let (mut watch, mut failing) = (store.watch("", Revision::FIRST).unwrap(), store.failing());
+        assert!(tokio::time::timeout(RETRY, &mut failing).await.is_err());
         inner.commit(create("/a", "-1")).await.unwrap();
+        tokio::time::timeout(RETRY / 2, failing).await.unwrap();
         inner.commit(create("/b", "+2")).await.unwrap();
         assert!(tokio::time::timeout(RETRY * 3, watch.next()).await.is_err());
         assert!(store.range("", At::Latest, Page::default()).await.is_err());

@@ -66,7 +66,7 @@ pub(crate) async fn keep_reloading(
 ) {
     let mut last_failure = None;
     loop {
-        tokio::time::sleep(RELOAD_INTERVAL).await;
+        storage::internal::next_tick(RELOAD_INTERVAL).await;
         let (settings, old) = (settings.clone(), pki.clone());
         let reloaded = tokio::task::spawn_blocking(move || reload(&settings, &old)).await;
         let (new, failure) = reloaded.unwrap_or_else(|error| (None, Some(error.to_string())));

@@ -140,7 +140,7 @@ impl FlowControl {
                     metrics.note_watermark(*phase, kind, most);
                 }
             }
-            tokio::time::sleep(WATERMARK_PERIOD).await;
+            storage::internal::next_tick(WATERMARK_PERIOD).await;
         }
     }
 

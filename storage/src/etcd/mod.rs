@@ -295,6 +295,10 @@ impl Backend for Etcd {
         self.mirror.engine.status()
     }
 
+    fn failing(&self) -> BoxFuture<'static, ()> {
+        self.mirror.engine.failing()
+    }
+
     fn is_shared(&self) -> bool {
         true
     }

@@ -85,7 +85,7 @@ impl Encryption {
         let mut in_use = Vec::new();
         let mut last_failure = None;
         loop {
-            tokio::time::sleep(RELOAD_INTERVAL).await;
+            storage::internal::next_tick(RELOAD_INTERVAL).await;
             let (Some(raw), Some(followed)) = (raw.upgrade(), followed.upgrade()) else { return };
             let caught_up = async {
                 let reached = followed.cache.wait_for(raw.status().revision);

@@ -25,7 +25,7 @@ impl Issuers {
     /// Polls the file. An invalid configuration is logged once, and the old one stays in use.
     pub(crate) async fn keep_reloading(&self, mut reload: Reload, metrics: ReloadMetrics) {
         loop {
-            tokio::time::sleep(limits::RELOAD_INTERVAL).await;
+            storage::internal::next_tick(limits::RELOAD_INTERVAL).await;
             let Some(text) = read(&reload.path).await else {
                 metrics.count(false);
                 continue;

@@ -13,11 +13,17 @@ use auth::request_info::RequestInfo;
 use auth::user::MASTERS_GROUP;
 use registry::catalog::REVIEW_GROUPS;
 use registry::objects::ObjectStore;
+use storage::internal::next_tick;
 use storage::{Backend, Revision};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+/// The time between polls while all is well. A failure of the store cuts it short.
+const CALM_POLL: Duration = Duration::from_secs(1);
+/// The time between polls during a stall, and while the caches are behind.
 const POLL: Duration = Duration::from_millis(100);
+/// How long a watch outlasts the start of a stall. After a restore its cache ends it first, with 410.
+const WATCH_GRACE: Duration = Duration::from_millis(100);
 /// How long the caches may be behind the replica's copy of the store.
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// The polls that end a stall: one to learn the revision, one to reach it, and one for the
@@ -76,7 +82,7 @@ impl Polled {
     /// A process that was paused has missed changes without seeing any failure.
     fn pause(&self, now: SystemTime) -> Option<Stall> {
         let was_paused = now.duration_since(self.at).is_ok_and(|gap| gap > LAG_MAX);
-        was_paused.then(|| Stall::Behind(format!("it was paused for more than {LAG_MAX:?}")))
+        was_paused.then(|| Stall::Behind(format!("it was paused for about {LAG_MAX:?} or longer")))
     }
 }
 
@@ -101,11 +107,12 @@ impl Following {
             let (raw, backend, followed) =
                 (raw.upgrade()?, backend.upgrade()?, followed.upgrade()?);
             let failure = Stall::of(&*raw, &*backend);
-            Some((failure, backend.status().revision, followed.cache.progress(), raw))
+            let (stored, cached) = (backend.status().revision, followed.cache.progress());
+            Some((failure, stored, cached, raw, backend.failing()))
         };
         tokio::spawn(async move {
             let mut observer = Observer::new(Instant::now());
-            while let Some((failure, stored, cached, raw)) = look() {
+            while let Some((failure, stored, cached, raw, failing)) = look() {
                 let now = SystemClock.now();
                 let pause = sender.borrow().pause(now);
                 let has_caught_up = pause.is_none() || raw.catch_up().await.is_ok();
@@ -117,7 +124,14 @@ impl Following {
                     }
                     std::mem::replace(&mut polled.stall, observer.stall.clone()) != observer.stall
                 });
-                tokio::time::sleep(POLL).await;
+                if observer.stall.is_some() || cached < stored {
+                    tokio::time::sleep(POLL).await;
+                } else {
+                    tokio::select! {
+                        () = next_tick(CALM_POLL) => {}
+                        () = failing => {}
+                    }
+                }
             }
         });
     }
@@ -157,6 +171,7 @@ impl Following {
             Some(mut stalls) => drop(stalls.wait_for(ends).await),
             None => std::future::pending().await,
         }
+        tokio::time::sleep(WATCH_GRACE).await;
     }
 }
 
@@ -199,6 +214,15 @@ impl Observer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stall_leaves_the_cache_time_to_end_a_watch() {
+        let stall = Some(Stall::Behind("a".into()));
+        let (_sender, polled) = watch::channel(Polled { stall, at: SystemClock.now() });
+        let begin = Instant::now();
+        Following(polled.into()).ends_watch_of(&User::new("a")).await;
+        assert_eq!(begin.elapsed(), WATCH_GRACE);
+    }
 
     #[test]
     fn a_stall_ends_only_after_the_caches_have_what_was_missed() {

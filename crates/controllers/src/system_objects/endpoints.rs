@@ -31,7 +31,7 @@ pub(super) fn start(client: &Client, required: &mut [SystemObject]) {
     let kept = client.clone();
     client.spawn(async move {
         loop {
-            tokio::time::sleep(PERIOD).await;
+            storage::internal::next_tick(PERIOD).await;
             if kept.leads.load(Ordering::Relaxed)
                 && let Err(error) = pass(&kept, &own).await
             {

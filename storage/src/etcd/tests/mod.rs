@@ -187,8 +187,11 @@ async fn an_outage_fails_clearly_and_heals() {
     let store = member.open("/a").await;
     let mut watch = store.watch("", Revision::FIRST).unwrap();
     let before = store.commit(create("/a", "1")).await.unwrap().revision;
+    let mut failing = store.failing();
+    assert_eq!(futures_util::FutureExt::now_or_never(&mut failing), None);
     member.kill();
     eventually(async || store.status().failure.is_some()).await;
+    tokio::time::timeout(Duration::from_secs(60), failing).await.unwrap();
     let failed = store.commit(update("/a", "2", before)).await.unwrap_err().to_string();
     assert!(failed.contains("is unavailable"), "{failed}");
     assert!(store.get(&Key::new("/a"), At::Exact(before)).await.unwrap().value.is_some());

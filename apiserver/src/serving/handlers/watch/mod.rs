@@ -18,6 +18,7 @@ use http::Response;
 use http::header::{CONTENT_TYPE, HeaderValue};
 use rehearsal::OpenWatch;
 use storage::cache::{Event, Filter, Freshness, ReadError, Subscription};
+use storage::internal::tick_after;
 use storage::{EventKind, Revision};
 use tokio::time::Instant;
 
@@ -46,6 +47,8 @@ use registry::resources::Resource;
 
 /// How often a watch that wants bookmarks gets one.
 const BOOKMARK_INTERVAL: Duration = Duration::from_secs(60);
+/// Bookmarks that are due within this time go out together, as in kube-apiserver.
+const BOOKMARK_TICK: Duration = Duration::from_secs(1);
 /// How long before its end a watch gets a last bookmark.
 const LAST_BOOKMARK: Duration = Duration::from_secs(2);
 
@@ -386,7 +389,8 @@ impl Watcher {
     /// The time of the next bookmark: once a minute, and once shortly before the watch ends.
     fn bookmark_after(&self, now: Instant) -> Instant {
         let last = self.ends_at.checked_sub(LAST_BOOKMARK).filter(|last| *last > now);
-        last.map_or(now + BOOKMARK_INTERVAL, |last| last.min(now + BOOKMARK_INTERVAL))
+        let next = tick_after(now + BOOKMARK_INTERVAL - BOOKMARK_TICK, BOOKMARK_TICK);
+        last.map_or(next, |last| last.min(next))
     }
 }
 
