@@ -286,15 +286,14 @@ fn parse_strictly(
             return Ok(Parsed { tree, repeated_keys });
         }
         MediaType::Protobuf => {
-            let kind = protobuf::Envelope::open(text)?.kind(expected)?;
-            let (_kind, object) =
-                protobuf::known::read(text, expected).map_err(|error| match error {
-                    DecodeError::NoKind(kind) => {
-                        ParseError { why: no_kind(&kind), kind: Some(kind) }
-                    }
-                    other => ParseError { why: other.to_string(), kind: Some(kind) },
-                })?;
-            parse_json(object.to_string().as_bytes()).map_err(|error| error.to_string())?
+            let envelope = protobuf::Envelope::open(text)?;
+            let kind = envelope.kind(expected)?;
+            let decoded = protobuf::decode_tree(&envelope, expected, &protobuf::known::wire_type);
+            let (_kind, tree) = decoded.map_err(|error| match error {
+                DecodeError::NoKind(kind) => ParseError { why: no_kind(&kind), kind: Some(kind) },
+                other => ParseError { why: other.to_string(), kind: Some(kind) },
+            })?;
+            tree
         }
     };
     Ok(Parsed { tree, repeated_keys: RepeatedKeys::default() })

@@ -7,6 +7,7 @@ use api::schema::TypeDef;
 use features::Release;
 
 use crate::protobuf::known;
+pub use crate::protobuf::transcode::message_of_text;
 
 /// The type of a built-in kind in a release.
 #[must_use]

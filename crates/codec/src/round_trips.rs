@@ -6,7 +6,8 @@ use api::schema::TypeDef;
 use serde_json::{Value, json};
 
 use super::protobuf::generate::{Source, object};
-use super::protobuf::known;
+use super::protobuf::transcode::message_of_text;
+use super::protobuf::{known, message};
 use super::{MediaType, body, json, yaml};
 use api::meta::GroupVersionKind;
 
@@ -124,4 +125,36 @@ fn decoding_in_place_gives_the_same_object_problems_and_error() {
         }
     }
     assert!(accepted > 100 && rejected > 50, "{accepted} {rejected}");
+}
+
+#[test]
+fn text_gives_the_same_message_as_its_value() {
+    let (mut source, mut transcoded, mut declined) = (Source::new(1), 0, 0);
+    for (kind, type_def) in known::kinds() {
+        let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
+        for seed in 0..OBJECTS {
+            let mut value = canonical(&kind, &type_def, seed);
+            assert_eq!(of_text(&value), Some(message(&type_def, &value, None)), "{value}");
+            disturb(&mut value, &mut source, 5 << (seed / 2));
+            match of_text(&value) {
+                Some(found) => {
+                    assert_eq!(found, message(&type_def, &value, None), "{value}");
+                    transcoded += 1;
+                }
+                None => declined += 1,
+            }
+        }
+    }
+    assert!(transcoded > 300 && declined > 50, "{transcoded} {declined}");
+}
+
+#[test]
+fn text_with_escaped_field_sets_or_unsorted_maps_gives_no_other_message() {
+    let type_def = known::wire_type(&GroupVersionKind::new("", "v1", "ConfigMap")).unwrap();
+    let of_text = |value: &Value| message_of_text(&type_def, &json::to_vec(value));
+    for key in ["f:a", "k:{\"name\":\"a\"}", "f:<&>\u{2028}", "f:\u{1}"] {
+        let value = json!({"metadata": {"managedFields": [{"fieldsV1": {key: {}}}]}});
+        assert_eq!(of_text(&value), Some(message(&type_def, &value, None)), "{key}");
+    }
+    assert_eq!(of_text(&json!({"data": {"b": "", "a": ""}})), None);
 }

@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use api::schema::TypeDef;
 
+pub use crate::recorded::types::wire_paths;
+
 /// A built-in type with the fields of all releases, for protobuf.
 #[must_use]
 pub fn wire_type(type_def: &Arc<TypeDef>) -> Arc<TypeDef> {

@@ -7,7 +7,7 @@
 mod describe;
 mod resources;
 mod tags;
-mod types;
+pub(crate) mod types;
 
 use std::sync::{Arc, LazyLock};
 
@@ -69,7 +69,7 @@ pub(crate) fn type_of_any_release(openapi_name: &str) -> Option<&'static Arc<Typ
 /// [`Field::number`]: api::schema::Field::number
 #[must_use]
 pub fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
-    types::wire_path(openapi_name, field)
+    types::wire_paths(openapi_name)?.get(field).map(Vec::as_slice)
 }
 
 /// Whether kube-apiserver has a description for a field of a recorded type.

@@ -1,8 +1,10 @@
 //! Free-form values: JSON embedded in a message, and CRD unions such as `JSONSchemaPropsOrBool`.
 
+use api::decode::Tree;
 use api::schema::Shape;
 use serde_json::Value;
 
+use super::envelope::Envelope;
 use super::layout::RAW_EXTENSION;
 use super::read::Reader;
 use super::wire::{BYTES, Cursor, VARINT, put_bytes, put_integer, put_message};
@@ -80,7 +82,7 @@ pub(super) fn read(
     reader: &mut Reader<'_>,
     openapi_name: &str,
     bytes: &[u8],
-) -> Result<Value, DecodeError> {
+) -> Result<Tree, DecodeError> {
     match Form::of(openapi_name) {
         Form::Raw => raw(reader, openapi_name, bytes),
         form => schema_or(reader, form, bytes),
@@ -88,20 +90,20 @@ pub(super) fn read(
 }
 
 /// JSON, or an object in an envelope of its own.
-fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Value, DecodeError> {
+fn raw(reader: &mut Reader<'_>, openapi_name: &str, bytes: &[u8]) -> Result<Tree, DecodeError> {
     let name = openapi_name.rsplit('.').next().unwrap_or_default();
     match scalar::last_bytes(bytes, name, "Raw")? {
-        None | Some([]) => Ok(Value::Null),
-        Some(object) if object.starts_with(&PREFIX) => reader.object(object),
+        None | Some([]) => Ok(Tree::Null),
+        Some(object) if object.starts_with(&PREFIX) => {
+            Ok(reader.object(&Envelope::open(object)?, None)?.1)
+        }
         Some(json) => {
-            // The second parser only words the error.
-            let value = api::json::parse(json).map_or_else(|| serde_json::from_slice(json), Ok);
-            value.map_err(|error| DecodeError::Json(error.to_string()))
+            serde_json::from_slice(json).map_err(|error| DecodeError::Json(error.to_string()))
         }
     }
 }
 
-fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Value, DecodeError> {
+fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Tree, DecodeError> {
     let (mut allows, mut schema, mut items) = (false, None::<Vec<u8>>, Vec::new());
     let mut cursor = Cursor::new(bytes);
     while let Some(tag) = cursor.tag("JSONSchemaProps")? {
@@ -126,16 +128,18 @@ fn schema_or(reader: &mut Reader<'_>, form: Form, bytes: &[u8]) -> Result<Value,
         }
     }
     match (form, schema) {
-        (Form::SchemaOrSchemas | Form::SchemaOrNames, _) if !items.is_empty() => Ok(items.into()),
+        (Form::SchemaOrSchemas | Form::SchemaOrNames, _) if !items.is_empty() => {
+            Ok(Tree::List(items))
+        }
         (_, Some(schema)) => read_schema(reader, &schema),
-        (Form::SchemaOrBool, None) => Ok(allows.into()),
-        (_, None) => Ok(Value::Null),
+        (Form::SchemaOrBool, None) => Ok(Tree::Bool(allows)),
+        (_, None) => Ok(Tree::Null),
     }
 }
 
-fn read_schema(reader: &mut Reader<'_>, bytes: &[u8]) -> Result<Value, DecodeError> {
+fn read_schema(reader: &mut Reader<'_>, bytes: &[u8]) -> Result<Tree, DecodeError> {
     match openapi::recorded::type_def(SCHEMA) {
         Some(type_def) => reader.message(type_def, bytes),
-        None => Ok(Value::Null),
+        None => Ok(Tree::Null),
     }
 }

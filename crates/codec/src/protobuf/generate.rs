@@ -124,9 +124,9 @@ pub(crate) fn object(source: &mut Source, type_def: &TypeDef, room: usize) -> Va
     let mut members = Map::new();
     let room = if source.structs == 0 { 0 } else { room };
     source.structs = source.structs.saturating_sub(1);
-    for field in &type_def.fields {
+    for (index, field) in type_def.fields.iter().enumerate() {
         let of_kind = ["kind", "apiVersion"].contains(&field.name.as_str()) && field.number == 0;
-        if of_kind && super::layout::Layout::is_outside(type_def, field) {
+        if of_kind && super::layout::Layout::of(type_def).number_of(index).is_none() {
             continue;
         }
         let absent = room == 0 || source.below(2) == 0;

@@ -1,10 +1,15 @@
 //! Maps the fields of a type to the field numbers of its message.
 
+use std::cell::LazyCell;
+use std::fmt;
+
 use api::schema::{Field, Presence, Shape, TypeDef};
+use openapi::internal::wire_paths;
 
 const META: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.";
 
-/// The only type whose encoding is selected by name.
+/// The types whose encoding is selected by name.
+pub(super) const FIELDS_V1: &str = "io.k8s.apimachinery.pkg.apis.meta.v1.FieldsV1";
 pub(super) const RAW_EXTENSION: &str = "io.k8s.apimachinery.pkg.runtime.RawExtension";
 
 /// A numbered slot in a message.
@@ -24,13 +29,12 @@ pub(super) struct Layout<'t> {
 
 impl<'t> Layout<'t> {
     pub(super) fn of(type_def: &'t TypeDef) -> Self {
-        let mut layout = Self::default();
+        let mut layout = Self { slots: Vec::with_capacity(type_def.fields.len()) };
+        let paths = LazyCell::new(|| wire_paths(&type_def.openapi_name));
         for (index, field) in type_def.fields.iter().enumerate() {
             if field.number != 0 {
                 layout.slots.push((field.number, Slot::Field(index, field)));
-            } else if let Some(path) =
-                openapi::recorded::wire_path(&type_def.openapi_name, &field.name)
-            {
+            } else if let Some(path) = paths.and_then(|paths| paths.get(field.name.as_str())) {
                 layout.insert(path, Slot::Field(index, field));
             }
         }
@@ -55,10 +59,12 @@ impl<'t> Layout<'t> {
         }
     }
 
-    /// Whether a field is not part of the message.
-    pub(super) fn is_outside(type_def: &TypeDef, field: &Field) -> bool {
-        field.number == 0
-            && openapi::recorded::wire_path(&type_def.openapi_name, &field.name).is_none()
+    /// The number of the field with that index, within its message; `None` if the field has none.
+    pub(super) fn number_of(&self, index: usize) -> Option<u32> {
+        self.slots.iter().find_map(|(number, slot)| match slot {
+            Slot::Field(own, _) => (*own == index).then_some(*number),
+            Slot::Message(inner) => inner.number_of(index),
+        })
     }
 
     fn insert(&mut self, path: &[u32], slot: Slot<'t>) {
@@ -117,20 +123,22 @@ fn is_meta(type_def: &TypeDef, name: &str) -> bool {
     type_def.openapi_name.strip_prefix(META) == Some(name)
 }
 
-/// A field's Go name, for error messages.
-pub(super) fn go_name(field: &Field) -> String {
-    const ABBREVIATIONS: [&str; 8] = ["api", "ca", "cidr", "csi", "fs", "ip", "uid", "url"];
-    if field.name == "metadata"
-        && let Shape::Struct(type_def) = &field.shape
-    {
-        return type_def.name.clone();
+/// Shows a field's Go name, for error messages.
+#[derive(Clone, Copy)]
+pub(super) struct GoName<'f>(pub(super) &'f Field);
+
+impl fmt::Display for GoName<'_> {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const ABBREVIATIONS: [&str; 8] = ["api", "ca", "cidr", "csi", "fs", "ip", "uid", "url"];
+        let Field { name, shape, .. } = self.0;
+        if name == "metadata"
+            && let Shape::Struct(type_def) = shape
+        {
+            return out.write_str(&type_def.name);
+        }
+        let word = name.split(|letter: char| !letter.is_ascii_lowercase()).next().unwrap_or("");
+        let capitals = if ABBREVIATIONS.contains(&word) { word.len() } else { word.len().min(1) };
+        let (start, rest) = name.split_at(capitals);
+        write!(out, "{}{rest}", start.to_ascii_uppercase())
     }
-    let end = field.name.find(|letter: char| !letter.is_ascii_lowercase());
-    let (word, rest) = field.name.split_at(end.unwrap_or(field.name.len()));
-    if ABBREVIATIONS.contains(&word) {
-        return word.to_ascii_uppercase() + rest;
-    }
-    let mut letters = word.chars();
-    let first = letters.next().map(|letter| letter.to_ascii_uppercase());
-    first.into_iter().chain(letters).collect::<String>() + rest
 }

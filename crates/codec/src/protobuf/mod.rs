@@ -15,9 +15,11 @@ mod raw;
 mod read;
 mod repeated;
 mod scalar;
+pub(crate) mod transcode;
 mod wire;
 mod write;
 
+use api::decode::Tree;
 use api::meta::ListMeta;
 use api::schema::{Described, TypeDef};
 use api::status::Status;
@@ -152,15 +154,26 @@ pub fn decode(
     default: Option<&GroupVersionKind>,
     lookup: &Lookup<'_>,
 ) -> Result<(GroupVersionKind, Value), DecodeError> {
-    let envelope = Envelope::open(bytes)?;
-    let kind = envelope.kind(default)?;
-    let type_def = lookup(&kind).ok_or_else(|| DecodeError::NoKind(kind.clone()))?;
-    let mut object = read::Reader::new(lookup).message(&type_def, &envelope.raw)?;
-    if super::json::levels(&object) > LEVELS_MAX {
-        return Err(DecodeError::TooDeep);
+    let (kind, object) = decode_tree(&Envelope::open(bytes)?, default, lookup)?;
+    Ok((kind, object.into_value()))
+}
+
+/// [`decode`] for a request body, which is decoded further from its tree.
+pub(crate) fn decode_tree(
+    envelope: &Envelope,
+    default: Option<&GroupVersionKind>,
+    lookup: &Lookup<'_>,
+) -> Result<(GroupVersionKind, Tree), DecodeError> {
+    let (kind, object) = read::Reader::new(lookup).object(envelope, default)?;
+    if levels(&object) > LEVELS_MAX { Err(DecodeError::TooDeep) } else { Ok((kind, object)) }
+}
+
+fn levels(tree: &Tree) -> usize {
+    match tree {
+        Tree::List(items) => 1 + items.iter().map(levels).max().unwrap_or(0),
+        Tree::Object(members) => 1 + members.iter().map(|(_, it)| levels(it)).max().unwrap_or(0),
+        _ => 0,
     }
-    super::body::set_type_meta(&mut object, &kind);
-    Ok((kind, object))
 }
 
 /// The raw JSON of an object in its envelope.

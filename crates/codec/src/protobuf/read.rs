@@ -1,15 +1,16 @@
-//! Decodes messages into values.
+//! Decodes messages into trees, as the JSON of a request body is.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use api::decode::Tree;
 use api::schema::{Field, Presence, Shape, TypeDef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value};
 
 use super::envelope::Envelope;
-use super::layout::{Layout, Slot, go_name, is_wrapped_list};
+use super::layout::{GoName, Layout, Slot, is_wrapped_list};
 use super::wire::{BYTES, Cursor, DOUBLE, Payload, Tag, VARINT};
 use super::{DecodeError, any, scalar};
 use api::meta::GroupVersionKind;
@@ -33,12 +34,12 @@ pub(super) struct Reader<'l> {
 
 /// The data read so far for a field.
 enum Found<'b> {
-    Value(Value),
+    Value(Tree),
     /// A message. Later occurrences merge into earlier ones, which is the same as concatenating
     /// their bytes.
     Message(Cow<'b, [u8]>),
-    Items(Vec<Value>),
-    Members(Map<String, Value>),
+    Items(Vec<Tree>),
+    Members(BTreeMap<String, Tree>),
 }
 
 /// The data read so far for each field of a type.
@@ -49,14 +50,23 @@ impl<'l> Reader<'l> {
         Self { lookup, depth: 0, cost: 0 }
     }
 
-    /// An object inside another, in its own envelope.
-    pub(super) fn object(&mut self, bytes: &[u8]) -> Result<Value, DecodeError> {
-        let envelope = Envelope::open(bytes)?;
-        let kind = envelope.kind(None)?;
+    /// An object in its envelope, with `kind` and `apiVersion` as its first fields. Missing parts of
+    /// the kind come from `default`.
+    pub(super) fn object(
+        &mut self,
+        envelope: &Envelope,
+        default: Option<&GroupVersionKind>,
+    ) -> Result<(GroupVersionKind, Tree), DecodeError> {
+        let kind = envelope.kind(default)?;
         let type_def = (self.lookup)(&kind).ok_or_else(|| DecodeError::NoKind(kind.clone()))?;
         let mut object = self.message(&type_def, &envelope.raw)?;
-        crate::body::set_type_meta(&mut object, &kind);
-        Ok(object)
+        if let Tree::Object(members) = &mut object {
+            let type_meta = [("kind", kind.kind.clone()), ("apiVersion", kind.group_version())];
+            members.retain(|(name, _)| name != "kind" && name != "apiVersion");
+            members
+                .splice(..0, type_meta.map(|(name, text)| (name.to_owned(), Tree::String(text))));
+        }
+        Ok((kind, object))
     }
 
     /// A struct in canonical form.
@@ -64,7 +74,7 @@ impl<'l> Reader<'l> {
         &mut self,
         type_def: &TypeDef,
         bytes: &[u8],
-    ) -> Result<Value, DecodeError> {
+    ) -> Result<Tree, DecodeError> {
         if self.depth == DEPTH_MAX {
             return Err(DecodeError::TooDeep);
         }
@@ -72,29 +82,34 @@ impl<'l> Reader<'l> {
         self.charge(STRUCT_COST)?;
         let mut found: FoundFields<'_> = Vec::new();
         found.resize_with(type_def.fields.len(), || None);
-        self.slots(type_def, &Layout::of(type_def), bytes, &mut found)?;
-        let mut members = Map::new();
-        for (field, found) in type_def.fields.iter().zip(found) {
-            if let Some(value) = self.canonical(type_def, field, found)? {
+        let layout = Layout::of(type_def);
+        self.slots(type_def, &layout, bytes, &mut found)?;
+        let mut members = Vec::with_capacity(found.iter().flatten().count());
+        for (index, (field, found)) in type_def.fields.iter().zip(found).enumerate() {
+            // `apiVersion` and `kind` are in the envelope. Most fields have a number, which saves the search.
+            if field.number == 0 && found.is_none() && layout.number_of(index).is_none() {
+                continue;
+            }
+            if let Some(value) = self.canonical(field, found)? {
                 self.charge(1)?;
-                members.insert(field.name.clone(), value);
+                members.push((field.name.clone(), value));
             }
         }
         self.depth -= 1;
-        Ok(Value::Object(members))
+        Ok(Tree::Object(members))
     }
 
     /// Decodes a non-repeated, length-delimited field.
-    pub(super) fn single(&mut self, shape: &Shape, bytes: &[u8]) -> Result<Value, DecodeError> {
+    pub(super) fn single(&mut self, shape: &Shape, bytes: &[u8]) -> Result<Tree, DecodeError> {
         Ok(match shape {
-            Shape::Bytes => Value::from(STANDARD.encode(bytes)),
-            Shape::Time => scalar::time(bytes, false)?,
-            Shape::MicroTime => scalar::time(bytes, true)?,
-            Shape::Quantity => scalar::quantity(bytes)?,
-            Shape::IntOrString => scalar::int_or_string(bytes)?,
+            Shape::Bytes => Tree::String(STANDARD.encode(bytes)),
+            Shape::Time => scalar::time(bytes, false)?.into(),
+            Shape::MicroTime => scalar::time(bytes, true)?.into(),
+            Shape::Quantity => scalar::quantity(bytes)?.into(),
+            Shape::IntOrString => scalar::int_or_string(bytes)?.into(),
             Shape::Json(name) => any::read(self, name, bytes)?,
             Shape::Struct(type_def) => self.message(type_def, bytes)?,
-            _ => scalar::text(bytes),
+            _ => scalar::text(bytes).into(),
         })
     }
 
@@ -122,7 +137,7 @@ impl<'l> Reader<'l> {
                 Some(Slot::Field(index, field)) => {
                     let Some(found) = found.get_mut(*index) else { continue };
                     if is_wrapped_list(type_def, field) {
-                        tag.expect(BYTES, &go_name(field))?;
+                        tag.expect(BYTES, GoName(field))?;
                         let items = self.list_message(&field.shape, cursor.bytes()?)?;
                         *found = Some(Found::Value(items));
                     } else {
@@ -145,19 +160,19 @@ impl<'l> Reader<'l> {
             Shape::List(list) => {
                 let found = found.get_or_insert_with(|| Found::Items(Vec::new()));
                 if let Found::Items(items) = found {
-                    self.items(&list.item, &go_name(field), tag, cursor, items)?;
+                    self.items(&list.item, GoName(field), tag, cursor, items)?;
                 }
             }
             Shape::Map(shape) => {
-                tag.expect(BYTES, &go_name(field))?;
-                let (key, value) = self.entry(shape, &go_name(field), cursor.bytes()?)?;
-                let found = found.get_or_insert_with(|| Found::Members(Map::new()));
+                tag.expect(BYTES, GoName(field))?;
+                let (key, value) = self.entry(shape, GoName(field), cursor.bytes()?)?;
+                let found = found.get_or_insert_with(|| Found::Members(BTreeMap::new()));
                 if let Found::Members(members) = found {
                     members.insert(key, value);
                 }
             }
             Shape::Struct(_) | Shape::IntOrString | Shape::Json(_) => {
-                tag.expect(BYTES, &go_name(field))?;
+                tag.expect(BYTES, GoName(field))?;
                 let bytes = cursor.bytes()?;
                 match found {
                     Some(Found::Message(before)) => before.to_mut().extend_from_slice(bytes),
@@ -165,7 +180,7 @@ impl<'l> Reader<'l> {
                 }
             }
             shape => {
-                let payload = cursor.payload(tag, wire_type(shape), &go_name(field))?;
+                let payload = cursor.payload(tag, wire_type(shape), GoName(field))?;
                 *found = Some(Found::Value(self.value(shape, payload)?));
             }
         }
@@ -177,13 +192,13 @@ impl<'l> Reader<'l> {
         &mut self,
         shape: &Shape,
         payload: Payload<'_>,
-    ) -> Result<Value, DecodeError> {
+    ) -> Result<Tree, DecodeError> {
         Ok(match (shape, payload) {
-            (Shape::Bool, Payload::Varint(number)) => Value::from(number != 0),
+            (Shape::Bool, Payload::Varint(number)) => Tree::Bool(number != 0),
             // kube-apiserver keeps the low bits of numbers that are too large.
-            (Shape::Int32, Payload::Varint(number)) => Value::from(number as i32),
-            (_, Payload::Varint(number)) => Value::from(number.cast_signed()),
-            (_, Payload::Double(number)) => scalar::double(number),
+            (Shape::Int32, Payload::Varint(number)) => Tree::Number((number as i32).into()),
+            (_, Payload::Varint(number)) => Tree::Number(number.cast_signed().into()),
+            (_, Payload::Double(number)) => scalar::double(number).into(),
             (shape, Payload::Bytes(bytes)) => self.single(shape, bytes)?,
         })
     }
@@ -191,49 +206,43 @@ impl<'l> Reader<'l> {
     /// The canonical value of a field; `None` if it is omitted.
     fn canonical(
         &mut self,
-        type_def: &TypeDef,
         field: &Field,
         found: Option<Found<'_>>,
-    ) -> Result<Option<Value>, DecodeError> {
+    ) -> Result<Option<Tree>, DecodeError> {
         let value = match found {
             None => None,
             Some(Found::Value(value)) => Some(value),
-            Some(Found::Items(items)) => Some(Value::Array(items)),
-            Some(Found::Members(mut members)) => {
-                members.sort_keys();
-                Some(Value::Object(members))
-            }
+            Some(Found::Items(items)) => Some(Tree::List(items)),
+            Some(Found::Members(members)) => Some(Tree::Object(members.into_iter().collect())),
             Some(Found::Message(bytes)) => Some(self.single(&field.shape, &bytes)?),
         };
-        let value = value.filter(|value| !value.is_null());
+        let value = value.filter(|value| *value != Tree::Null);
         Ok(match field.presence {
-            // `apiVersion` and `kind` are in the envelope.
-            _ if value.is_none() && Layout::is_outside(type_def, field) => None,
             Presence::Optional => value,
             Presence::OmitZero => value.filter(|value| !is_zero(&field.shape, value)),
-            Presence::Nullable => Some(value.unwrap_or(Value::Null)),
+            Presence::Nullable => Some(value.unwrap_or(Tree::Null)),
             Presence::Always => match value {
                 None if wire_type(&field.shape) == BYTES => Some(self.absent(&field.shape)?),
-                None => Some(field.shape.zero()),
+                None => Some(field.shape.zero().into()),
                 value => value,
             },
         })
     }
 
-    fn absent(&mut self, shape: &Shape) -> Result<Value, DecodeError> {
+    fn absent(&mut self, shape: &Shape) -> Result<Tree, DecodeError> {
         match shape {
-            Shape::List(_) | Shape::Map(_) => Ok(Value::Null),
+            Shape::List(_) | Shape::Map(_) => Ok(Tree::Null),
             shape => self.single(shape, &[]),
         }
     }
 }
 
-fn is_zero(shape: &Shape, value: &Value) -> bool {
+fn is_zero(shape: &Shape, value: &Tree) -> bool {
     match (shape, value) {
-        (_, Value::Array(items)) => items.is_empty(),
-        (Shape::Struct(type_def), value) => *value == type_def.zero(),
-        (_, Value::Object(members)) => members.is_empty(),
-        (shape, scalar) => *scalar == shape.zero(),
+        (_, Tree::List(items)) => items.is_empty(),
+        (Shape::Struct(type_def), value) => *value == type_def.zero().into(),
+        (_, Tree::Object(members)) => members.is_empty(),
+        (shape, scalar) => *scalar == shape.zero().into(),
     }
 }
 

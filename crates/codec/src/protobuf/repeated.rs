@@ -1,9 +1,10 @@
 //! Repeated fields: lists and maps.
 
 use std::borrow::Cow;
+use std::fmt::Display;
 
+use api::decode::Tree;
 use api::schema::Shape;
-use serde_json::Value;
 
 use super::DecodeError;
 use super::read::{Reader, wire_type};
@@ -14,10 +15,10 @@ impl Reader<'_> {
     pub(super) fn items(
         &mut self,
         shape: &Shape,
-        name: &str,
+        name: impl Display + Copy,
         tag: Tag,
         cursor: &mut Cursor<'_>,
-        items: &mut Vec<Value>,
+        items: &mut Vec<Tree>,
     ) -> Result<(), DecodeError> {
         let wanted = wire_type(shape);
         if wanted == BYTES || tag.wire_type != BYTES {
@@ -40,9 +41,9 @@ impl Reader<'_> {
         &mut self,
         shape: &Shape,
         bytes: &[u8],
-    ) -> Result<Value, DecodeError> {
+    ) -> Result<Tree, DecodeError> {
         let mut items = Vec::new();
-        let Shape::List(list) = shape else { return Ok(Value::Null) };
+        let Shape::List(list) = shape else { return Ok(Tree::Null) };
         let mut cursor = Cursor::new(bytes);
         while let Some(tag) = cursor.tag("Items")? {
             if tag.number == 1 {
@@ -51,7 +52,7 @@ impl Reader<'_> {
                 cursor.skip(tag)?;
             }
         }
-        Ok(Value::Array(items))
+        Ok(Tree::List(items))
     }
 
     /// Decodes a map entry; a missing key or value is zero. kube-apiserver ignores their wire
@@ -59,9 +60,9 @@ impl Reader<'_> {
     pub(super) fn entry(
         &mut self,
         shape: &Shape,
-        name: &str,
+        name: impl Display + Copy,
         bytes: &[u8],
-    ) -> Result<(String, Value), DecodeError> {
+    ) -> Result<(String, Tree), DecodeError> {
         self.charge(1)?;
         let (mut key, mut value) = (Cow::Borrowed(""), None);
         let mut cursor = Cursor::new(bytes);
@@ -80,7 +81,7 @@ impl Reader<'_> {
             (Shape::List(_), _) => self.list_message(shape, &[])?,
             (shape, Some(payload)) => self.value(shape, payload)?,
             (shape, None) if wire_type(shape) == BYTES => self.single(shape, &[])?,
-            (shape, None) => shape.zero(),
+            (shape, None) => shape.zero().into(),
         };
         Ok((key.into_owned(), value))
     }

@@ -1,7 +1,9 @@
-//! Reading the wire format: varints, tags, lengths. The writers are those of [`api::protobuf`].
+//! Reading the wire format: varints, tags, lengths. Most writers are those of [`api::protobuf`].
+
+use std::fmt::Display;
 
 use api::protobuf::FIXED64;
-pub(super) use api::protobuf::{BYTES, VARINT, put_bytes, put_double, put_integer, put_message};
+pub(super) use api::protobuf::{BYTES, VARINT, put_bytes, put_double, put_integer};
 
 const GROUP: u8 = 3;
 const END_OF_GROUP: u8 = 4;
@@ -57,11 +59,11 @@ pub(super) struct Tag {
 
 impl Tag {
     /// Fails unless the wire type is `wanted`.
-    pub(super) fn expect(self, wanted: u8, field: &str) -> Result<(), WireError> {
+    pub(super) fn expect(self, wanted: u8, field: impl Display) -> Result<(), WireError> {
         if self.wire_type == wanted {
             return Ok(());
         }
-        Err(WireError::WrongWireType { wire_type: self.wire_type, field: field.to_owned() })
+        Err(WireError::WrongWireType { wire_type: self.wire_type, field: field.to_string() })
     }
 }
 
@@ -94,20 +96,20 @@ impl<'b> Cursor<'b> {
     }
 
     /// The next tag of a message, `None` at its end.
-    pub(super) fn tag(&mut self, message: &str) -> Result<Option<Tag>, WireError> {
+    pub(super) fn tag(&mut self, message: impl Display) -> Result<Option<Tag>, WireError> {
         if self.rest.is_empty() {
             return Ok(None);
         }
         let wire = self.varint()?;
         let wire_type = low_bits(wire);
         if wire_type == END_OF_GROUP {
-            return Err(WireError::EndOfGroup(message.to_owned()));
+            return Err(WireError::EndOfGroup(message.to_string()));
         }
         // kube-apiserver keeps the low 32 bits as a signed number.
         let number = (wire >> 3) as u32;
         if number == 0 || number.cast_signed() < 0 {
             let number = number.cast_signed();
-            return Err(WireError::IllegalTag { message: message.to_owned(), number, wire });
+            return Err(WireError::IllegalTag { message: message.to_string(), number, wire });
         }
         Ok(Some(Tag { number, wire_type }))
     }
@@ -144,7 +146,7 @@ impl<'b> Cursor<'b> {
         &mut self,
         tag: Tag,
         wanted: u8,
-        field: &str,
+        field: impl Display,
     ) -> Result<Payload<'b>, WireError> {
         tag.expect(wanted, field)?;
         self.value(wanted)
@@ -187,6 +189,21 @@ impl<'b> Cursor<'b> {
         self.rest = rest;
         Ok(taken)
     }
+}
+
+/// Appends a field with the message that `append` appends. Unlike [`api::protobuf::put_message`] it
+/// needs no buffer of its own.
+pub(super) fn put_message(out: &mut Vec<u8>, number: u32, append: impl FnOnce(&mut Vec<u8>)) {
+    put_bytes(out, number, &[]);
+    let start = out.len();
+    append(out);
+    // Replaces the length 0 by the real one, seven bits at a time.
+    let (mut at, mut length) = (start - 1, out.len() - start);
+    while length >= 0x80 {
+        out.insert(at, (length & 0x7f) as u8 | 0x80);
+        (at, length) = (at + 1, length >> 7);
+    }
+    out[at] = length as u8;
 }
 
 fn low_bits(wire: u64) -> u8 {

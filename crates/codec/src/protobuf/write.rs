@@ -4,7 +4,7 @@ use api::json::find;
 use api::schema::{Field, Shape, TypeDef};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use super::layout::{Layout, Slot, is_plain, is_wrapped_list};
 use super::wire::{put_bytes, put_double, put_integer, put_message};
@@ -12,36 +12,37 @@ use super::{any, scalar};
 
 /// Writes the fields of a struct; anything but an object is a struct of zero values.
 pub(super) fn message(out: &mut Vec<u8>, type_def: &TypeDef, value: &Value) {
-    Struct { type_def, members: value.as_object() }.slots(out, &Layout::of(type_def));
-}
-
-struct Struct<'v> {
-    type_def: &'v TypeDef,
-    members: Option<&'v Map<String, Value>>,
-}
-
-impl Struct<'_> {
-    fn slots(&self, out: &mut Vec<u8>, layout: &Layout<'_>) {
-        for (number, slot) in layout.slots() {
-            match slot {
-                Slot::Field(_, field) => self.field(out, *number, field),
-                Slot::Message(inner) => put_message(out, *number, |out| self.slots(out, inner)),
-            }
-        }
-    }
-
-    fn field(&self, out: &mut Vec<u8>, number: u32, field: &Field) {
-        let present = self.members.and_then(|members| find(members, &field.name));
+    let members = value.as_object();
+    put_slots(out, &Layout::of(type_def), &|out, number, _, field| {
+        let present = members.and_then(|members| find(members, &field.name));
         match present.filter(|value| !value.is_null()) {
-            Some(value) if is_wrapped_list(self.type_def, field) => {
+            Some(value) if is_wrapped_list(type_def, field) => {
                 put_message(out, number, |out| put_value(out, 1, &field.shape, value));
             }
             Some(value) => put_value(out, number, &field.shape, value),
-            None if is_plain(self.type_def, field) => {
-                put_value(out, number, &field.shape, &Value::Null);
-            }
-            None => {}
+            None => put_absent(out, number, type_def, field),
         }
+    });
+}
+
+/// Calls `put` with the number and the index of each field, in the order of the message.
+pub(super) fn put_slots(
+    out: &mut Vec<u8>,
+    layout: &Layout<'_>,
+    put: &impl Fn(&mut Vec<u8>, u32, usize, &Field),
+) {
+    for (number, slot) in layout.slots() {
+        match slot {
+            Slot::Field(index, field) => put(out, *number, *index, field),
+            Slot::Message(inner) => put_message(out, *number, |out| put_slots(out, inner, put)),
+        }
+    }
+}
+
+/// Writes what stands for a field that the JSON lacks.
+pub(super) fn put_absent(out: &mut Vec<u8>, number: u32, type_def: &TypeDef, field: &Field) {
+    if is_plain(type_def, field) {
+        put_value(out, number, &field.shape, &Value::Null);
     }
 }
 

@@ -96,8 +96,10 @@ pub(super) fn find(openapi_name: &str, scope: Scope) -> Option<&'static Arc<Type
     in_rust(openapi_name).or_else(|| Some(&entry(openapi_name, scope)?.parsed().type_def))
 }
 
-pub(super) fn wire_path(openapi_name: &str, field: &str) -> Option<&'static [u32]> {
-    entry(openapi_name, Scope::AnyRelease)?.parsed().wire_paths.get(field).map(Vec::as_slice)
+/// The field numbers that lead to each field of an embedded struct.
+#[must_use]
+pub fn wire_paths(openapi_name: &str) -> Option<&'static BTreeMap<&'static str, Vec<u32>>> {
+    Some(&entry(openapi_name, Scope::AnyRelease)?.parsed().wire_paths)
 }
 
 pub(super) fn is_described(openapi_name: &str, field: &str) -> bool {

@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use codec::internal::message_of_text;
 use codec::json::{self, Members};
 use codec::protobuf;
 use codec::raw::RawTexts;
@@ -189,7 +190,11 @@ impl Object {
     pub fn message(&self, resource: &Resource) -> Option<Cow<'_, [u8]>> {
         let write = || {
             let type_def = codec::internal::wire_type(&resource.kind)?;
-            Some(protobuf::message(&type_def, &self.value(resource), self.raw.as_deref()))
+            let of_value =
+                || protobuf::message(&type_def, &self.value(resource), self.raw.as_deref());
+            let text =
+                (resource.is_stored_as_served() && self.raw.is_none()).then(|| self.with_head("{"));
+            Some(text.and_then(|text| message_of_text(&type_def, &text)).unwrap_or_else(of_value))
         };
         if resource.is_stored_as_served() {
             self.message.get_or_init(|| write().map(Box::from)).as_deref().map(Cow::Borrowed)

@@ -53,5 +53,5 @@ fn raw(type_def: &TypeDef, value: &Value) -> Vec<u8> {
 
 /// Reads a message without an envelope.
 fn read_raw(type_def: &TypeDef, bytes: &[u8]) -> Result<Value, DecodeError> {
-    read::Reader::new(&|_| None).message(type_def, bytes)
+    read::Reader::new(&|_| None).message(type_def, bytes).map(Tree::into_value)
 }
