@@ -24,22 +24,36 @@ use registry::write::UpdatedObject;
 const FIELD_MANAGER: &str = "kube-apiserver";
 const RETRY: Duration = Duration::from_secs(1);
 
-/// Hands all APIServices to the aggregator and checks them: now, whenever one of them, a Service or
-/// an EndpointSlice changes, and when a server is due to be called again.
+/// Hands all APIServices to the aggregator and checks them: now, whenever one of them changes, and
+/// when a server is due to be called again. A change of a Service or an EndpointSlice checks only
+/// those that name a Service.
 pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
     // The API group may be disabled.
-    let Ok(mut clients) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else {
+    let Ok(api_services) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else {
         return Ok(());
     };
-    clients.extend(find_all(client, "", &["services"])?);
-    clients.extend(find_all(client, "discovery.k8s.io", &["endpointslices"]).unwrap_or_default());
-    let mut watches = WatchSet::new(clients);
+    let mut backends = find_all(client, "", &["services"])?;
+    backends.extend(find_all(client, "discovery.k8s.io", &["endpointslices"]).unwrap_or_default());
+    let (mut api_services, mut backends) = (WatchSet::new(api_services), WatchSet::new(backends));
     client.spawn(async move {
         loop {
-            let due = pass(&watches.clients[0], &aggregator).await;
-            tokio::select! {
-                () = watches.changed() => {}
-                () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => {}
+            let (begin, ResourceClient { store, .. }) = (Instant::now(), &api_services.clients[0]);
+            let mut objects: Vec<Value> =
+                store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
+            aggregator.set(&objects);
+            let pause = pause_after(begin.elapsed());
+            let mut due = pass(&api_services.clients[0], &objects, &aggregator).await;
+            objects.retain(|object| service_of(object).is_some());
+            loop {
+                tokio::time::sleep(pause).await;
+                tokio::select! {
+                    biased;
+                    () = api_services.changed() => break,
+                    () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => break,
+                    () = backends.changed() => {}
+                }
+                let next = pass(&api_services.clients[0], &objects, &aggregator).await;
+                due = due.into_iter().chain(next).min();
             }
         }
     });
@@ -47,12 +61,12 @@ pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String>
 }
 
 /// Returns when the next server is due.
-async fn pass(api_services: &ResourceClient, aggregator: &Aggregator) -> Option<Instant> {
-    let (begin, ResourceClient { client, store }) = (Instant::now(), api_services);
-    let objects: Vec<Value> =
-        store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
-    aggregator.set(&objects);
-    let (listing, pause) = (aggregator.listing(), pause_after(begin.elapsed()));
+async fn pass(
+    api_services: &ResourceClient,
+    objects: &[Value],
+    aggregator: &Aggregator,
+) -> Option<Instant> {
+    let (client, listing) = (&api_services.client, aggregator.listing());
     let sync = async |object: &Value| {
         let name = metadata::text(object, "name");
         let remote = listing.remote(name);
@@ -67,9 +81,7 @@ async fn pass(api_services: &ResourceClient, aggregator: &Aggregator) -> Option<
         }
         remote?.due()
     };
-    let due = join_all(objects.iter().map(&sync)).await;
-    tokio::time::sleep(pause).await;
-    due.into_iter().flatten().min()
+    join_all(objects.iter().map(&sync)).await.into_iter().flatten().min()
 }
 
 /// Checks an APIService's Service and endpoints, and then its server.
