@@ -4,11 +4,20 @@ use std::sync::Arc;
 
 use auth::authorize::node::{GraphSource, NodeAuthorizer};
 use storage::EventKind;
-use storage::cache::Subscription;
+use storage::cache::{Event, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
+use registry::internal::mentions;
 use registry::objects::{Object, ObjectEntry};
+
+/// The fields of a bound pod that can still change its edges, and the annotation of mirror pods.
+const CHANGING_REFERENCES: [&str; 4] = [
+    "ephemeralContainers",
+    "resourceClaimStatuses",
+    "extendedResourceClaimStatus",
+    "kubernetes.io/config.mirror",
+];
 
 /// Watches each resource that relates objects to nodes.
 pub fn start(client: &Client, authorizer: &Arc<NodeAuthorizer>) {
@@ -36,11 +45,26 @@ impl Follower {
         loop {
             match subscription.events.recv().await {
                 Some(event) if event.kind == EventKind::Delete => self.remove(&event.current),
+                Some(event) if self.keeps_edges(&event) => {}
                 Some(event) => self.put(&event.current),
                 // The watch fell behind: relist.
                 None => subscription = self.subscribe(),
             }
         }
+    }
+
+    /// Whether a pod's change can be skipped without parsing the pod, as most can. Validation keeps
+    /// its other references immutable. A pod whose text has one of the names anywhere is parsed.
+    fn keeps_edges(&self, Event { previous, current, .. }: &Event<Object>) -> bool {
+        let Some(previous) =
+            previous.as_ref().filter(|_| self.source.group_resource == ("", "pods"))
+        else {
+            return false;
+        };
+        let pods = [&previous.object, &current.object];
+        let [before, now] = pods.map(|pod| Some((&pod.metadata.uid, pod.field("spec.nodeName")?)));
+        let may_differ = |pod| CHANGING_REFERENCES.iter().any(|field| mentions(pod, field));
+        now.is_some() && now == before && !pods.into_iter().any(may_differ)
     }
 
     /// Starts a watch and loads the existing objects.

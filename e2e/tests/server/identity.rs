@@ -172,6 +172,64 @@ fn kubelets_can_read_only_the_secrets_of_their_pods() {
 }
 
 #[test]
+fn a_kubelet_gains_and_loses_access_as_its_pod_changes() {
+    const CLAIM: &str = "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims/made";
+    let folder = folder();
+    let server = start(&launch(&folder).flag("--authorization-mode=Node"));
+    let container = |name| json!({ "name": name, "image": "i", "envFrom": [{ "secretRef": { "name": name } }] });
+    let mut with_device = container("first");
+    with_device["resources"] = json!({ "limits": { "example.com/a": "1" } });
+    let spec = json!({
+        "containers": [with_device],
+        "resourceClaims": [{ "name": "c", "resourceClaimTemplateName": "t" }],
+    });
+    for name in ["p", "q"] {
+        let pod = json!({ "metadata": { "name": name }, "spec": spec });
+        assert_eq!(send(&server, "admin", "POST", PODS, pod).0, 201);
+    }
+    let update = |name: &str, subresource: &str, pointer: (&str, &str), value| {
+        let mut pod = get(&server, "admin", &format!("{PODS}/{name}")).1;
+        pod[pointer.0][pointer.1] = value;
+        let (code, response) =
+            send(&server, "admin", "PUT", &format!("{PODS}/{name}/{subresource}"), pod);
+        assert_eq!(code, 200, "{response}");
+    };
+    // None of the objects exists, so 404 is the response to a kubelet that has access.
+    let wait_for =
+        |code, path: &str| wait_for_status(&server, code, |server| get(server, "node", path));
+    let [first, added] = ["first", "added"].map(|name| format!("{SECRETS}/{name}"));
+    for name in ["p", "q"] {
+        wait_for(403, &format!("{PODS}/{name}"));
+        let binding = json!({ "metadata": { "name": name }, "target": { "name": "n1" } });
+        assert_eq!(
+            send(&server, "admin", "POST", &format!("{PODS}/{name}/binding"), binding).0,
+            201
+        );
+        wait_for(200, &format!("{PODS}/{name}"));
+        update(name, "status", ("status", "message"), json!("changed"));
+    }
+    wait_for(403, &added);
+    update(
+        "p",
+        "ephemeralcontainers",
+        ("spec", "ephemeralContainers"),
+        json!([container("added")]),
+    );
+    wait_for(404, &added);
+    wait_for(404, &first);
+    let claims = ("status", "resourceClaimStatuses");
+    update("q", "status", claims, json!([{ "name": "c", "resourceClaimName": "made" }]));
+    wait_for(404, CLAIM);
+    update("q", "status", claims, json!([]));
+    wait_for(403, CLAIM);
+    let mapping =
+        json!({ "containerName": "first", "resourceName": "example.com/a", "requestName": "r" });
+    let extended = json!({ "resourceClaimName": "made", "requestMappings": [mapping] });
+    update("q", "status", ("status", "extendedResourceClaimStatus"), extended);
+    wait_for(404, CLAIM);
+}
+
+#[test]
 fn node_restriction_limits_kubelets_to_their_own_node() {
     let folder = folder();
     let launch = launch(&folder)

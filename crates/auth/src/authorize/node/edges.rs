@@ -102,7 +102,8 @@ fn pod(own: &Vertex, namespace: &str, name: &str, pod: &Value) -> Vec<Edge> {
 
 type Needs = Vec<(VertexKind, String)>;
 
-/// The objects that a pod references in its namespace, in the order of its fields.
+/// The objects that a pod references in its namespace, in the order of its fields. A field that an
+/// update can change must also be in `CHANGING_REFERENCES` of `controllers::node_graph`.
 pub(super) fn needs(name: &str, pod: &Value) -> Needs {
     let spec = &pod["spec"];
     let mut needs = Vec::new();
