@@ -43,18 +43,11 @@ pub fn put_bytes(out: &mut Vec<u8>, number: u32, bytes: &[u8]) {
     out.extend_from_slice(bytes);
 }
 
-/// Appends a field with the message that `write` appends.
+/// Appends a field with the message that `write` writes.
 pub fn put_message(out: &mut Vec<u8>, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
-    put_tag(out, number, BYTES);
-    // Most messages are short enough for a length of one byte.
-    out.push(0);
-    let start = out.len();
-    write(out);
-    let end = out.len();
-    put_varint(out, (end - start) as u64);
-    out[start - 1] = out.remove(end);
-    let more = out.len() - end;
-    out[start..].rotate_right(more);
+    let mut message = Vec::new();
+    write(&mut message);
+    put_bytes(out, number, &message);
 }
 
 #[cfg(test)]
@@ -68,17 +61,6 @@ mod tests {
             put_varint(&mut out, value);
         }
         assert_eq!(out, [0, 127, 0xac, 2]);
-    }
-
-    #[test]
-    fn a_message_of_any_length_is_written_like_bytes() {
-        for length in [0, 1, 127, 128, 16_383, 16_384] {
-            let bytes: Vec<u8> = (1..=255).cycle().take(length).collect();
-            let (mut found, mut expected) = (vec![9], vec![9]);
-            put_message(&mut found, 3, |out| out.extend(&bytes));
-            put_bytes(&mut expected, 3, &bytes);
-            assert_eq!(found, expected, "{length}");
-        }
     }
 
     #[test]
