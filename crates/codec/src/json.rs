@@ -9,6 +9,7 @@ use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, 
 use validation::text::json_escape;
 
 pub use members::Members;
+pub(crate) use members::Name;
 
 pub use crate::compat::push_string;
 

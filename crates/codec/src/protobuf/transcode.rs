@@ -3,7 +3,6 @@
 //! It writes the same bytes as [`super::write`], but copies `fieldsV1` as it is stored. It fails if a
 //! value is not of its field's type or a map is not sorted; such text needs `write`.
 
-use std::borrow::Cow;
 use std::fmt;
 use std::ops::Range;
 
@@ -16,6 +15,7 @@ use serde_json::value::RawValue;
 use super::layout::{FIELDS_V1, Layout, is_wrapped_list};
 use super::wire::{put_bytes, put_message};
 use super::write::{put_absent, put_slots, put_value};
+use crate::json::Name;
 
 /// The [`super::message`] of an object's stored JSON; `None` if that must be made from its value.
 #[must_use]
@@ -25,10 +25,6 @@ pub fn message_of_text(type_def: &TypeDef, json: &[u8]) -> Option<Vec<u8>> {
     json.deserialize_map(Struct { out: &mut out, type_def }).ok()?;
     Some(out)
 }
-
-/// A string that is copied only if it has escapes.
-#[derive(Deserialize)]
-struct Text<'a>(#[serde(borrow)] Cow<'a, str>);
 
 /// Writes a value as the field `number`. For `null` it writes nothing, and gives `false`.
 struct Put<'a> {
@@ -124,7 +120,7 @@ impl<'de> Visitor<'de> for Struct<'_> {
         let Self { out, type_def } = self;
         let (start, layout, mut fields) = (out.len(), Layout::of(type_def), type_def.cursor());
         let mut written: Vec<Option<Range<usize>>> = vec![None; type_def.fields.len()];
-        while let Some(Text(name)) = members.next_key()? {
+        while let Some(Name(name)) = members.next_key()? {
             let found = fields.find(&name);
             let found =
                 found.and_then(|(index, field)| Some((index, field, layout.number_of(index)?)));
@@ -158,7 +154,7 @@ fn put_entries<'de, A: MapAccess<'de>>(
     mut entries: A,
 ) -> Result<(), A::Error> {
     let mut previous = None;
-    while let Some(Text(key)) = entries.next_key()? {
+    while let Some(Name(key)) = entries.next_key()? {
         if previous.is_some_and(|previous| previous >= key) {
             return Err(unsupported());
         }
