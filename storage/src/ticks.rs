@@ -1,4 +1,4 @@
-//! A common beat for periodic work. Waking an idle process costs more than most of that work, so
+//! Aligned timers for periodic work. Waking an idle process costs more than most of that work, so
 //! tasks that sleep until a tick share one wake-up.
 
 use std::sync::LazyLock;

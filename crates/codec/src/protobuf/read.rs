@@ -1,4 +1,4 @@
-//! Decodes messages into trees, as the JSON of a request body is.
+//! Decodes messages into the [`Tree`] that a JSON request body is also parsed into.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
