@@ -1,5 +1,5 @@
 # podman build -t apiserver .     (docker: add -f Containerfile)
-# docs/install.md says how to run it.
+# docs/guide/install.md says how to run it.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .

@@ -16,8 +16,8 @@ mod view;
 
 /// Runs the examples in the guides as doctests.
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/adding-a-validation-rule.md")]
-#[doc = include_str!("../../docs/adding-a-validation-tag.md")]
+#[doc = include_str!("../../docs/development/adding-a-validation-rule.md")]
+#[doc = include_str!("../../docs/development/adding-a-validation-tag.md")]
 pub struct Documentation;
 
 /// An error of the derive stops the compiler. `api-derive` tests the text and position of each.

@@ -2,10 +2,10 @@
 
 #[test]
 fn the_generated_tag_reference_is_current() {
-    let page = include_str!("../../docs/validation-tags.md");
+    let page = include_str!("../../docs/reference/validation-tags.md");
     assert_eq!(
         page,
         validation_tags::markdown(),
-        "regenerate it: cargo run -p validation-tags --example markdown > docs/validation-tags.md"
+        "regenerate it: cargo run -p validation-tags --example markdown > docs/reference/validation-tags.md"
     );
 }

@@ -250,7 +250,7 @@ fn shell(assets: &Path, command: &str) -> String {
 
 #[test]
 fn the_documented_line_switches_a_makefile_with_either_variable_to_the_folders_release() {
-    let page = include_str!("../../../docs/envtest.md");
+    let page = include_str!("../../../docs/guide/envtest.md");
     let line = page.lines().find(|line| line.contains("make test ENVTEST=")).unwrap();
     let home = tempfile::tempdir().unwrap();
     shell(home.path(), "$APISERVER envtest-assets --emulated-version=1.34 .cache/apiserver-assets");

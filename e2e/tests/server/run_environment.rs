@@ -177,7 +177,7 @@ fn make_stops_if_a_file_of_makefiles_chooses_a_cluster() {
 #[test]
 #[cfg(target_os = "linux")]
 fn the_documented_network_namespace_reaches_its_server_alone() {
-    let manual = fs::read_to_string(binary::home().join("../docs/testing.md")).unwrap();
+    let manual = fs::read_to_string(binary::home().join("../docs/guide/testing.md")).unwrap();
     let recipe = manual.split("\n\n").find(|block| block.starts_with("    unshare ")).unwrap();
     let own = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let port = own.local_addr().unwrap().port();

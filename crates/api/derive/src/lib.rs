@@ -23,7 +23,7 @@ use attributes::{Container, FieldAttributes};
 /// `list_map_key = "name"`, `patch_merge`, `patch_merge_key = "name"`, `values("A", "B")`,
 /// `openapi = "io.k8s.…"` for a JSON value with a type name of its own.
 /// On both: `validate(tag, tag(argument: value) = payload, …)` with validation tags as
-/// `docs/validation-tags.md` lists them. On a field of a named string type:
+/// `docs/reference/validation-tags.md` lists them. On a field of a named string type:
 /// `value_type(tag, …, constants("A", "B"))` with the tags and constants of that type.
 #[proc_macro_derive(Schema, attributes(k8s))]
 pub fn derive_schema(input: proc_macro::TokenStream) -> proc_macro::TokenStream {

@@ -1,5 +1,5 @@
 // Package stalecache has a controller with a bug that only a stale cache shows, and its repair.
-// docs/stale-caches.md describes both.
+// docs/guide/stale-caches.md describes both.
 package stalecache
 
 import (

@@ -1,4 +1,4 @@
-//! The example of rules in docs/kind.md, as the page gives it.
+//! The example of rules in docs/guide/kind.md, as the page gives it.
 
 use e2e::case::{Body, Call};
 use e2e::http::Address;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{Home, eventually};
 
-const PAGE: &str = include_str!("../../../../docs/kind.md");
+const PAGE: &str = include_str!("../../../../docs/guide/kind.md");
 const PODS: &str = "/api/v1/namespaces/default/pods";
 
 #[test]

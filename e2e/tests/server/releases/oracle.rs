@@ -1,5 +1,5 @@
 //! Compares CEL rules and custom resources with what the oracle of each release responded.
-//! `docs/oracle.md` describes the files in `data/oracle`.
+//! `docs/development/oracle.md` describes the files in `data/oracle`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

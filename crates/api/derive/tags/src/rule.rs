@@ -115,7 +115,7 @@ impl Constraint {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RuleError {
     /// There is no such tag.
-    #[error("unknown validation tag; see docs/validation-tags.md")]
+    #[error("unknown validation tag; see docs/reference/validation-tags.md")]
     Unknown,
     /// The payload is missing.
     #[error("missing required tag value of type {0}")]
