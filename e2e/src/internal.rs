@@ -6,6 +6,7 @@ pub use crate::bench::cluster::real::kubeadm::measure_inside as measure_inside_k
 pub use crate::bench::cluster::sender::serve_floor;
 pub use crate::bench::kind::measure as measure_kind;
 pub use crate::bench::process::etcd_version;
+pub use crate::bench::shapes::{Mode, Shapes};
 pub use crate::diff::applies::run as diff_applies;
 pub use crate::diff::oracle::Oracle;
 

@@ -61,6 +61,18 @@ pub(crate) fn process_status(process: u32) -> Option<String> {
     Some(format!("VmRSS: {kilobytes} kB\nVmHWM: {kilobytes} kB\n"))
 }
 
+/// Sets the peak resident memory of a process to its current size.
+#[cfg(target_os = "linux")]
+pub(crate) fn reset_peak_memory(process: u32) -> io::Result<()> {
+    std::fs::write(format!("/proc/{process}/clear_refs"), "5")
+}
+
+/// There is no peak to reset: [`process_status`] reports the current size.
+#[cfg(not(target_os = "linux"))]
+pub(crate) fn reset_peak_memory(_process: u32) -> io::Result<()> {
+    Ok(())
+}
+
 /// The user and system time of a process, in steps of 10 ms; `None` without such a process.
 #[cfg(target_os = "linux")]
 pub(crate) fn processor_time(process: u32) -> Option<Duration> {

@@ -24,6 +24,7 @@ const READY_POLL: Duration = Duration::from_millis(1);
 pub(crate) enum Program {
     Ours(PathBuf),
     OursOnEtcd { binary: PathBuf, etcd: PathBuf, replicas: usize },
+    ClusterMode { binary: PathBuf, etcd: PathBuf },
     KubeApiserver { baseline: Baseline, replicas: usize },
 }
 
@@ -43,6 +44,7 @@ impl Program {
         match self {
             Self::Ours(_) => "apiserver, sled on disk",
             Self::OursOnEtcd { .. } => "apiserver and etcd",
+            Self::ClusterMode { .. } => "apiserver in cluster mode and etcd",
             Self::KubeApiserver { .. } => "kube-apiserver and etcd",
         }
     }
@@ -64,6 +66,12 @@ impl Program {
                     ours(binary, folder, flags)
                 })
             }
+            Self::ClusterMode { binary, etcd } => {
+                on_etcd(etcd, folder, 1, flags, |folder, flags| {
+                    let (process, address) = process::as_in_a_cluster(binary, folder, flags)?;
+                    Ok(Replica::KubeApiserver(process, Target::new(address, TOKENS)))
+                })
+            }
             Self::KubeApiserver { baseline, replicas } => {
                 let start = |folder: &Path, flags: &[String]| {
                     kube_apiserver(&baseline.apiserver, folder, flags)
@@ -83,6 +91,7 @@ pub(crate) struct Running {
 
 enum Replica {
     Ours(Server),
+    /// Also this server under that name.
     KubeApiserver(Process, Target),
 }
 
@@ -136,6 +145,16 @@ impl Running {
     /// The sum of the processes' peak resident memory, in kilobytes.
     pub(super) fn peak_kilobytes(&self) -> u64 {
         self.kilobytes("VmHWM")
+    }
+
+    /// A line of the first replica's memory, such as `VmRSS`, in kilobytes.
+    pub(super) fn server_kilobytes(&self, line: &str) -> u64 {
+        usage::kilobytes(self.replicas[0].pid(), line).unwrap_or_default()
+    }
+
+    /// Lets the first replica's `VmHWM` start again from its current size.
+    pub(super) fn reset_server_peak(&self) -> Result<(), Error> {
+        os::reset_peak_memory(self.replicas[0].pid()).map_err(Error::io("resetting peak memory"))
     }
 
     /// Starts to measure the processor time of all its processes.

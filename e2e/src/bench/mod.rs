@@ -13,6 +13,7 @@ mod load;
 pub(crate) mod process;
 mod processor_time;
 mod report;
+pub(crate) mod shapes;
 mod turns;
 
 use std::path::PathBuf;

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::net::TcpListener;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use serde_json::json;
@@ -102,7 +102,7 @@ pub(super) fn kube_apiserver(
 ) -> Result<(Process, Address), Error> {
     let (port, key) = (free_port()?, folder.join("sa.key"));
     if !key.exists() {
-        make_key(&key)?;
+        make_key(&key, &["ecparam", "-name", "prime256v1", "-genkey", "-noout"])?;
     }
     let mut usual = vec![
         format!("--secure-port={port}"),
@@ -123,15 +123,48 @@ pub(super) fn kube_apiserver(
     Ok((process, Address::parse(&format!("https://127.0.0.1:{port}"))?))
 }
 
-/// Generates the service account signing key that kube-apiserver requires, with OpenSSL.
-fn make_key(path: &Path) -> Result<(), Error> {
-    let output = Command::new("openssl")
-        .args(["ecparam", "-name", "prime256v1", "-genkey", "-noout", "-out"])
-        .arg(path)
-        .output()
-        .map_err(Error::io("starting openssl"))?;
+/// Starts either server under the name and with the flags that put this one into cluster mode.
+/// `flags` must include `--etcd-servers`.
+pub(super) fn as_in_a_cluster(
+    binary: &Path,
+    folder: &Path,
+    flags: &[String],
+) -> Result<(Process, Address), Error> {
+    let link = folder.join("kube-apiserver");
+    if !link.exists() {
+        let binary = std::fs::canonicalize(binary).map_err(Error::file(binary))?;
+        std::os::unix::fs::symlink(binary, &link).map_err(Error::file(&link))?;
+    }
+    let (certificate, key) = write_certificate(folder)?;
+    let usual = [
+        format!("--tls-cert-file={}", certificate.display()),
+        format!("--tls-private-key-file={}", key.display()),
+        format!("--kubelet-client-certificate={}", certificate.display()),
+        format!("--kubelet-client-key={}", key.display()),
+    ];
+    kube_apiserver(&link, folder, &[&usual, flags].concat())
+}
+
+/// Writes a self-signed certificate for 127.0.0.1. Returns its path and that of its key.
+pub(super) fn write_certificate(folder: &Path) -> Result<(PathBuf, PathBuf), Error> {
+    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
+        .map_err(|why| Error::program("making a certificate", why.to_string()))?;
+    let write = |name: &str, content: String| {
+        let path = folder.join(name);
+        std::fs::write(&path, content).map_err(Error::file(&path)).map(|()| path)
+    };
+    Ok((
+        write("tls.crt", signed.cert.pem())?,
+        write("tls.key", signed.signing_key.serialize_pem())?,
+    ))
+}
+
+/// Writes the service account signing key that OpenSSL prints when it gets `arguments`.
+pub(super) fn make_key(path: &Path, arguments: &[&str]) -> Result<(), Error> {
+    let output =
+        Command::new("openssl").args(arguments).output().map_err(Error::io("starting openssl"))?;
     if output.status.success() {
-        Ok(())
+        std::fs::write(path, output.stdout).map_err(Error::file(path))
     } else {
         Err(Error::program("openssl", String::from_utf8_lossy(&output.stderr)))
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use e2e::bench::cluster::{self, Encoding, Size};
 use e2e::bench::{self, Baseline, Plan};
-use e2e::internal::Comparison;
+use e2e::internal::{Comparison, Mode, Shapes};
 use e2e::{Error, binary};
 
 use super::print_line;
@@ -26,8 +26,8 @@ pub(crate) struct Bench {
     /// A kube-apiserver to measure in the same run.
     #[arg(long, requires = "etcd")]
     kube_apiserver: Option<PathBuf>,
-    /// The etcd binary for kube-apiserver.
-    #[arg(long, requires = "kube_apiserver")]
+    /// The etcd binary for kube-apiserver, and for this server in cluster mode.
+    #[arg(long)]
     etcd: Option<PathBuf>,
     /// Number of concurrent connections.
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u16).range(1..=1_000))]
@@ -49,6 +49,8 @@ pub(crate) struct Bench {
     events: u32,
     #[command(flatten)]
     cluster: Cluster,
+    #[command(flatten)]
+    rows: Rows,
     /// Measure only these parts.
     #[arg(long, value_enum, value_delimiter = ',')]
     #[arg(default_value = "load,flow-control,lists,fan-out,cluster")]
@@ -92,13 +94,41 @@ struct Cluster {
     /// Seconds for which the clusters of `kubeadm` and `control-plane` are idle.
     #[arg(long, default_value_t = 60)]
     idle_seconds: u64,
-    /// Another binary of this server for `cluster`, `floor`, `kubeadm` and `control-plane`, as a
-    /// column NAME; may be repeated.
+    /// Another binary of this server for `cluster`, `floor`, `kubeadm`, `control-plane` and the
+    /// parts that take `--stored`, as a column NAME; may be repeated.
     #[arg(long, value_name = "NAME=PATH", value_parser = column)]
     also: Vec<(&'static str, PathBuf)>,
-    /// Number of runs of the parts that take `--also`, whose medians are printed.
-    #[arg(long, default_value = "1")]
-    runs: NonZeroUsize,
+    /// Number of runs whose medians are printed. The default is 1 for `cluster`, `floor`, `kubeadm`
+    /// and `control-plane`, and 3 for `survey` and `list-growth`.
+    #[arg(long)]
+    runs: Option<NonZeroUsize>,
+}
+
+/// The flags of the parts `isolation`, `survey`, `list-memory`, `list-growth` and `pod-memory`.
+#[derive(Debug, clap::Args)]
+struct Rows {
+    /// Number of stored pods in `isolation`, `survey`, `list-memory`, `list-growth` and
+    /// `pod-memory`. The number and size of their other objects are proportional to it.
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u32).range(1..=2_500))]
+    stored: u32,
+    /// Measure only the rows of these parts whose name contains TEXT; may be repeated.
+    #[arg(long, value_name = "TEXT")]
+    row: Vec<String>,
+    /// Seconds for one measurement of a row. The default is 2.5 for `isolation`, 10 for
+    /// `pod-memory`, and otherwise 0.25.
+    #[arg(long, value_parser = seconds)]
+    row_seconds: Option<Duration>,
+    /// How these parts start this server. The default is `default`, and for `isolation` also
+    /// `cluster` if `--etcd` is given.
+    #[arg(long, value_enum, value_delimiter = ',')]
+    modes: Vec<Mode>,
+}
+
+const SURVEY_RUNS: NonZeroUsize = NonZeroUsize::new(3).unwrap();
+
+fn seconds(flag: &str) -> Result<Duration, String> {
+    let seconds = flag.parse::<f64>().map_err(|why| why.to_string())?;
+    Duration::try_from_secs_f64(seconds).map_err(|why| why.to_string())
 }
 
 fn column(flag: &str) -> Result<(&'static str, PathBuf), String> {
@@ -135,6 +165,16 @@ enum Part {
     /// The same with many simulated kubelets. kube-controller-manager and kube-scheduler must lie
     /// beside `--kube-apiserver`.
     ControlPlane,
+    /// Lease renewals and large writes while a user in another priority level sends a load.
+    Isolation,
+    /// The CPU time of each request that real clients send, with the worst ratio first.
+    Survey,
+    /// The memory that concurrent lists add to this server.
+    ListMemory,
+    /// This server's CPU time for a list at ten times the objects.
+    ListGrowth,
+    /// This server's memory for a stored pod, before and after it is read as a Table.
+    PodMemory,
 }
 
 #[derive(Debug, clap::Args)]
@@ -153,7 +193,7 @@ impl InsideKubeadm {
 
 impl Bench {
     pub(crate) fn run(self) -> Result<ExitCode, Error> {
-        let baseline = self.kube_apiserver.zip(self.etcd);
+        let baseline = self.kube_apiserver.clone().zip(self.etcd.clone());
         let plan = Plan {
             server: self.server_binary.map_or_else(binary::server, Ok)?,
             baseline: baseline.map(|(apiserver, etcd)| Baseline { apiserver, etcd }),
@@ -163,6 +203,18 @@ impl Bench {
             objects: size(self.objects),
             watchers: size(self.watchers),
             events: size(self.events),
+        };
+        let shapes = Shapes {
+            server: plan.server.clone(),
+            others: self.cluster.also.clone(),
+            etcd: self.etcd,
+            kube_apiserver: self.kube_apiserver,
+            modes: self.rows.modes,
+            rows: self.rows.row,
+            objects: size(self.rows.stored),
+            connections: plan.connections,
+            each: self.rows.row_seconds,
+            runs: self.cluster.runs.unwrap_or(SURVEY_RUNS),
         };
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         print_line(&format!(
@@ -176,16 +228,22 @@ impl Bench {
                 print_line(OLD_ETCD);
             }
         }
-        self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster))?;
+        self.only.iter().try_for_each(|part| part.measure(&plan, &self.cluster, &shapes))?;
         Ok(ExitCode::SUCCESS)
     }
 }
 
 impl Part {
-    fn measure(self, plan: &Plan, flags: &Cluster) -> Result<(), Error> {
+    fn measure(self, plan: &Plan, flags: &Cluster, shapes: &Shapes) -> Result<(), Error> {
         let small = Size { pods: size(flags.pods), nodes: size(flags.nodes) };
-        let comparison = Comparison { others: flags.also.clone(), runs: flags.runs };
+        let runs = flags.runs.unwrap_or(NonZeroUsize::MIN);
+        let comparison = Comparison { others: flags.also.clone(), runs };
         match self {
+            Self::Isolation => shapes.isolation(print_line)?,
+            Self::Survey => shapes.survey(print_line)?,
+            Self::ListMemory => shapes.list_memory(print_line)?,
+            Self::ListGrowth => shapes.list_growth(print_line)?,
+            Self::PodMemory => shapes.pod_memory(print_line)?,
             Self::Load => {
                 let reports = bench::run(plan)?;
                 for report in &reports {

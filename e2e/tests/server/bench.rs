@@ -1,4 +1,4 @@
-//! The cluster benchmarks at a tiny size. They check every response and event themselves.
+//! The benchmarks of clusters and of request shapes at a tiny size. They check every response and event themselves.
 
 use std::time::Duration;
 
@@ -88,9 +88,11 @@ fn the_floor_is_measured_for_each_binary() {
 }
 
 #[test]
-fn the_parts_with_real_components_say_what_they_lack() {
+fn the_parts_say_what_they_lack() {
     for (arguments, reason) in [
         ("bench --only=control-plane --server-binary=absent", "--kube-apiserver and --etcd"),
+        ("bench --only=isolation --server-binary=absent --modes=cluster", "it needs --etcd"),
+        ("bench --only=survey --server-binary=absent --row=absent", "\nget a pod: Table, gzip\n"),
         ("bench-kubeadm 1 0", "only under e2e/cluster/run"),
     ] {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"));
@@ -98,4 +100,60 @@ fn the_parts_with_real_components_say_what_they_lack() {
         assert_eq!(output.status.code(), Some(2), "{output:?}");
         assert!(String::from_utf8_lossy(&output.stderr).contains(reason), "{output:?}");
     }
+}
+
+/// Runs a part with tiny objects, and returns the cells of its tables' rows and headers.
+#[cfg(test)]
+fn rows_of(part: &str, flags: &[&str]) -> Vec<Vec<String>> {
+    let output = std::process::Command::new(env!("CARGO_BIN_EXE_e2e"))
+        .args(["bench", "--stored=12", "--row-seconds=0", "--runs=1", "--connections=2"])
+        .args([format!("--only={part}"), format!("--server-binary={}", plan().server.display())])
+        .args(flags)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let text = String::from_utf8(output.stdout).unwrap();
+    let rows = text.lines().filter_map(|line| line.strip_prefix("| ")?.strip_suffix(" |"));
+    let rows = rows.filter(|row| !row.starts_with("---"));
+    rows.map(|row| row.split(" | ").map(str::to_owned).collect()).collect()
+}
+
+#[test]
+fn every_load_runs_beside_a_victim_that_is_not_refused() {
+    let rows = rows_of("isolation", &[]);
+    let [loads @ .., _, worst] = &rows[..] else { panic!("{rows:?}") };
+    let loads: Vec<_> = loads.iter().filter(|row| row[0] != "load").collect();
+    assert_eq!(loads.len(), 22, "{rows:?}");
+    for row in &loads {
+        let [.., refused, rate, _, _] = &row[..] else { panic!("{row:?}") };
+        assert_eq!(refused, "0", "{row:?}");
+        assert!(rate.parse::<f64>().unwrap() > 0.0, "{row:?}");
+    }
+    assert_eq!(worst[0], "default start");
+    assert!(loads.iter().any(|row| row[0] == worst[1] && row[2] == worst[2]), "{rows:?}");
+}
+
+#[test]
+fn every_shape_of_the_survey_gets_the_expected_response() {
+    let rows = rows_of("survey", &[]);
+    assert_eq!(rows[0], ["request", "sent by", "default start, ms"]);
+    assert!(rows.len() > 100, "{rows:?}");
+    assert!(rows[1..].iter().all(|row| row[2].parse::<f64>().is_ok()), "{rows:?}");
+}
+
+#[test]
+fn list_memory_is_measured_for_chosen_rows_and_each_binary() {
+    let also = format!("--also=second={}", plan().server.display());
+    let rows = rows_of("list-memory", &["--row=stream large custom resources: table", &also]);
+    assert_eq!(rows[0], ["request", "default start, MB", "second: default start, MB"]);
+    assert_eq!(rows.len(), 2);
+    assert_eq!(rows[1][0], "stream large custom resources: Table");
+}
+
+#[test]
+fn growth_and_the_memory_of_a_pod_are_measured_at_ten_times_the_objects() {
+    let rows = rows_of("list-growth,pod-memory", &["--row=all pages"]);
+    assert_eq!(rows[0], ["request", "12 objects, ms", "120 objects, ms", "times as much"]);
+    let names: Vec<_> = rows[1..].iter().map(|row| row[0].as_str()).collect();
+    assert_eq!(names, ["list pods, all pages: Table, gzip", "server", "default start"]);
 }

@@ -86,32 +86,19 @@ fn start_server(
     nodes: usize,
     folder: &Path,
 ) -> Result<(Process, Target), Error> {
-    let link = folder.join("kube-apiserver");
-    let server = fs::canonicalize(server).map_err(Error::file(server))?;
-    std::os::unix::fs::symlink(server, &link).map_err(Error::file(&link))?;
-    let write = |name: &str, content: String| {
-        let path = folder.join(name);
-        fs::write(&path, content).map_err(Error::file(&path)).map(|()| path.display().to_string())
-    };
-    let signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
-        .map_err(|why| Error::program("making a certificate", why.to_string()))?;
-    let certificate = write("tls.crt", signed.cert.pem())?;
-    let key = write("tls.key", signed.signing_key.serialize_pem())?;
     let users = home().join("data/tokens.csv");
     let mut tokens = fs::read_to_string(&users).map_err(Error::file(&users))?;
     tokens.extend((0..nodes).map(kubelet::token_line));
+    let token_file = folder.join("tokens.csv");
+    fs::write(&token_file, tokens).map_err(Error::file(&token_file))?;
     let flags = [
         format!("--etcd-servers={etcd_url}"),
-        format!("--tls-cert-file={certificate}"),
-        format!("--tls-private-key-file={key}"),
-        format!("--kubelet-client-certificate={certificate}"),
-        format!("--kubelet-client-key={key}"),
-        format!("--token-auth-file={}", write("tokens.csv", tokens)?),
+        format!("--token-auth-file={}", token_file.display()),
         "--authorization-mode=Node,RBAC".to_owned(),
         "--enable-admission-plugins=NodeRestriction".to_owned(),
         "--service-cluster-ip-range=10.96.0.0/12".to_owned(),
     ];
-    let (process, address) = process::kube_apiserver(&link, folder, &flags)?;
+    let (process, address) = process::as_in_a_cluster(server, folder, &flags)?;
     Ok((process, Target::new(address, TOKENS)))
 }
 

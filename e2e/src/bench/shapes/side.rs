@@ -1,0 +1,105 @@
+//! The servers that are compared, and the flags that they all get.
+
+use std::path::Path;
+
+use super::Shapes;
+use crate::bench::Baseline;
+use crate::bench::common::folder;
+use crate::bench::contender::{Program, Running};
+use crate::bench::process;
+use crate::error::Error;
+
+/// How this server is started.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Mode {
+    /// With sled on disk and its own controllers.
+    Default,
+    /// As the API server of a real cluster, on etcd.
+    Cluster,
+}
+
+/// A server with its name in the report.
+pub(super) struct Side {
+    pub(super) name: String,
+    program: Program,
+}
+
+impl Shapes {
+    /// Each binary of this server in each mode. `usual` applies if no mode was chosen.
+    pub(super) fn own_sides(&self, usual: &[Mode]) -> Result<Vec<Side>, Error> {
+        let modes = if self.modes.is_empty() { usual } else { &self.modes };
+        let others = self.others.iter().map(|(name, path)| (format!("{name}: "), path));
+        let mut sides = Vec::new();
+        for (prefix, binary) in std::iter::once((String::new(), &self.server)).chain(others) {
+            for mode in modes {
+                let binary = binary.clone();
+                let (name, program) = match mode {
+                    Mode::Default => ("default start", Program::Ours(binary)),
+                    Mode::Cluster => {
+                        let missing = || Error::program("cluster mode", "it needs --etcd");
+                        let etcd = self.etcd.clone().ok_or_else(missing)?;
+                        ("cluster mode", Program::ClusterMode { binary, etcd })
+                    }
+                };
+                sides.push(Side { name: format!("{prefix}{name}"), program });
+            }
+        }
+        Ok(sides)
+    }
+
+    pub(super) fn reference_side(&self) -> Option<Side> {
+        let baseline =
+            Baseline { apiserver: self.kube_apiserver.clone()?, etcd: self.etcd.clone()? };
+        let program = Program::KubeApiserver { baseline, replicas: 1 };
+        Some(Side { name: "kube-apiserver".to_owned(), program })
+    }
+}
+
+impl Side {
+    /// Starts the server on an empty store, and waits until it is ready.
+    pub(super) fn start(&self) -> Result<Started<'_>, Error> {
+        let folder = folder()?;
+        let flags = common_flags(folder.path())?;
+        self.start_in(folder, flags)
+    }
+
+    fn start_in(
+        &self,
+        folder: tempfile::TempDir,
+        flags: Vec<String>,
+    ) -> Result<Started<'_>, Error> {
+        let running = self.program.start_with(folder.path(), &flags)?;
+        running.wait_until_ready()?;
+        Ok(Started { running, side: self, flags, folder })
+    }
+}
+
+/// A running server. Dropping it kills the server and then deletes its files.
+pub(super) struct Started<'a> {
+    pub(super) running: Running,
+    pub(super) side: &'a Side,
+    flags: Vec<String>,
+    folder: tempfile::TempDir,
+}
+
+impl Started<'_> {
+    /// Kills the server and starts it on the same store.
+    pub(super) fn restart(self) -> Result<Self, Error> {
+        drop(self.running);
+        self.side.start_in(self.folder, self.flags)
+    }
+}
+
+/// All servers get the same kinds of keys, which decide the cost of a handshake and of a token.
+fn common_flags(folder: &Path) -> Result<Vec<String>, Error> {
+    let (certificate, key) = process::write_certificate(folder)?;
+    let signing_key = folder.join("tokens.key");
+    // kubeadm generates an RSA key of this size.
+    process::make_key(&signing_key, &["genrsa", "2048"])?;
+    Ok(vec![
+        format!("--tls-cert-file={}", certificate.display()),
+        format!("--tls-private-key-file={}", key.display()),
+        format!("--service-account-key-file={}", signing_key.display()),
+        format!("--service-account-signing-key-file={}", signing_key.display()),
+    ])
+}
