@@ -32,19 +32,23 @@ struct Released {
     is_encrypted: bool,
 }
 
-const SIMULATED: [Released; 2] = [
+const SIMULATED: [Released; 3] = [
     Released::new("release-7004da05/simulated", 367, 39),
     Released::new("release-9e75e8b7/simulated", 422, 42),
+    Released::new("release-9bd0ca07/simulated", 420, 42),
 ];
-const ON_SLED: [Released; 8] = [
+const ON_SLED: [Released; 11] = [
     Released::new("release-0.1.0", 267, 15),
     Released::new("release-49d33b7", 255, 17),
     Released::new("release-7004da05", 254, 17),
     Released::new("release-7004da05/encrypted", 254, 17).encrypted(),
     Released::new("release-9e75e8b7", 257, 17),
     Released::new("release-9e75e8b7/encrypted", 256, 17).encrypted(),
+    Released::new("release-9bd0ca07", 256, 17),
+    Released::new("release-9bd0ca07/encrypted", 256, 17).encrypted(),
     SIMULATED[0],
     SIMULATED[1],
+    SIMULATED[2],
 ];
 
 impl Released {
@@ -190,18 +194,22 @@ fn assert_simulation_goes_on(simulated: &Released) {
 fn every_released_command_has_its_flags() {
     let directory = tempfile::tempdir().unwrap();
     let server = std::path::absolute(binary::server().unwrap()).unwrap();
-    let kind = directory.path().join("kind");
-    std::os::unix::fs::symlink(&server, &kind).unwrap();
+    let [kind, setup_envtest] = ["kind", "setup-envtest"].map(|name| directory.path().join(name));
+    for link in [&kind, &setup_envtest] {
+        std::os::unix::fs::symlink(&server, link).unwrap();
+    }
     let releases = [
         include_str!("../data/release-49d33b7/flags.txt"),
         include_str!("../data/release-7004da05/flags.txt"),
         include_str!("../data/release-9e75e8b7/flags.txt"),
+        include_str!("../data/release-9bd0ca07/flags.txt"),
     ];
     for line in releases.into_iter().flat_map(str::lines) {
         let (command, flags) = line.split_once(':').unwrap();
         let words: Vec<_> = command.split_whitespace().chain(["--help"]).collect();
         let (program, arguments) = match words.as_slice() {
             ["kind", arguments @ ..] => (&kind, arguments),
+            ["setup-envtest", arguments @ ..] => (&setup_envtest, arguments),
             arguments => (&server, arguments),
         };
         let launch = Launch::new(program, directory.path(), Backend::Memory);
@@ -220,13 +228,16 @@ mod etcd {
 
     use super::*;
 
-    const ON_ETCD: [Released; 5] = [
+    const ON_ETCD: [Released; 7] = [
         Released::new("release-49d33b7/etcd", 259, 17),
         Released::new("release-7004da05/etcd", 260, 17),
         Released::new("release-7004da05/etcd-encrypted", 260, 17).encrypted(),
         Released::new("release-9e75e8b7/etcd", 264, 17),
         Released::new("release-9e75e8b7/etcd-encrypted", 263, 17).encrypted(),
+        Released::new("release-9bd0ca07/etcd", 261, 17),
+        Released::new("release-9bd0ca07/etcd-encrypted", 262, 17).encrypted(),
     ];
+    const IN_CLUSTER_MODE: Released = Released::new("release-9bd0ca07/etcd-cluster", 270, 26);
 
     struct Member(Child);
 
@@ -257,6 +268,35 @@ mod etcd {
     #[ignore = "needs etcd"]
     fn released_data_in_etcd_opens_whole_with_its_quota_ports_and_tokens() {
         ON_ETCD.iter().for_each(assert_opens_whole);
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn the_released_etcd_of_a_real_cluster_opens_whole_in_cluster_mode() {
+        let released = IN_CLUSTER_MODE;
+        let directory = tempfile::tempdir().unwrap();
+        let files =
+            ["snapshot.db", "pki/ca.crt", "pki/apiserver.crt", "pki/apiserver.key", "pki/sa.key"];
+        let (_member, servers) =
+            restore_whole(&released, &released.launch(directory.path(), &files));
+
+        let program = directory.path().join("kube-apiserver");
+        let server = std::path::absolute(binary::server().unwrap()).unwrap();
+        std::os::unix::fs::symlink(server, &program).unwrap();
+        let flags = "--storage-backend= --data-dir= --kubeconfig-out= --emulated-version=1.34 \
+            --advertise-address=192.0.2.7 --enable-bootstrap-token-auth --client-ca-file=pki/ca.crt \
+            --tls-cert-file=pki/apiserver.crt --tls-private-key-file=pki/apiserver.key \
+            --kubelet-client-certificate=pki/apiserver.crt --kubelet-client-key=pki/apiserver.key \
+            --service-account-key-file=pki/sa.key --service-account-signing-key-file=pki/sa.key \
+            --service-account-issuer=https://kubernetes.default.svc.cluster.local";
+        let launch = Launch::new(&program, directory.path(), Backend::Memory).flag(servers);
+        let server = flags.split_whitespace().fold(launch, Launch::flag).start().unwrap();
+        released.assert_served(&server);
+        released.assert_token_is_valid(&server);
+        assert_quota_and_node_ports_hold(&server);
+        let review = json!({ "spec": { "token": "abcdef.0123456789abcdef" } });
+        let review = post(&server, "/apis/authentication.k8s.io/v1/tokenreviews", review);
+        assert_eq!(review["status"]["user"]["username"], "system:bootstrap:abcdef");
     }
 
     /// An import gives all keys new revisions, in no order.
@@ -303,10 +343,10 @@ mod etcd {
         assert_eq!(widget(&migrated)["value"], widget(&export)["value"]);
     }
 
-    fn assert_opens_whole(released: &Released) {
-        let directory = tempfile::tempdir().unwrap();
-        let launch = released.launch(directory.path(), &["snapshot.db"]);
-        let (_member, url) = restore(directory.path());
+    /// Starts an etcd from the snapshot, and asserts that it exports the released data byte for
+    /// byte. Returns the process and the flag that names it.
+    fn restore_whole(released: &Released, launch: &Launch) -> (Member, String) {
+        let (member, url) = restore(launch.folder());
         let servers = format!("--etcd-servers={url}");
         let export = || {
             launch
@@ -316,10 +356,20 @@ mod etcd {
         };
         let exported = e2e::clock::poll(PATIENCE, PAUSE, export).unwrap();
         assert!(exported.stdout.as_bytes() == released.file("export.jsonl"));
+        (member, servers)
+    }
 
+    fn assert_opens_whole(released: &Released) {
+        let directory = tempfile::tempdir().unwrap();
+        let launch = released.launch(directory.path(), &["snapshot.db"]);
+        let (_member, servers) = restore_whole(released, &launch);
         let server = launch.flag("--storage-backend=etcd").flag(servers).start().unwrap();
         released.assert_served(&server);
         released.assert_token_is_valid(&server);
+        assert_quota_and_node_ports_hold(&server);
+    }
+
+    fn assert_quota_and_node_ports_hold(server: &Server) {
         // The quota allows three Services. There are two, and one has this node port.
         for (name, node_port, code) in
             [("a", 30080, json!(422)), ("b", 30081, Value::Null), ("c", 30082, json!(403))]
@@ -327,7 +377,7 @@ mod etcd {
             let spec =
                 json!({ "type": "NodePort", "ports": [{ "port": 80, "nodePort": node_port }] });
             let service = json!({ "metadata": { "name": name }, "spec": spec });
-            let response = post(&server, "/api/v1/namespaces/shop/services", service);
+            let response = post(server, "/api/v1/namespaces/shop/services", service);
             assert_eq!(response["code"], code, "{response}");
         }
     }

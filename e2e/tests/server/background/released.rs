@@ -1,4 +1,4 @@
-//! Clusters that release 9e75e8b7 created. `data/release-9e75e8b7/README.md` describes the files.
+//! Clusters that releases created. `data/release-9e75e8b7/README.md` describes the files.
 
 use std::fs::{self, DirBuilder, File};
 use std::io::{self, Read as _};
@@ -14,11 +14,12 @@ use serde_json::Value;
 
 use super::{CONFIG, Home, STATE, eventually};
 
+const RELEASES: [&str; 2] = ["9e75e8b7", "9bd0ca07"];
 const CLUSTERS: [&str; 2] = ["dev", "plain"];
 const LOCK_VARIABLE: &str = "E2E_HELD_LOCK";
 
-fn data(name: &str) -> PathBuf {
-    e2e::binary::home().join("data/release-9e75e8b7/clusters").join(name)
+fn data(release: &str, name: &str) -> PathBuf {
+    e2e::binary::home().join(format!("data/release-{release}/clusters/{name}"))
 }
 
 fn unpacked(path: &Path) -> String {
@@ -28,14 +29,16 @@ fn unpacked(path: &Path) -> String {
 }
 
 /// A home directory as the release left it.
-fn released_home() -> Home {
+fn released_home(release: &str) -> Home {
     let home = Home::new();
-    home.write(CONFIG, &unpacked(&data("config.gz")));
-    home.write("other", &unpacked(&data("other.gz")));
+    home.write(CONFIG, &unpacked(&data(release, "config.gz")));
+    home.write("other", &unpacked(&data(release, "other.gz")));
     for name in CLUSTERS {
         let directory = home.path(STATE).join(name);
         DirBuilder::new().recursive(true).mode(0o700).create(&directory).unwrap();
-        for file in data("state").join(name).read_dir().unwrap().map(|it| it.unwrap().path()) {
+        for file in
+            data(release, "state").join(name).read_dir().unwrap().map(|it| it.unwrap().path())
+        {
             let text = unpacked(&file).replace("$HOME", home.0.path().to_str().unwrap());
             fs::write(directory.join(file.file_stem().unwrap()), text).unwrap();
         }
@@ -53,41 +56,47 @@ fn assert_listed(home: &Home, status: &str, [dev, plain]: [String; 2]) {
     assert_eq!(rows.collect::<Vec<_>>(), expected);
 }
 
-fn assert_nothing_is_left(home: &Home) {
-    let before = unpacked(&data("before.gz"));
+fn assert_nothing_is_left(release: &str, home: &Home) {
+    let before = unpacked(&data(release, "before.gz"));
     assert_eq!([&home.read(CONFIG), &home.read("other")], [&before; 2]);
     assert_eq!(home.files(STATE), [""; 0]);
 }
 
 #[test]
 fn stopped_clusters_are_listed_and_deleted_with_their_entries() {
-    for delete_dev in ["kind delete clusters --all", "apiserver cluster delete dev"] {
-        let home = released_home();
-        assert_listed(&home, "stopped", ["-"; 2].map(str::to_owned));
-        home.ok(delete_dev);
-        assert_eq!(home.files(STATE), ["plain"]);
-        home.ok("apiserver cluster delete plain");
-        assert_nothing_is_left(&home);
+    for release in RELEASES {
+        for delete_dev in ["kind delete clusters --all", "apiserver cluster delete dev"] {
+            let home = released_home(release);
+            assert_listed(&home, "stopped", ["-"; 2].map(str::to_owned));
+            home.ok(delete_dev);
+            assert_eq!(home.files(STATE), ["plain"]);
+            home.ok("apiserver cluster delete plain");
+            assert_nothing_is_left(release, &home);
+        }
     }
 }
 
 #[test]
 fn a_kind_cluster_is_recognised_at_another_address() {
-    let home = released_home();
-    let edited = home.read(CONFIG).replace("127.0.0.1:37061", "dev-control-plane:6443");
-    assert!(edited.contains("dev-control-plane:6443"));
-    home.write(CONFIG, &edited);
-    home.ok("kind delete cluster --name dev; apiserver cluster delete plain");
-    assert_nothing_is_left(&home);
+    for release in RELEASES {
+        let home = released_home(release);
+        let edited = home.read(CONFIG).replace("127.0.0.1:37061", "dev-control-plane:6443");
+        assert!(edited.contains("dev-control-plane:6443"));
+        home.write(CONFIG, &edited);
+        home.ok("kind delete cluster --name dev; apiserver cluster delete plain");
+        assert_nothing_is_left(release, &home);
+    }
 }
 
 #[test]
 fn stopped_clusters_are_replaced() {
-    let home = released_home();
-    home.ok("kind create cluster --name dev; apiserver cluster create plain");
-    assert_eq!(home.ok("kind get nodes --name dev"), "dev-control-plane\n");
-    home.ok("apiserver cluster delete plain; kind --loglevel info delete cluster --name dev");
-    assert_nothing_is_left(&home);
+    for release in RELEASES {
+        let home = released_home(release);
+        home.ok("kind create cluster --name dev; apiserver cluster create plain");
+        assert_eq!(home.ok("kind get nodes --name dev"), "dev-control-plane\n");
+        home.ok("apiserver cluster delete plain; kind --loglevel info delete cluster --name dev");
+        assert_nothing_is_left(release, &home);
+    }
 }
 
 /// Stands in for the release's server: a process that holds a write lock on `ID.lock`. It is this
@@ -109,7 +118,11 @@ fn running_clusters_are_used_and_deleted() {
         io::copy(&mut io::stdin(), &mut io::sink()).unwrap();
         return;
     }
-    let home = released_home();
+    RELEASES.into_iter().for_each(use_and_delete_running_clusters);
+}
+
+fn use_and_delete_running_clusters(release: &str) {
+    let home = released_home(release);
     let servers = CLUSTERS.map(|name| hold_lock(&home, name));
     eventually(|| !home.ok("apiserver cluster list").contains("stopped"));
     assert_listed(&home, "running", servers.each_ref().map(|it| it.id().to_string()));
@@ -131,5 +144,5 @@ fn running_clusters_are_used_and_deleted() {
     for mut server in servers {
         assert_eq!(server.wait().unwrap().signal(), Some(Signal::TERM.as_raw()));
     }
-    assert_nothing_is_left(&home);
+    assert_nothing_is_left(release, &home);
 }
