@@ -148,7 +148,8 @@ pub(super) fn prepare(
     admin.create("/api/v1/namespaces", &json!({ "metadata": { "name": "writes" } }))?;
     for namespace in ["/api/v1/namespaces/default", WRITES] {
         // An apply, because a controller of the server may create it too.
-        let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": "default" } });
+        let metadata = json!({ "name": "default" });
+        let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
         admin.apply(&format!("{namespace}/serviceaccounts/default"), account.to_string())?;
     }
     for definition in objects::definitions() {
