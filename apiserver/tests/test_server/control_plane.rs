@@ -45,6 +45,30 @@ async fn the_controllers_wait_while_its_lease_is_live() {
     wait_for_code(&mut admin, &account, 200).await;
 }
 
+#[tokio::test]
+async fn a_signing_key_verifies_no_token_unless_a_key_file_has_it() {
+    let [signing, other] = [(); 2].map(|()| {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        file
+    });
+    for (key_files, is_trusted, published) in
+        [(&[][..], true, 1), (&[&other], false, 1), (&[&other, &signing], true, 2)]
+    {
+        let mut flags = vec![flag("service-account-signing-key-file", &signing)];
+        flags.extend(key_files.iter().map(|file| flag("service-account-key-file", file)));
+        let (_server, mut admin) = start(&Vec::from_iter(flags.iter().map(String::as_str))).await;
+        let request = format!("{NAMESPACES}/default/serviceaccounts/default/token");
+        let (_, issued) = admin.call("POST", &request, &json!({"spec": {}})).await;
+        let review = json!({"spec": {"token": issued["status"]["token"].as_str().unwrap()}});
+        let reviews = "/apis/authentication.k8s.io/v1/tokenreviews";
+        let (_, review) = admin.call("POST", reviews, &review).await;
+        assert_eq!(review["status"]["authenticated"] == true, is_trusted, "{review}");
+        let (_, keys) = admin.get("/openid/v1/jwks").await;
+        assert_eq!(keys["keys"].as_array().unwrap().len(), published);
+    }
+}
+
 /// A server, and the key with which tokens for Secrets are signed.
 struct Signer {
     server: TestServer,

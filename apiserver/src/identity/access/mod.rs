@@ -271,7 +271,7 @@ Some(_) if config.anonymous_auth_given => {
 #[derive(Clone)]
 pub struct TokenKeys {
     pub(crate) issuer: TokenIssuer,
-    /// The verification keys, starting with that of the signing key.
+    /// The keys that verify tokens, and that the server publishes.
     pub verifying: Vec<PublicKey>,
     /// The maximum lifetime of a requested token.
     pub seconds_max: Option<i64>,
@@ -289,13 +289,25 @@ impl TokenKeys {
         };
         let key = SigningKey::from_pem(pki.signing_key.text.as_bytes())
             .map_err(|error| named(&pki.signing_key, &error))?;
-        let mut verifying = vec![key.public().clone()];
+        // An operator withdraws a key by removing it from --service-account-key-file. No flag can
+        // name a generated key, and the generated kubeconfig depends on it.
+        let is_generated = config.service_account_signing_key_file.is_none();
+        let mut verifying = Vec::new();
+        if is_generated || pki.token_keys.is_empty() {
+            verifying.push(key.public().clone());
+        }
         for file in &pki.token_keys {
             for key in public_keys(file.text.as_bytes()).map_err(|error| named(file, &error))? {
                 if verifying.iter().all(|known| known.id() != key.id()) {
                     verifying.push(key);
                 }
             }
+        }
+        if verifying.iter().all(|known| known.id() != key.public().id()) {
+            tracing::warn!(
+                "no --service-account-key-file has the public key of \
+                 --service-account-signing-key-file, so this server rejects the tokens that it issues"
+            );
         }
         let issuer = config.service_account_issuers.first().cloned().unwrap_or_default();
         Ok(Self {

@@ -31,7 +31,7 @@ pub struct Pki {
     pub front_proxy_authorities: Option<PemFile>,
     /// The key that signs service account tokens.
     pub signing_key: PemFile,
-    /// Additional public or private keys that verify service account tokens.
+    /// The public or private keys of `--service-account-key-file`, which verify service account tokens.
     pub token_keys: Vec<PemFile>,
     /// The trust anchor for clients, in PEM: the generated CA, or the operator's serving
     /// certificate.
@@ -254,7 +254,7 @@ fn clients(
     CERTIFICATE_IDENTITIES.into_iter().map(issue).collect()
 }
 
-/// The token signing key, and the additional verification keys.
+/// The token signing key, and the files of `--service-account-key-file`.
 fn token_keys(
     config: &Config,
     home: &mut Home,
