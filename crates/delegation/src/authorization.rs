@@ -74,8 +74,8 @@ impl AccessWebhook {
                 .endpoint
                 .review("authorization.k8s.io", "SubjectAccessReview", spec.clone())
                 .await;
-            let status = status
-                .inspect_err(|why| tracing::error!(why, "an authorization webhook failed"))?;
+            let status =
+                status.inspect_err(|why| self.endpoint.log_failure("an authorization", why))?;
             let Policy { authorized_ttl, unauthorized_ttl, .. } = self.policy;
             let (allowed, denied) = (status.flag("allowed"), status.flag("denied"));
             let (decision, lasts) = match (denied, allowed) {

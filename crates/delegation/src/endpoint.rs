@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request};
 use https::client::{self, Cause};
+use https::internal::LogLimit;
 use https::webhook::{retry_after, successful_body};
 use serde_json::{Value, json};
 
@@ -15,6 +16,8 @@ use crate::review;
 const TRIES: usize = 5;
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const PAUSE_FACTOR: f64 = 1.5;
+
+static FAILURES: LogLimit = LogLimit::new();
 
 /// The API version of the reviews that a webhook takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,6 +78,13 @@ impl Endpoint {
             .await
             .map_err(late)??;
         review::status(&body, group, self.version.name(), kind)
+    }
+
+    /// `which` begins the line, as in "an authorization".
+    pub(crate) fn log_failure(&self, which: &str, why: &str) {
+        if let Some(skipped) = FAILURES.admit(&format!("{which} {}", self.connection.url)) {
+            tracing::error!(why = format!("{why:.1000}"), skipped, "{which} webhook failed");
+        }
     }
 
     async fn send(&self, request: &Request<Bytes>) -> Result<Bytes, String> {

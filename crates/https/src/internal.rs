@@ -1,9 +1,50 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use bytes::Bytes;
+use http::{Request, Response};
+use hyper::body::Incoming;
+
+use crate::client::{Address, Cause, Client};
+pub use crate::log_limit::LogLimit;
+use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
 
 /// The status code with which a webhook responded, if that is why its call failed.
 #[must_use]
 pub fn response_code(error: &crate::webhook::CallError) -> Option<u16> {
     error.code()
+}
+
+/// The addresses of a Service's ready replicas.
+///
+/// # Errors
+///
+/// A message, if the Service cannot be resolved.
+pub fn addresses_of(
+    services: &dyn Services,
+    namespace: &str,
+    name: &str,
+    port: u16,
+) -> Result<Vec<Address>, String> {
+    let parse = |text: String| text.parse().map(Address).map_err(|why| format!("{text}: {why}"));
+    services.addresses(namespace, name, port)?.into_iter().map(parse).collect()
+}
+
+/// The replicas that the next request should try, best first.
+#[must_use]
+pub fn in_turn<'a>(client: &Client, addresses: &'a [Address]) -> Vec<&'a Address> {
+    client.order(addresses)
+}
+
+/// Like [`Client::stream`], to the first replica that takes a connection. No other gets the request.
+///
+/// # Errors
+///
+/// The failure of the request, or that of the last connection.
+pub async fn stream_to_any(
+    client: &Client,
+    addresses: &[Address],
+    request_for: impl Fn(&Address) -> Request<Bytes>,
+) -> Result<Response<Incoming>, Cause> {
+    client.stream_to_any(addresses, request_for).await
 }

@@ -5,6 +5,7 @@ pub mod client;
 pub mod crypto;
 #[doc(hidden)]
 pub mod internal;
+mod log_limit;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod webhook;

@@ -1,6 +1,7 @@
-//! Resolves a Service to an address. There is no kube-proxy to forward a ClusterIP, so a ready
-//! endpoint is preferred and dialed directly.
+//! Resolves a Service to addresses. There may be no kube-proxy to forward a ClusterIP, so the ready
+//! endpoints are preferred and dialed directly.
 
+use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
 
 use serde_json::Value;
@@ -10,15 +11,20 @@ use https::webhook::Services;
 
 /// Where the calls to a Service go.
 enum Backend {
-    Address(String),
+    /// At least one.
+    Addresses(Vec<String>),
     /// A ready pod that runs no program.
     Simulated,
 }
 
 impl Services for Catalog {
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String> {
+        Ok(self.addresses(namespace, name, port)?.into_iter().next().unwrap_or_default())
+    }
+
+    fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
         match self.backend(namespace, name, port)? {
-            Backend::Address(address) => Ok(address),
+            Backend::Addresses(addresses) => Ok(addresses),
             Backend::Simulated => Err(format!("the pods of service {name:?} are simulated")),
         }
     }
@@ -39,28 +45,28 @@ impl Catalog {
         };
         if service["spec"]["type"] == "ExternalName" {
             let host = service["spec"]["externalName"].as_str().unwrap_or_default();
-            return Ok(Backend::Address(format!("{host}:{port}")));
+            return Ok(Backend::Addresses(vec![format!("{host}:{port}")]));
         }
-        let mut slices = slices(&served, namespace, name);
-        slices.extend(served.object("", "endpoints", namespace, name));
         let is_simulated = self.is_simulated();
-        let ready = slices.iter().filter_map(|slice| ready_address(slice, port_name));
-        let own = || {
-            // Behind the cluster IP of a Service with a selector there can only be simulated pods.
-            let spec = Some(&service["spec"])
-                .filter(|spec| !is_simulated || spec["selector"].is_null())?;
-            Some(SocketAddr::new(spec["clusterIP"].as_str()?.parse().ok()?, port))
+        let is_real = |address: &SocketAddr| {
+            !(is_simulated && simulation::is_simulated_address(address.ip()))
         };
-        let is_fake =
-            |address: &SocketAddr| is_simulated && simulation::is_simulated_address(address.ip());
-        let address = ready.min_by_key(is_fake).or_else(own).map(|address| {
-            if is_fake(&address) {
-                Backend::Simulated
-            } else {
-                Backend::Address(address.to_string())
-            }
-        });
-        address.ok_or_else(|| format!("no endpoints available for service {name:?}"))
+        let mut ready = ready_addresses(&slices(&served, namespace, name), port_name);
+        if !ready.iter().any(is_real) {
+            let endpoints = served.object("", "endpoints", namespace, name);
+            ready.extend(ready_addresses(endpoints.as_slice(), port_name));
+        }
+        // Behind the cluster IP of a Service with a selector there can only be simulated pods.
+        let spec = &service["spec"];
+        if ready.is_empty() && (!is_simulated || spec["selector"].is_null()) {
+            let cluster_ip = spec["clusterIP"].as_str().and_then(|text| text.parse().ok());
+            ready.extend(cluster_ip.map(|address| SocketAddr::new(address, port)));
+        }
+        if ready.is_empty() {
+            return Err(format!("no endpoints available for service {name:?}"));
+        }
+        let real = Vec::from_iter(ready.into_iter().filter(is_real).map(|it| it.to_string()));
+        Ok(if real.is_empty() { Backend::Simulated } else { Backend::Addresses(real) })
     }
 }
 
@@ -87,27 +93,29 @@ fn port_name(service: &Value, port: u16) -> Option<&str> {
     }
 }
 
-/// The first ready address in an `EndpointSlice` or `Endpoints`.
-fn ready_address(slice: &Value, port_name: &str) -> Option<SocketAddr> {
+/// The ready addresses in `EndpointSlice`s or `Endpoints`, each once.
+fn ready_addresses(objects: &[Value], port_name: &str) -> Vec<SocketAddr> {
     fn items(list: &Value) -> impl Iterator<Item = &Value> {
         list.as_array().into_iter().flatten()
     }
-    let port = |of: &Value| {
+    let socket = |address: &Value, ports: &Value| {
         let named = |port: &&Value| port["name"].as_str().unwrap_or_default() == port_name;
-        items(&of["ports"]).find(named)?["port"].as_u64().and_then(|port| u16::try_from(port).ok())
+        let port = u16::try_from(items(ports).find(named)?["port"].as_u64()?).ok()?;
+        Some(SocketAddr::new(address.as_str()?.parse::<IpAddr>().ok()?, port))
     };
-    let address = |text: Option<&str>| text?.parse::<IpAddr>().ok();
-    let in_slice = || {
-        let mut ready =
-            items(&slice["endpoints"]).filter(|endpoint| endpoint["conditions"]["ready"] != false);
-        let first = ready.find_map(|endpoint| address(endpoint["addresses"][0].as_str()))?;
-        Some(SocketAddr::new(first, port(slice)?))
-    };
-    let in_subset = |subset: &Value| {
-        let first = items(&subset["addresses"]).find_map(|each| address(each["ip"].as_str()))?;
-        Some(SocketAddr::new(first, port(subset)?))
-    };
-    in_slice().or_else(|| items(&slice["subsets"]).find_map(in_subset))
+    let mut found = Vec::new();
+    for object in objects {
+        let ready = items(&object["endpoints"]).filter(|it| it["conditions"]["ready"] != false);
+        found.extend(ready.filter_map(|it| socket(&it["addresses"][0], &object["ports"])));
+        for subset in items(&object["subsets"]) {
+            let ready = items(&subset["addresses"]);
+            found.extend(ready.filter_map(|it| socket(&it["ip"], &subset["ports"])));
+        }
+    }
+    // An endpoint that moves between slices is in both for a moment.
+    let mut seen = BTreeSet::new();
+    found.retain(|address| seen.insert(*address));
+    found
 }
 
 #[cfg(test)]
@@ -127,21 +135,26 @@ mod tests {
     }
 
     #[test]
-    fn the_first_ready_endpoint_is_chosen() {
+    fn every_ready_endpoint_is_found_once() {
+        let found = |objects: &[Value], port| {
+            Vec::from_iter(ready_addresses(objects, port).iter().map(ToString::to_string))
+        };
         let slice = json!({
             "ports": [{ "name": "http", "port": 80 }, { "name": "https", "port": 9443 }],
             "endpoints": [
                 { "addresses": ["10.1.0.1"], "conditions": { "ready": false } },
                 { "addresses": ["10.1.0.2"], "conditions": { "ready": true } },
+                { "addresses": ["10.1.0.3"] },
             ],
         });
-        assert_eq!(ready_address(&slice, "https"), Some("10.1.0.2:9443".parse().unwrap()));
-        assert_eq!(ready_address(&slice, "other"), None);
+        let slices = [slice.clone(), slice];
+        assert_eq!(found(&slices, "https"), ["10.1.0.2:9443", "10.1.0.3:9443"]);
+        assert!(found(&slices, "other").is_empty());
         let endpoints = json!({ "subsets": [
             { "notReadyAddresses": [{ "ip": "10.1.0.1" }], "ports": [{ "port": 1 }] },
-            { "addresses": [{ "ip": "fd00::1" }], "ports": [{ "port": 2 }] },
+            { "addresses": [{ "ip": "fd00::1" }, { "ip": "fd00::2" }], "ports": [{ "port": 2 }] },
         ] });
-        assert_eq!(ready_address(&endpoints, ""), Some("[fd00::1]:2".parse().unwrap()));
-        assert_eq!(ready_address(&json!({}), ""), None);
+        assert_eq!(found(&[endpoints], ""), ["[fd00::1]:2", "[fd00::2]:2"]);
+        assert!(found(&[json!({})], "").is_empty());
     }
 }

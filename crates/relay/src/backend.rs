@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::header::{CONTENT_LENGTH, HOST};
+use http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1;
@@ -25,6 +25,8 @@ const BUFFER_BYTES: usize = 64 * 1024;
 const HEADERS_MAX: usize = 256;
 /// The silence after which TCP probes a backend, as in kube-apiserver.
 const KEEP_ALIVE_IDLE: Duration = Duration::from_secs(30);
+/// How long a replica may take to accept a connection, if there is another to try.
+const REPLICA_CONNECT_MAX: Duration = Duration::from_secs(2);
 
 /// A server that requests are passed on to.
 #[derive(Debug, Clone)]
@@ -33,6 +35,8 @@ pub struct Backend {
     pub host: String,
     /// Its port.
     pub port: u16,
+    /// Other replicas, which are tried in order if the host takes no connection.
+    pub fallbacks: Vec<SocketAddr>,
     /// The addresses that the host may have.
     pub reach: Reach,
     /// `None` for plain HTTP.
@@ -110,6 +114,10 @@ impl Backend {
         {
             request.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from_static("0"));
         }
+        // Without this header, hyper drops a GET's body of unknown length.
+        if !request.body().is_end_stream() && request.body().size_hint().exact().is_none() {
+            request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+        }
         let connecting = tokio::time::timeout(self.connect_max, Box::pin(self.connect()));
         let stream = connecting.await.map_err(|_| Error::Timeout(self.authority()))??;
         let mut builder = http1::Builder::new();
@@ -134,12 +142,16 @@ impl Backend {
 
     /// Takes addresses, not a name: a second lookup could give others than those that were checked.
     async fn connect_to(&self, addresses: &[SocketAddr]) -> Result<TcpStream, Error> {
-        self.reach.check(addresses)?;
+        let addresses = [addresses, &self.fallbacks].concat();
+        self.reach.check(&addresses)?;
         let mut error = Error::NoSuchHost(self.host.clone());
-        for &address in addresses {
-            match dial(address).await {
-                Ok(socket) => return Ok(socket),
-                Err(why) => error = Error::Unreachable(address, why),
+        for (position, &address) in addresses.iter().enumerate() {
+            let has_other_replica = !self.fallbacks.is_empty() && position + 1 < addresses.len();
+            let patience = if has_other_replica { REPLICA_CONNECT_MAX } else { self.connect_max };
+            match tokio::time::timeout(patience, dial(address)).await {
+                Ok(Ok(socket)) => return Ok(socket),
+                Ok(Err(why)) => error = Error::Unreachable(address, why),
+                Err(_) => error = Error::Timeout(address.to_string()),
             }
         }
         Err(error)
@@ -182,7 +194,17 @@ pub(crate) mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let (host, port) = ("127.0.0.1".to_owned(), listener.local_addr().unwrap().port());
         let connect_max = Duration::from_secs(60);
-        (listener, Backend { host, port, reach: Reach::Any, tls: None, connect_max })
+        (
+            listener,
+            Backend {
+                host,
+                port,
+                fallbacks: Vec::new(),
+                reach: Reach::Any,
+                tls: None,
+                connect_max,
+            },
+        )
     }
 
     fn is_allowed(addresses: &[&str]) -> bool {
@@ -211,5 +233,35 @@ pub(crate) mod tests {
         assert_eq!(backend.connect_to(&[address]).await.unwrap().peer_addr().unwrap(), address);
         let backend = Backend { reach: Reach::GlobalUnicast, ..backend };
         assert!(matches!(backend.connect_to(&[address]).await, Err(Error::AddressNotAllowed)));
+    }
+
+    #[tokio::test]
+    async fn another_replica_is_dialled_if_the_first_refuses() {
+        let (listener, backend) = listening().await;
+        let live = listener.local_addr().unwrap();
+        let refusing = TcpSocket::new_v4().unwrap();
+        refusing.bind(([127, 0, 0, 1], 0).into()).unwrap();
+        let backend = Backend { fallbacks: vec![live], ..backend };
+        let socket = backend.connect_to(&[refusing.local_addr().unwrap()]).await.unwrap();
+        assert_eq!(socket.peer_addr().unwrap(), live);
+    }
+
+    #[tokio::test]
+    async fn the_body_of_a_get_is_sent_without_a_known_length() {
+        use tokio::io::AsyncReadExt as _;
+
+        let (listener, backend) = listening().await;
+        let frame = Ok::<_, io::Error>(hyper::body::Frame::data(Bytes::from("query")));
+        let body = http_body_util::StreamBody::new(futures_util::stream::iter([frame]));
+        tokio::spawn(async move { backend.send(Request::get("/").body(body).unwrap()).await });
+        let mut socket = listener.accept().await.unwrap().0;
+        let mut seen = String::new();
+        while !seen.ends_with("\r\n\r\n") {
+            seen.push(socket.read_u8().await.unwrap().into());
+        }
+        assert!(seen.contains("Transfer-Encoding: chunked"), "{seen}");
+        let mut chunks = [0; 15];
+        socket.read_exact(&mut chunks).await.unwrap();
+        assert_eq!(&chunks, b"5\r\nquery\r\n0\r\n\r\n");
     }
 }

@@ -40,8 +40,18 @@ pub fn remove_from_request(headers: &mut HeaderMap) {
     }
 }
 
+/// Removes a backend's CORS permissions, and the headers that describe its connection. A web page
+/// could otherwise read the backend with the credentials of its visitor.
+pub fn remove_from_response(headers: &mut HeaderMap) {
+    remove_hop_by_hop(headers);
+    let is_permission = |name: &&HeaderName| name.as_str().starts_with("access-control-allow-");
+    for name in Vec::from_iter(headers.keys().filter(is_permission).cloned()) {
+        headers.remove(name);
+    }
+}
+
 /// Removes the headers that describe one connection.
-pub fn remove_hop_by_hop(headers: &mut HeaderMap) {
+pub(crate) fn remove_hop_by_hop(headers: &mut HeaderMap) {
     let named: Vec<_> = listed(headers, &CONNECTION).map(str::to_owned).collect();
     for name in named.iter().map(String::as_str).chain(HOP_BY_HOP) {
         headers.remove(name);

@@ -3,7 +3,7 @@
 use std::io::Read as _;
 
 use bytes::Bytes;
-use flate2::read::GzDecoder;
+use flate2::read::MultiGzDecoder;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, LOCATION};
@@ -13,7 +13,7 @@ use hyper::body::{Body, Incoming};
 
 use crate::backend::Backend;
 use crate::error::Error;
-use crate::headers::remove_hop_by_hop;
+use crate::headers::remove_from_response;
 use crate::links::Links;
 
 /// A larger page is passed on as it is.
@@ -22,7 +22,7 @@ const PAGE_BYTES_MAX: usize = 1 << 20;
 /// The body of a backend's response, which is read only as fast as it is polled.
 pub type Chunks = BoxStream<'static, Result<Bytes, hyper::Error>>;
 
-/// A backend's response without what describes its connection.
+/// A backend's response without its CORS permissions and what describes its connection.
 #[must_use]
 pub fn chunks(response: Response<Incoming>) -> Response<Chunks> {
     let (mut head, body) = response.into_parts();
@@ -30,7 +30,7 @@ pub fn chunks(response: Response<Incoming>) -> Response<Chunks> {
     if head.headers.contains_key(http::header::TRANSFER_ENCODING) {
         head.headers.remove(CONTENT_LENGTH);
     }
-    remove_hop_by_hop(&mut head.headers);
+    remove_from_response(&mut head.headers);
     head.version = Version::default();
     head.extensions.clear();
     Response::from_parts(head, BodyDataStream::new(body).boxed())
@@ -97,7 +97,10 @@ fn rewritten(links: &Links<'_>, page: &[u8], encoding: &str) -> Option<Vec<u8>> 
     let page = match encoding {
         "" => page,
         "gzip" => {
-            GzDecoder::new(page).take(PAGE_BYTES_MAX as u64 + 1).read_to_end(&mut decoded).ok()?;
+            MultiGzDecoder::new(page)
+                .take(PAGE_BYTES_MAX as u64 + 1)
+                .read_to_end(&mut decoded)
+                .ok()?;
             Some(&decoded[..]).filter(|page| page.len() <= PAGE_BYTES_MAX)?
         }
         _ => return None,
@@ -168,5 +171,25 @@ mod tests {
     async fn a_backend_cannot_switch_protocols_unasked() {
         let switched = proxied("101 Switching Protocols\r\nUpgrade: a", b"").await;
         assert!(matches!(switched, Err(Error::Status(101))));
+    }
+
+    #[tokio::test]
+    async fn all_members_of_a_gzip_page_are_read() {
+        let members = ["<p>first", "<a href=/b>"].map(|text| {
+            let mut zipped = GzEncoder::new(Vec::new(), Compression::fast());
+            zipped.write_all(text.as_bytes()).unwrap();
+            zipped.finish().unwrap()
+        });
+        let head = "200 OK\r\nContent-Type: text/html\r\nContent-Encoding: gzip";
+        let page = proxied(head, &members.concat()).await.unwrap();
+        assert_eq!(page.body(), b"<p>first<a href=/p/b>");
+    }
+
+    #[tokio::test]
+    async fn a_backend_cannot_open_itself_to_other_origins() {
+        let permissions = ["Origin: *", "Credentials: true", "Methods: PUT", "Headers: *"];
+        let permissions = permissions.map(|rest| format!("\r\nAccess-Control-Allow-{rest}"));
+        let response = proxied(&format!("200 OK{}", permissions.concat()), b"").await.unwrap();
+        assert_eq!(Vec::from_iter(response.headers().keys()), [CONTENT_LENGTH]);
     }
 }

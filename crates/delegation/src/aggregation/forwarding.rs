@@ -9,15 +9,18 @@ use bytes::Bytes;
 use http::header::{HOST, InvalidHeaderValue, LOCATION, UPGRADE};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Response, Uri, Version};
 use https::client::Address;
+use https::internal::{LogLimit, in_turn, stream_to_any};
 use https::webhook::Services;
 use hyper::body::Incoming;
 use percent_encoding::utf8_percent_encode;
-use relay::internal::{Backend, RESERVED, Reach, Tls, remove_from_request, remove_hop_by_hop};
+use relay::internal::{Backend, RESERVED, Reach, Tls, remove_from_request, remove_from_response};
 
 use super::Remote;
 use super::target::path_and_query;
 
 const CONNECT_MAX: Duration = Duration::from_secs(30);
+
+static FAILURES: LogLimit = LogLimit::new();
 
 /// The client of a proxied request.
 #[derive(Debug, Clone, Copy)]
@@ -71,16 +74,26 @@ impl Remote {
         if request.headers().contains_key(UPGRADE) {
             return Err(ForwardError::Upgrade);
         }
-        let address = self.readdress(services, sender, &mut request)?;
-        let sent = client.stream(request, Some(&address)).await;
-        let mut response = sent.map_err(|cause| ForwardError::Unreachable(cause.to_string()))?;
+        let addresses = self.readdress(services, sender, &mut request)?;
+        let request_for = |address: &Address| {
+            let mut request = request.clone();
+            name_replica(request.headers_mut(), address);
+            request
+        };
+        let mut response = stream_to_any(client, &addresses, request_for).await.map_err(|why| {
+            let api = self.root();
+            if let Some(skipped) = FAILURES.admit(&api) {
+                tracing::warn!(api, %why, skipped, "an aggregated API server failed");
+            }
+            ForwardError::Unreachable(why.to_string())
+        })?;
         if self.rejects_redirects
             && response.status().is_redirection()
             && response.headers().contains_key(LOCATION)
         {
             return Err(ForwardError::Redirect);
         }
-        remove_hop_by_hop(response.headers_mut());
+        remove_from_response(response.headers_mut());
         Ok(response)
     }
 
@@ -93,7 +106,12 @@ impl Remote {
     ) -> Result<Backend, ForwardError> {
         let config = self.tls.as_ref().filter(|_| self.is_available());
         let config = Arc::clone(config.ok_or(ForwardError::Unavailable)?);
-        let Address(address) = self.readdress(services, sender, request)?;
+        let client = self.client.as_ref().map_err(|_| ForwardError::Unavailable)?;
+        let addresses = self.readdress(services, sender, request)?;
+        let mut replicas = in_turn(client, &addresses).into_iter();
+        let first = replicas.next().ok_or(ForwardError::Unavailable)?;
+        name_replica(request.headers_mut(), first);
+        let Address(address) = first;
         let url = std::mem::take(request.uri_mut());
         *request.uri_mut() = url.path_and_query().cloned().map(Uri::from).unwrap_or_default();
         if let Some(authority) = url.authority() {
@@ -102,38 +120,43 @@ impl Remote {
         Ok(Backend {
             host: address.host().trim_matches(['[', ']']).to_owned(),
             port: address.port_u16().unwrap_or(443),
+            fallbacks: replicas.filter_map(|replica| replica.0.as_str().parse().ok()).collect(),
             reach: Reach::Any,
             tls: Some(Tls { config, name: url.host().unwrap_or_default().to_owned() }),
             connect_max: CONNECT_MAX,
         })
     }
 
-    /// Gives a request this server's URL and the front proxy's headers.
+    /// Gives a request this server's URL and the front proxy's headers. Returns its replicas.
     fn readdress<B>(
         &self,
         services: &dyn Services,
         sender: Sender<'_>,
         request: &mut Request<B>,
-    ) -> Result<Address, ForwardError> {
+    ) -> Result<Vec<Address>, ForwardError> {
+        let addresses = self.addresses(services).map_err(ForwardError::Unreachable)?;
         let path = path_and_query(request.uri()).map_err(|why| why.to_string());
-        let target = self.address(services).and_then(|address| self.target(&address, &path?));
-        let (url, address) = target.map_err(ForwardError::Unreachable)?;
+        let url = path.and_then(|path| self.url(&path)).map_err(ForwardError::Unreachable)?;
         (*request.uri_mut(), *request.version_mut()) = (url, Version::HTTP_11);
         let path = request.uri().path().to_owned();
-        rewrite(request.headers_mut(), sender, &address, &path)?;
-        Ok(address)
+        rewrite(request.headers_mut(), sender, &path)?;
+        Ok(addresses)
+    }
+}
+
+fn name_replica(headers: &mut HeaderMap, Address(address): &Address) {
+    if let Ok(value) = address.as_str().parse() {
+        headers.insert("x-forwarded-host", value);
     }
 }
 
 fn rewrite(
     headers: &mut HeaderMap,
     Sender { user, peer, audit_id }: Sender<'_>,
-    Address(address): &Address,
     path: &str,
 ) -> Result<(), InvalidHeaderValue> {
     remove_from_request(headers);
     headers.insert("x-forwarded-for", peer.to_string().parse()?);
-    headers.insert("x-forwarded-host", address.as_str().parse()?);
     headers.insert("x-forwarded-proto", HeaderValue::from_static("https"));
     headers.insert("x-forwarded-uri", path.parse()?);
     headers.insert("audit-id", audit_id.parse()?);
@@ -202,10 +225,10 @@ mod tests {
         rewrite(
             &mut headers,
             Sender { user: &user, peer: [192, 0, 2, 1].into(), audit_id: "1" },
-            &Address("b:1".parse().unwrap()),
             "/apis/c",
         )
         .unwrap();
+        name_replica(&mut headers, &Address("b:1".parse().unwrap()));
         let mut found: Vec<_> = headers
             .iter()
             .map(|(name, value)| format!("{name}: {}", String::from_utf8_lossy(value.as_bytes())))

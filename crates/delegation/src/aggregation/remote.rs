@@ -6,8 +6,10 @@ use std::time::Duration;
 use api::json::Fields as _;
 use auth::User;
 use bytes::Bytes;
+use futures_util::future::select_ok;
 use http::{Request, Uri};
 use https::client::{Address, Cause, Client, Identity, Roots, client_config};
+use https::internal::{addresses_of, in_turn};
 use https::webhook::{self, Services};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
@@ -19,6 +21,8 @@ use super::discovery;
 use super::forwarding::identify;
 
 const CHECK_MAX: Duration = Duration::from_secs(5);
+/// How many replicas a check calls at once. One that responds is enough.
+const CHECKED_REPLICAS_MAX: usize = 5;
 const AFTER_SUCCESS: Duration = Duration::from_secs(30);
 const AFTER_FAILURE: Duration = Duration::from_secs(1);
 const DISCOVERY_BYTES_MAX: usize = 8 << 20;
@@ -35,7 +39,7 @@ pub struct Remote {
 }
 
 struct Checked {
-    address: String,
+    addresses: Vec<Address>,
     due: Instant,
     /// Its resources in the form of aggregated discovery, or why there are none.
     resources: Result<Vec<Value>, String>,
@@ -64,20 +68,19 @@ impl Remote {
         }
     }
 
-    pub(super) fn address(&self, services: &dyn Services) -> Result<String, String> {
+    pub(super) fn addresses(&self, services: &dyn Services) -> Result<Vec<Address>, String> {
         let service = self.spec.member("service");
-        services.address(service.text("namespace"), service.text("name"), self.port())
+        addresses_of(services, service.text("namespace"), service.text("name"), self.port())
     }
 
     fn port(&self) -> u16 {
         self.spec.member("service").int("port").and_then(|port| port.try_into().ok()).unwrap_or(443)
     }
 
-    /// The URL of a path on this server, and the address to connect to.
-    pub(super) fn target(&self, address: &str, path: &str) -> Result<(Uri, Address), String> {
+    /// The URL of a path on this server.
+    pub(super) fn url(&self, path: &str) -> Result<Uri, String> {
         let url = format!("https://{}:{}{path}", host(&self.spec), self.port());
-        let parsed = url.parse().and_then(|url| Ok((url, Address(address.parse()?))));
-        parsed.map_err(|why: http::uri::InvalidUri| format!("{address}: {why}"))
+        url.parse().map_err(|why: http::uri::InvalidUri| why.to_string())
     }
 
     /// Its resources at the last check; `None` if that failed.
@@ -122,27 +125,23 @@ impl Remote {
         self.checked.lock().as_ref().map(|checked| checked.due)
     }
 
-    /// Fetches its discovery document and OpenAPI index, unless done recently at the same address.
+    /// Fetches its discovery document and OpenAPI index, unless done recently at the same addresses.
     ///
     /// # Errors
     ///
     /// The message for the APIService's `Available` condition.
     pub async fn check(&self, services: &dyn Services) -> Result<(), String> {
-        let address = self.address(services).inspect_err(|_| self.forget())?;
-        let is_fresh =
-            |checked: &Checked| checked.address == address && Instant::now() < checked.due;
+        let addresses = self.addresses(services).inspect_err(|_| self.forget())?;
+        let is_fresh = |checked: &Checked| {
+            let before = checked.addresses.iter().map(|address| &address.0);
+            before.eq(addresses.iter().map(|address| &address.0)) && Instant::now() < checked.due
+        };
         if !self.checked.lock().as_ref().is_some_and(is_fresh) {
-            let path = format!("/{}", self.root());
-            let (resources, index) =
-                tokio::join!(self.read(&address, &path), self.read(&address, "/openapi/v3"));
-            let has_openapi = index.is_ok_and(|index| index.member("paths").has(&self.root()));
-            let resources =
-                resources.map(|list| discovery::resources(&list, &self.spec)).map_err(|why| {
-                    format!("failing or missing response from https://{address}{path}: {why}")
-                });
-            let due =
-                Instant::now() + if resources.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
-            *self.checked.lock() = Some(Checked { address, due, resources, has_openapi });
+            let found = self.discover(&addresses).await;
+            let due = Instant::now() + if found.is_ok() { AFTER_SUCCESS } else { AFTER_FAILURE };
+            let has_openapi = matches!(found, Ok((_, true)));
+            let resources = found.map(|(resources, _)| resources);
+            *self.checked.lock() = Some(Checked { addresses, due, resources, has_openapi });
         }
         let checked = self.checked.lock();
         checked
@@ -151,23 +150,51 @@ impl Remote {
             .map_or(Ok(()), Err)
     }
 
-    async fn read(&self, address: &str, path: &str) -> Result<Value, String> {
+    /// The resources of the first replica that responds, and whether it has an OpenAPI document.
+    async fn discover(&self, addresses: &[Address]) -> Result<(Vec<Value>, bool), String> {
+        let mut replicas = match &self.client {
+            Ok(client) => in_turn(client, addresses),
+            Err(_) => Vec::from_iter(addresses),
+        };
+        replicas.truncate(CHECKED_REPLICAS_MAX);
+        let mut checks = Vec::new();
+        for address in replicas {
+            checks.push(Box::pin(self.discover_at(address)));
+        }
+        if checks.is_empty() {
+            return Err("no endpoints available".to_owned());
+        }
+        Ok(select_ok(checks).await?.0)
+    }
+
+    async fn discover_at(&self, address: &Address) -> Result<(Vec<Value>, bool), String> {
+        let path = format!("/{}", self.root());
+        let (list, index) =
+            tokio::join!(self.read(address, &path), self.read(address, "/openapi/v3"));
+        let list = list.map_err(|why| {
+            format!("failing or missing response from https://{}{path}: {why}", address.0)
+        })?;
+        let has_openapi = index.is_ok_and(|index| index.member("paths").has(&self.root()));
+        Ok((discovery::resources(&list, &self.spec), has_openapi))
+    }
+
+    async fn read(&self, address: &Address, path: &str) -> Result<Value, String> {
         let read = tokio::time::timeout(CHECK_MAX, Box::pin(self.get(address, path))).await;
         read.unwrap_or_else(|_| Err(Cause::Deadline.to_string()))
     }
 
-    async fn get(&self, address: &str, path: &str) -> Result<Value, String> {
-        let (mut request, (url, target)) =
-            (Request::new(Bytes::new()), self.target(address, path)?);
-        *request.uri_mut() = url;
+    async fn get(&self, address: &Address, path: &str) -> Result<Value, String> {
+        let mut request = Request::new(Bytes::new());
+        *request.uri_mut() = self.url(path)?;
         let aggregator = User::new("system:kube-aggregator").with_groups(["system:masters"]);
         identify(request.headers_mut(), &aggregator).map_err(|why| why.to_string())?;
         // No redirect is followed: the request carries the front proxy's credentials.
-        let response = self.client.as_ref()?.exchange(request, Some(&target)).await;
+        let response = self.client.as_ref()?.exchange(request, Some(address)).await;
         let response = response.map_err(|cause| cause.to_string())?;
         if !response.status().is_success() {
             return Err(format!(
-                "bad status from https://{address}{path}: {}",
+                "bad status from https://{}{path}: {}",
+                address.0,
                 response.status().as_u16()
             ));
         }

@@ -6,12 +6,14 @@
 mod connect;
 mod error;
 mod proxy;
+mod replicas;
 mod stream;
 #[cfg(test)]
 mod tests;
 mod token;
 mod verifier;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +30,8 @@ use rustls_pki_types::ServerName;
 
 pub use error::{Cause, Error, without_password};
 use proxy::Proxies;
+pub(crate) use replicas::Addresses;
+use replicas::Rotation;
 pub use token::Token;
 pub use verifier::{Identity, Roots, client_config};
 
@@ -43,6 +47,7 @@ const REQUESTS_MAX: usize = 10;
 pub struct Client {
     pool: legacy::Client<connect::Connector, Full<Bytes>>,
     response_bytes_max: usize,
+    rotation: Arc<Rotation>,
 }
 
 /// A request extension: the address at which the host of the request's URL is reached.
@@ -86,7 +91,7 @@ impl Client {
             .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
             .http1_title_case_headers(true)
             .build(connect::connector(tls, name, proxies));
-        Self { pool, response_bytes_max }
+        Self { pool, response_bytes_max, rotation: Arc::default() }
     }
 
     /// Sends a request, follows redirects and reads the whole response. The caller limits the time.
@@ -94,9 +99,14 @@ impl Client {
         let mut next = request.clone();
         let mut url = request.uri().to_string();
         for _ in 0..REQUESTS_MAX {
-            let is_same_host = is_same_host(next.uri(), request.uri());
-            let address = request.extensions().get().filter(|_| is_same_host);
-            let response = self.exchange(next.clone(), address).await;
+            let response = match request.extensions().get() {
+                _ if !is_same_host(next.uri(), request.uri()) => {
+                    self.stream(next.clone(), None).await
+                }
+                Some(Addresses(replicas)) => self.stream_to_any(replicas, |_| next.clone()).await,
+                None => self.stream(next.clone(), request.extensions().get()).await,
+            };
+            let response = async { self.read_whole(response?).await }.await;
             let response = response.map_err(|cause| Error::new(request.method(), &url, cause))?;
             let Some(location) = location(&response) else { return Ok(response) };
             let Some(target) = resolve(next.uri(), &location) else {
@@ -114,14 +124,8 @@ impl Client {
         mut request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Incoming>, Cause> {
-        if let Some(Address(address)) = address {
-            // The pool keys connections by the URL's host, so the address replaces it.
-            let mut parts = request.uri().clone().into_parts();
-            let host = parts.authority.replace(address.clone());
-            request
-                .headers_mut()
-                .extend(host.and_then(|it| Some((HOST, it.as_str().parse().ok()?))));
-            *request.uri_mut() = Uri::from_parts(parts).map_err(|error| Cause::of(&error))?;
+        if let Some(address) = address {
+            readdress(&mut request, address)?;
         }
         self.pool.request(request.map(Full::new)).await.map_err(|error| Cause::of(&error))
     }
@@ -132,7 +136,11 @@ impl Client {
         request: Request<Bytes>,
         address: Option<&Address>,
     ) -> Result<Response<Bytes>, Cause> {
-        let (head, body) = self.stream(request, address).await?.into_parts();
+        self.read_whole(self.stream(request, address).await?).await
+    }
+
+    async fn read_whole(&self, response: Response<Incoming>) -> Result<Response<Bytes>, Cause> {
+        let (head, body) = response.into_parts();
         match Limited::new(body, self.response_bytes_max).collect().await {
             Ok(body) => Ok(Response::from_parts(head, body.to_bytes())),
             Err(error) if error.is::<LengthLimitError>() => {
@@ -141,6 +149,15 @@ impl Client {
             Err(_) => Err(Cause::BodyCutOff),
         }
     }
+}
+
+/// The pool keys connections by the URL's host, so the address replaces it.
+fn readdress(request: &mut Request<Bytes>, Address(address): &Address) -> Result<(), Cause> {
+    let mut parts = request.uri().clone().into_parts();
+    let host = parts.authority.replace(address.clone());
+    request.headers_mut().extend(host.and_then(|it| Some((HOST, it.as_str().parse().ok()?))));
+    *request.uri_mut() = Uri::from_parts(parts).map_err(|error| Cause::of(&error))?;
+    Ok(())
 }
 
 fn is_same_host(one: &Uri, other: &Uri) -> bool {

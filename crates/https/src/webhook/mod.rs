@@ -33,6 +33,12 @@ pub trait Services: Send + Sync {
     /// A message, if the Service cannot be resolved.
     fn address(&self, namespace: &str, name: &str, port: u16) -> Result<String, String>;
 
+    /// Like [`Self::address`], with every ready replica. It is never empty.
+    #[doc(hidden)]
+    fn addresses(&self, namespace: &str, name: &str, port: u16) -> Result<Vec<String>, String> {
+        Ok(vec![self.address(namespace, name, port)?])
+    }
+
     /// Whether a call would go to a ready pod that is only simulated.
     fn has_simulated_pod(&self, _namespace: &str, _name: &str, _port: u16) -> bool {
         false
@@ -154,10 +160,9 @@ impl Webhook {
             .body(document)
             .map_err(|error| self.failed(Cause::Other(error.to_string())))?;
         request.headers_mut().extend(self.token.header().map(|token| (AUTHORIZATION, token)));
-        let address =
-            self.target.address(services).map_err(|why| self.failed(Cause::Other(why)))?;
-        if let Some(address) = address {
-            request.extensions_mut().insert(address);
+        let addresses = self.target.addresses(services);
+        if let Some(addresses) = addresses.map_err(|why| self.failed(Cause::Other(why)))? {
+            request.extensions_mut().insert(addresses);
         }
         let mut response = self.client.send(&request).await?;
         for _ in 0..RETRIES_MAX {

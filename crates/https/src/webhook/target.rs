@@ -7,7 +7,8 @@ use rustls_pki_types::ServerName;
 use serde_json::Value;
 
 use super::{Credentials, CredentialsByHost, Services};
-use crate::client::{Address, Roots};
+use crate::client::{Addresses, Roots};
+use crate::internal::addresses_of;
 use crate::x509::{self, CaBundle};
 
 const HTTPS_PORT: u16 = 443;
@@ -101,11 +102,11 @@ impl Target {
         services.has_simulated_pod(namespace, name, self.port.unwrap_or(HTTPS_PORT))
     }
 
-    /// The current address, if the webhook is a Service.
-    pub(super) fn address(&self, services: &dyn Services) -> Result<Option<Address>, String> {
+    /// The current addresses, if the webhook is a Service.
+    pub(super) fn addresses(&self, services: &dyn Services) -> Result<Option<Addresses>, String> {
         let Host::Service { namespace, name } = &self.host else { return Ok(None) };
-        let address = services.address(namespace, name, self.port.unwrap_or(HTTPS_PORT))?;
-        address.parse().map(|it| Some(Address(it))).map_err(|why| format!("{address}: {why}"))
+        let port = self.port.unwrap_or(HTTPS_PORT);
+        Ok(Some(Addresses(addresses_of(services, namespace, name, port)?)))
     }
 
     pub(super) fn url(&self, timeout_seconds: u64) -> String {
@@ -166,7 +167,7 @@ mod tests {
     fn a_url_gives_the_target() {
         let target = Target::parse(&json!({ "url": "https://[::1]:8443/a/b" })).unwrap();
         assert_eq!(target.url(30), "https://[::1]:8443/a/b?timeout=30s");
-        assert!(target.address(&NoServices).unwrap().is_none());
+        assert!(target.addresses(&NoServices).unwrap().is_none());
         let target = Target::parse(&json!({ "url": "https://a.b/c" })).unwrap();
         assert_eq!(target.url(30), "https://a.b/c?timeout=30s");
         assert!(Target::parse(&json!({ "url": "http://a/b" })).is_err());
@@ -178,8 +179,8 @@ mod tests {
         let service = json!({ "namespace": "ns", "name": "hooks", "path": "convert" });
         let target = Target::parse(&json!({ "service": service })).unwrap();
         assert_eq!(target.url(30), "https://hooks.ns.svc:443/convert?timeout=30s");
-        assert_eq!(target.address(&OneService).unwrap().unwrap().0, "10.0.0.7:443");
-        assert_eq!(target.address(&NoServices).unwrap_err(), "service \"hooks\" not found");
+        assert_eq!(target.addresses(&OneService).unwrap().unwrap().0[0].0, "10.0.0.7:443");
+        assert_eq!(target.addresses(&NoServices).unwrap_err(), "service \"hooks\" not found");
     }
 
     #[test]

@@ -3,6 +3,7 @@
 use std::future::ready;
 
 use api::status::{Details, Status};
+use api::time::Timestamp;
 use axum::body::Body;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -32,7 +33,10 @@ pub(super) async fn serve(
 ) -> Result<Reply, Failure> {
     let slot = call.server.relays.slot(&call.request)?;
     let path = format!("/containerLogs/{}/{}/{container}", call.namespace, call.name);
-    let target = with_query(&path, parameters(&call.request.query));
+    let since_time = since_time(&call.request.query);
+    let mut parameters = parameters(&call.request.query);
+    parameters.extend(since_time.as_deref().map(|time| ("sinceTime", time)));
+    let target = with_query(&path, parameters);
     let url = go_quote(&format!("https://{}{target}", kubelet.authority()));
     let failed = |why: String| Status::other(format!("Get {url}: {why}"));
     let request = Request::get(target).body(Empty::<Bytes>::new());
@@ -58,11 +62,16 @@ pub(super) async fn serve(
     Ok(Reply::Raw(Box::new(response)))
 }
 
-/// The options that a kubelet knows. They have been validated.
+/// In whole seconds and in UTC, as kube-apiserver sends it.
+fn since_time(query: &Query) -> Option<String> {
+    Timestamp::from_object(query.text("sinceTime")).ok().map(|time| time.to_string())
+}
+
+/// The other options that a kubelet knows. They have been validated.
 fn parameters(query: &Query) -> Vec<(&str, &str)> {
     let flags = ["follow", "previous", "timestamps"].into_iter();
     let flags = flags.filter(|name| query.flag(name) == Some(true)).map(|name| (name, "true"));
-    let values = ["limitBytes", "sinceSeconds", "sinceTime", "stream", "tailLines"].into_iter();
+    let values = ["limitBytes", "sinceSeconds", "stream", "tailLines"].into_iter();
     let values = values.map(|name| (name, query.text(name)));
     flags.chain(values.filter(|(_, value)| !value.is_empty())).collect()
 }

@@ -67,6 +67,7 @@ impl Node {
             host: self.host,
             port,
             // As in kube-apiserver, since a kubelet may run on this host. The path is this server's.
+            fallbacks: Vec::new(),
             reach: Reach::Any,
             connect_max: flags.timeout.unwrap_or(CONNECT_MAX),
         })

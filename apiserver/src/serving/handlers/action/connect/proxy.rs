@@ -56,6 +56,7 @@ impl<'a> Target<'a> {
         Ok(Backend {
             host: host.to_owned(),
             port,
+            fallbacks: Vec::new(),
             reach: Reach::GlobalUnicast,
             tls: config.map(|config| Tls { config: Arc::new(config), name: host.to_owned() }),
             connect_max: CONNECT_MAX,

@@ -1,0 +1,64 @@
+//! Bounds how often a failure is logged that every request or connection can repeat.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+const PERIOD: Duration = Duration::from_secs(10);
+/// The most lines in one period.
+const SUBJECTS_MAX: usize = 20;
+
+/// Allows one line per subject and period, so that one failing webhook does not hide another.
+#[derive(Debug, Default)]
+pub struct LogLimit(Mutex<Period>);
+
+#[derive(Debug, Default)]
+struct Period {
+    ends: Option<Instant>,
+    subjects: BTreeSet<String>,
+    /// The lines that were left out since the last one, whatever their subjects.
+    skipped: u64,
+}
+
+impl LogLimit {
+    /// A limit for one kind of line.
+    #[must_use]
+    pub const fn new() -> Self {
+        Self(Mutex::new(Period { ends: None, subjects: BTreeSet::new(), skipped: 0 }))
+    }
+
+    /// `None` if the line must be left out. Otherwise the number that were left out before it.
+    pub fn admit(&self, subject: &str) -> Option<u64> {
+        let now = Instant::now();
+        let mut period = self.0.lock();
+        if period.ends.is_none_or(|ends| ends <= now) {
+            period.ends = Some(now + PERIOD);
+            period.subjects.clear();
+        }
+        if period.subjects.len() >= SUBJECTS_MAX || period.subjects.contains(subject) {
+            period.skipped += 1;
+            return None;
+        }
+        period.subjects.insert(subject.to_owned());
+        Some(std::mem::take(&mut period.skipped))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn each_subject_gets_one_line_in_a_period_and_their_number_is_bounded() {
+        let limit = LogLimit::new();
+        let admitted = ["a", "a", "a", "b"].map(|subject| limit.admit(subject));
+        assert_eq!(admitted, [Some(0), None, None, Some(2)]);
+        let others = (0..100).filter_map(|number| limit.admit(&number.to_string()));
+        assert_eq!(others.count(), SUBJECTS_MAX - 2);
+
+        tokio::time::advance(PERIOD).await;
+        assert_eq!(limit.admit("a"), Some(82));
+    }
+}
