@@ -12,6 +12,7 @@ mod head_timer;
 pub(crate) mod last_request;
 mod limiter;
 mod listener;
+mod long_head;
 mod plain_http;
 mod request_body;
 pub(crate) mod secure_serving;

@@ -184,6 +184,37 @@ async fn a_log_gets_its_options_and_is_streamed() {
 }
 
 #[tokio::test]
+async fn a_kubelet_gets_since_time_in_whole_seconds_and_in_utc() {
+    let cluster = Cluster::start(|_| response("200 OK", "{}")).await;
+    let path = format!("{LOG}?sinceTime=2026-01-02T05:04:05.999999999%2B02:00");
+    assert_eq!(cluster.admin(&[]).await.get(&path).await.0, 200);
+    let expected = "/containerLogs/default/p/c?sinceTime=2026-01-02T03%3A04%3A05Z";
+    assert_eq!(cluster.targets(), [expected]);
+}
+
+#[tokio::test]
+async fn a_command_that_is_too_long_gets_a_status_that_names_the_limit() {
+    let cluster = Cluster::start(switching).await;
+    // The client library cannot send such a URL either.
+    let tls = https::client::client_config(https::client::Roots::Unverified, None).unwrap();
+    let address = cluster.server.url().trim_start_matches("https://");
+    let socket = tokio::net::TcpStream::connect(address).await.unwrap();
+    let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(tls));
+    let mut stream = connector.connect("localhost".try_into().unwrap(), socket).await.unwrap();
+    let request = format!("POST {EXEC}&command={} HTTP/1.1\r\nHost: a\r\n\r\n", "a".repeat(99_999));
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+
+    let mut answer = String::new();
+    stream.read_to_string(&mut answer).await.unwrap();
+    let (head, body) = answer.split_once("\r\n\r\n").unwrap();
+    assert!(head.starts_with("HTTP/1.1 414 "), "{head}");
+    let status: Value = serde_json::from_str(body).unwrap();
+    assert_eq!((&status["kind"], &status["code"]), (&json!("Status"), &json!(414)));
+    assert!(status["message"].as_str().unwrap().contains("65534 bytes"), "{status}");
+}
+
+#[tokio::test]
 async fn a_kubelets_error_for_a_log_is_a_status() {
     let cluster = Cluster::start(|seen| {
         response(&format!("{} Error", seen.target().rsplit('=').next().unwrap()), "why")
