@@ -47,3 +47,9 @@ pub fn run_blocking<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
         _ => work(),
     }
 }
+
+/// Whether a change failed only because etcd was unavailable, and certainly was not made.
+#[must_use]
+pub fn may_be_sent_again(error: &crate::Error) -> bool {
+    matches!(error, crate::Error::ReadOnly(why) if why.ends_with(crate::etcd::NOT_MADE))
+}

@@ -9,6 +9,13 @@ use validation::field::ErrorList;
 
 use crate::resources::Resource;
 
+/// A 503 that clients retry by themselves. Go clients do so ten times, which then bridges the half
+/// minute that a restart of etcd can take.
+pub(crate) fn outage(message: String) -> Status {
+    let again = Details { retry_after_seconds: 3, ..Details::default() };
+    Status::service_unavailable(message).with_details(again)
+}
+
 /// A failed read.
 pub fn read(error: &ReadError) -> Status {
     match error {
@@ -18,6 +25,7 @@ pub fn read(error: &ReadError) -> Status {
         ReadError::TooOld { .. } => {
             Status::expired("The resourceVersion for the provided list is too old.")
         }
+        ReadError::Store(error @ storage::Error::ReadOnly(_)) => outage(error.to_string()),
         ReadError::Store(error) => storage(error),
     }
 }
@@ -31,6 +39,8 @@ pub fn storage(error: &storage::Error) -> Status {
         // kube-apiserver's response when etcd is out of space, so that tools can match the text. It
         // has no `Retry-After`: clients back off as from any failed write.
         storage::Error::NoSpace => Status::other("etcdserver: mvcc: database space exceeded"),
+        _ if storage::internal::may_be_sent_again(error) => outage(error.to_string()),
+        // Without `Retry-After`, because the change may have been made.
         storage::Error::ReadOnly(_) | storage::Error::Closed => {
             Status::service_unavailable(error.to_string())
         }

@@ -62,3 +62,15 @@ pub async fn create_copy(
 pub fn mentions(object: &Object, text: &str) -> bool {
     object.mentions(text)
 }
+
+/// The 503 with `Retry-After` for a request that had no effect, because the store is unavailable.
+#[must_use]
+pub fn outage(message: String) -> api::status::Status {
+    crate::errors::outage(message)
+}
+
+/// The backend of a store, for keys that are no objects.
+#[must_use]
+pub fn backend_of(store: &ObjectStore) -> std::sync::Arc<dyn storage::Backend> {
+    std::sync::Arc::clone(&store.backend)
+}

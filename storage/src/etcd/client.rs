@@ -21,7 +21,7 @@ use tonic_prost::ProstCodec;
 
 use super::Settings;
 use super::member::Member;
-use super::transport::{Sender, Transport};
+use super::transport::{NotReceived, Sender, Transport};
 use super::wire::{self, RangeRequest, RangeResponse, TxnRequest, TxnResponse};
 use super::wire::{
     CompactionRequest, DeleteRangeRequest, DeleteRangeResponse, WatchRequest, WatchResponse,
@@ -39,6 +39,9 @@ pub(super) const RETRIES: Duration = Duration::from_secs(4);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// The default of etcd's `--max-request-bytes`.
 const REQUEST_BYTES_MAX: usize = 1536 * 1024;
+
+/// Ends the message of a change that failed after etcd may have received it.
+pub(super) const UNCERTAIN: &str = "; the change may or may not have been made";
 
 /// A call that failed.
 #[derive(Debug, Clone)]
@@ -157,7 +160,7 @@ impl Connection {
         self.call(wire::RANGE, request, SILENCE_MAX, bytes_max).await
     }
 
-    /// Sends a transaction. It is never retried, because a failed attempt may still be committed.
+    /// Sends a transaction. After an [`UNCERTAIN`] failure it may still be committed.
     pub(super) async fn txn(&self, request: TxnRequest) -> Result<TxnResponse, Error> {
         let patience = WRITE_SILENCE.max(*self.patience.lock());
         self.call(wire::TXN, request, patience, usize::MAX).await.map_err(Failed::of_write)
@@ -285,9 +288,17 @@ impl Failed {
             Error::NoSpace
         } else if message.ends_with("request is too large") || self.is_too_large() {
             Error::TooLarge { limit_bytes: REQUEST_BYTES_MAX }
+        } else if self.had_no_effect() {
+            self.into()
         } else {
-            Error::ReadOnly(format!("{self}; the change may or may not have been made"))
+            Error::ReadOnly(format!("{self}{UNCERTAIN}"))
         }
+    }
+
+    /// A member without a leader rejects a call before it proposes anything.
+    fn had_no_effect(&self) -> bool {
+        self.status.source().is_some_and(|source| source.is::<NotReceived>())
+            || self.status.message() == "etcdserver: no leader"
     }
 }
 

@@ -24,6 +24,7 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 
+use self::client::{RETRIES, UNCERTAIN};
 use self::follower::Follower;
 pub use self::member::socket_member;
 use self::mirror::{Link, Mirror, Target, other_history};
@@ -40,6 +41,9 @@ use crate::engine::RELOADING;
 /// How long an operation waits for etcd under [`Etcd::wait_out_outages`].
 const OUTAGE_MAX: Duration = Duration::from_secs(60);
 const OUTAGE_POLL: Duration = Duration::from_millis(100);
+
+/// Ends the message of a change that failed for an outage, and is safe to make again.
+pub(crate) const NOT_MADE: &str = "; the change was not made";
 
 /// The etcd cluster and key prefix of a store.
 #[derive(Debug, Clone)]
@@ -161,6 +165,12 @@ impl Etcd {
         {
             outcome = Ok(stored.modified);
         }
+        if let Err(Error::ReadOnly(why)) = &mut outcome
+            && !is_uncertain
+            && !why.ends_with(UNCERTAIN)
+        {
+            why.push_str(NOT_MADE);
+        }
         let revision = outcome?;
         let before =
             self.mirror.engine.get(write.change.key(), At::Exact(Revision(revision.0 - 1)));
@@ -170,12 +180,19 @@ impl Etcd {
     async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, Error> {
         self.check_available()?;
         let (asked, decided_on) = (Instant::now(), self.mirror.position.borrow().numbering);
-        let Link { etcd, numbering } = self.mirror.link().await?;
-        let known = *self.mirror.position.borrow();
-        if known.numbering != numbering || decided_on != numbering {
-            return Err(Error::ReadOnly(RELOADING.to_owned()));
-        }
-        let response = etcd.txn(write.request(&self.mirror.prefix.layout, &known, may_put)).await?;
+        let (Link { etcd, numbering }, known, response) = loop {
+            let link = self.mirror.link().await?;
+            let known = *self.mirror.position.borrow();
+            if known.numbering != link.numbering || decided_on != link.numbering {
+                return Err(Error::ReadOnly(RELOADING.to_owned()));
+            }
+            match link.etcd.txn(write.request(&self.mirror.prefix.layout, &known, may_put)).await {
+                // This member has not taken it, so the next connection may.
+                Err(Error::ReadOnly(why))
+                    if !why.ends_with(UNCERTAIN) && asked.elapsed() < RETRIES => {}
+                response => break (link, known, response?),
+            }
+        };
         if !response.succeeded {
             let rejection = write.rejection(&known, response);
             return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()));

@@ -6,6 +6,7 @@
 use std::future::poll_fn;
 use std::io;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::Bytes;
@@ -15,6 +16,7 @@ use h2::{Reason, RecvStream};
 use http_body::{Body, Frame};
 use tokio::task::AbortHandle;
 use tokio::task::coop::unconstrained;
+use tonic::Status;
 
 use super::member::Socket;
 use crate::backend::BoxFuture;
@@ -27,6 +29,29 @@ const HEADER_BYTES_MAX: u32 = 16 << 10;
 const FIRST_STREAMS_MAX: usize = 100;
 
 type Error = Box<dyn std::error::Error + Send + Sync>;
+
+/// The source of a call's Status if etcd has not received the call, and never will.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct NotReceived(String);
+
+fn not_received(cause: &h2::Error) -> Error {
+    let mut status = Status::unavailable(cause.to_string());
+    status.set_source(Arc::new(NotReceived(cause.to_string())));
+    Box::new(status)
+}
+
+/// An etcd that shuts down sends GOAWAY, which names the last call that it has taken. h2 fails only
+/// the later ones with that frame.
+fn of_response(error: h2::Error) -> Error {
+    let is_after_last = error.is_go_away() && error.reason() == Some(Reason::NO_ERROR);
+    let is_refused = error.is_reset() && error.reason() == Some(Reason::REFUSED_STREAM);
+    if error.is_remote() && (is_after_last || is_refused) {
+        not_received(&error)
+    } else {
+        error.into()
+    }
+}
 
 /// An HTTP/2 connection, which closes when this is dropped.
 #[derive(Debug)]
@@ -73,8 +98,8 @@ impl Sender {
         let message = ready_frame().flatten().transpose()?.and_then(|it| it.into_data().ok());
         let message = message.ok_or("a call has no message")?;
         let is_complete = matches!(ready_frame(), Some(None));
-        let (response, mut stream) =
-            self.0.send_request(http::Request::from_parts(head, ()), false)?;
+        let opened = self.0.send_request(http::Request::from_parts(head, ()), false);
+        let (response, mut stream) = opened.map_err(|error| not_received(&error))?;
         // If etcd has already ended the call, the response says why.
         drop(stream.send_data(message, is_complete));
         Ok(response)
@@ -92,7 +117,7 @@ impl tower::Service<http::Request<tonic::body::Body>> for Sender {
 
     fn call(&mut self, request: http::Request<tonic::body::Body>) -> Self::Future {
         let sent = self.send(request);
-        Box::pin(async move { Ok(sent?.await?.map(Incoming)) })
+        Box::pin(async move { Ok(sent?.await.map_err(of_response)?.map(Incoming)) })
     }
 }
 

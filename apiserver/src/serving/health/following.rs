@@ -6,7 +6,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, SystemTime};
 
-use api::status::{Details, Status};
+use api::status::Status;
 use api::time::{Clock as _, SystemClock};
 use auth::User;
 use auth::request_info::RequestInfo;
@@ -158,9 +158,7 @@ impl Following {
             // The cause names objects and addresses.
             false => REFUSAL.to_owned(),
         };
-        // Clients then wait out a short stall by themselves.
-        let again = Details { retry_after_seconds: 1, ..Details::default() };
-        Err(Status::service_unavailable(message).with_details(again))
+        Err(registry::internal::outage(message))
     }
 
     /// Returns when a watch of this user must end, so that its client turns to another replica.

@@ -25,7 +25,7 @@ pub struct ObjectStore {
     pub resource: Arc<Resource>,
     /// The watch cache, which serves reads.
     pub cache: Arc<Cache<ObjectDecoder>>,
-    pub(super) backend: Arc<dyn Backend>,
+    pub(crate) backend: Arc<dyn Backend>,
     /// The guard on all writes, and whether one has failed on it.
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: Shapes,
