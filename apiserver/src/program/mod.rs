@@ -164,6 +164,7 @@ fn ended(result: Result<(), String>) -> ExitCode {
 }
 
 fn announce(Settings { config, .. }: &Settings, ready: &Ready) {
+    ready.log_start();
     let kubeconfig = crate::system::shell::quoted(&config.kubeconfig_out);
     let next = match config.writes_kubeconfig {
         true => format!(". Next: kubectl --kubeconfig {kubeconfig} get flowschemas"),

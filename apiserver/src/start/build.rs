@@ -8,6 +8,7 @@ use admission::QuotaLocks;
 use admission::dynamic::WebhookCredentials;
 use api::time::Clock;
 use auth::authenticate::TokenAuthenticator;
+use controllers::internal::EndpointReconciler;
 use controllers::system_objects::TrustedCas;
 use delegation::aggregation::Aggregator;
 use features::Gate;
@@ -195,9 +196,9 @@ pub(super) async fn populate(
     controllers: ControllerManager<'_>,
     cas: watch::Receiver<TrustedCas>,
     plan: &Plan,
-) -> Result<(), StartError> {
+) -> Result<Option<EndpointReconciler>, StartError> {
     let loader = loader(server, &settings.config, administrator(pki)?);
-    controllers.bootstrap(settings.keeps_endpoints, cas).await?;
+    let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
     // Before the manifests, which may be applied to such objects.
     migration::run(&*server.backend).await;
     loader.apply(&plan.foundations).await?;
@@ -207,7 +208,8 @@ pub(super) async fn populate(
     loader.apply(&plan.objects).await?;
     loader.settle(&plan.objects).await?;
     controllers.enforce().await?;
-    Ok(controllers.simulate().await?)
+    controllers.simulate().await?;
+    Ok(endpoints)
 }
 
 pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, String> {

@@ -10,8 +10,8 @@ use auth::internal::issue_secret_token;
 use auth::user::ServiceAccountName;
 use controllers::flow_control::{EventCounter, consumer, producer};
 use controllers::internal::{
-    OptionalObjects, bootstrap_policy, identity_name, start_identity, start_simulation,
-    start_system_objects,
+    EndpointReconciler, OptionalObjects, bootstrap_policy, identity_name, start_identity,
+    start_simulation, start_system_objects,
 };
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
 use controllers::{
@@ -90,7 +90,7 @@ impl<'a> ControllerManager<'a> {
         &self,
         keeps_endpoints: bool,
         cas: watch::Receiver<TrustedCas>,
-    ) -> Result<(), String> {
+    ) -> Result<Option<EndpointReconciler>, String> {
         // Spawned so that it can run in parallel.
         let client = self.client.clone();
         let flow_control = tokio::spawn(async move { producer::start(&client).await });
@@ -98,7 +98,7 @@ impl<'a> ControllerManager<'a> {
         let has_kubeconfig = self.server.settings.cluster_mode.is_none();
         let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created(self.config);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
-        start_system_objects(&self.client, &self.cluster, optional, cas).await?;
+        let endpoints = start_system_objects(&self.client, &self.cluster, optional, cas).await?;
         if self.server.access.rbac.is_some() {
             bootstrap_policy(&self.client, self.config.features()).await?;
             if has_kubeconfig {
@@ -108,7 +108,7 @@ impl<'a> ControllerManager<'a> {
         }
         flow_control.await.map_err(|error| error.to_string())??;
         self.server.health.set_bootstrapped();
-        Ok(())
+        Ok(endpoints)
     }
 
     /// Serves the stored CRDs, and starts the controllers that write objects.

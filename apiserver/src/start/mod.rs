@@ -145,7 +145,7 @@ pub(crate) async fn start_with(
     let authority = authority.map(Arc::new);
     let controllers = ControllerManager::new(&server, config, &pki, address.port(), false)
         .signing_with(authority.clone());
-    Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
+    let endpoints = Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
     let mut tokens = Vec::new();
     if settings.cluster_mode.is_none() {
         let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
@@ -161,8 +161,17 @@ pub(crate) async fn start_with(
     // Last, because it stops the replicas that lack the key.
     encryption.rewrite_unserved(&*raw).await;
     let url = url(address);
-    let ready =
-        Ready { server, listener, workers, shutdown, url, kubeconfig, authority, administrator };
+    let ready = Ready {
+        server,
+        listener,
+        workers,
+        shutdown,
+        url,
+        kubeconfig,
+        authority,
+        administrator,
+        endpoints,
+    };
     ready::follow_changes(&ready, &raw, encryption, pki, reloaded_cas);
     Ok(ready)
 }

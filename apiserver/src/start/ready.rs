@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use controllers::internal::EndpointReconciler;
 use controllers::system_objects::TrustedCas;
-use storage::Backend;
+use storage::{Backend, BackendKind};
 use tokio::sync::watch;
 
 use super::build::loader;
@@ -13,10 +14,13 @@ use crate::connections::{ConnectionInfo, Listener, Shutdown, Workers, secure_ser
 use crate::data::encryption::Encryption;
 use crate::identity::pki::{self, Kubeconfig, Pki};
 use crate::serving::{filters::Service, server::Server};
-use crate::settings::config::ManifestSource;
+use crate::settings::config::{Config, ManifestSource, VERSION};
+use crate::telemetry::logging;
 
 /// How long the audit log may take to write its last events.
 const AUDIT_CLOSE_MAX: Duration = Duration::from_secs(5);
+/// How long the exit waits for the server to leave the Service `kubernetes`, as in kube-apiserver.
+const LEAVE_MAX: Duration = Duration::from_secs(2);
 
 /// A server that is ready to serve.
 pub struct Ready {
@@ -30,6 +34,8 @@ pub struct Ready {
     /// The generated CA; a real cluster has none.
     pub(crate) authority: Option<Arc<pki::Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
+    /// `None` unless the store can have replicas.
+    pub(super) endpoints: Option<EndpointReconciler>,
 }
 
 impl Ready {
@@ -40,6 +46,21 @@ impl Ready {
         let loader = Loader { is_starting: false, ..loader };
         loader.apply(&plan.foundations).await?;
         loader.apply(&plan.objects).await
+    }
+
+    /// Logs what an operator needs to know of this server.
+    pub(crate) fn log_start(&self) {
+        let settings = &self.server.settings;
+        let address = self.listener.local_address();
+        tracing::info!(
+            target: logging::START,
+            version = VERSION,
+            kubernetes = settings.config.features().release().to_string(),
+            mode = if settings.cluster_mode.is_some() { "cluster" } else { "standalone" },
+            store = describe_store(&settings.config),
+            address = address.map(|address| address.to_string()).unwrap_or_default(),
+            "the server has started"
+        );
     }
 
     /// Serves until `stop`, then closes all connections at once. The audit log is still flushed.
@@ -58,11 +79,17 @@ impl Ready {
 
     /// Serves until the server is told to stop.
     pub async fn run(self) {
-        let Self { server, listener, workers, shutdown, .. } = self;
+        let Self { server, listener, workers, shutdown, endpoints, .. } = self;
+        let listed = endpoints.map(|it| tokio::spawn(it.run_until(shutdown.initiated.clone())));
         let (service, leading) = (Service(Arc::clone(&server)), Arc::clone(&server));
         tokio::spawn(async move { leading.draining.lead().await });
         // The workers outlive the audit log, because aborted streams still write events to it.
         listener.with_workers(workers.clone()).run(service, shutdown.clone()).await;
+        if let Some(mut listed) = listed {
+            let left = tokio::time::timeout(LEAVE_MAX, &mut listed);
+            let _in_time = shutdown.immediate.run_until_cancelled(left).await;
+            listed.abort();
+        }
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {
             tracing::warn!("{warning}");
         }
@@ -74,6 +101,18 @@ impl Ready {
             // A second signal skips the wait.
             let _in_time = shutdown.immediate.run_until_cancelled(closed).await;
         }
+    }
+}
+
+fn describe_store(config: &Config) -> String {
+    match (&config.etcd, config.storage_backend) {
+        (Some(etcd), _) => {
+            // A URL may have a user and a password before its host.
+            let members = etcd.servers.iter().filter_map(|url| url.rsplit('@').next());
+            format!("etcd at {} with the prefix {}", Vec::from_iter(members).join(","), etcd.prefix)
+        }
+        (None, BackendKind::Sled) => format!("sled in {}", config.data_dir.display()),
+        (None, BackendKind::Memory) => "memory".to_owned(),
     }
 }
 

@@ -102,7 +102,7 @@ async fn start(
     let server = Box::pin(build(settings, parts, Arc::new(copy), Logs::default())).await?;
     let controllers = ControllerManager::new(&server, &settings.config, pki, port, true);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
-    Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await
+    Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await.map(drop)
 }
 
 fn no_thread(error: &std::io::Error) -> StartError {

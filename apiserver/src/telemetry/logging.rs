@@ -4,9 +4,14 @@ use std::io::{self, Write};
 
 use tracing::Subscriber;
 use tracing::level_filters::LevelFilter;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::SubscriberExt as _;
 
 use crate::settings::config::LoggingFormat;
 use crate::system::lossy::Lossy;
+
+/// The target of the line that describes a started server. It is logged at every verbosity.
+pub(crate) const START: &str = "apiserver::started";
 
 static STANDARD_ERROR: Lossy = Lossy::new();
 
@@ -19,15 +24,16 @@ pub fn start(verbosity: u8, format: LoggingFormat) {
         2..=5 => LevelFilter::DEBUG,
         _ => LevelFilter::TRACE,
     };
+    let targets = Targets::new().with_default(level).with_target(START, LevelFilter::INFO);
     // The subscriber reports its own errors with a macro that panics if standard error fails.
     let lines = tracing_subscriber::fmt()
-        .with_max_level(level)
+        .with_max_level(level.max(LevelFilter::INFO))
         .log_internal_errors(false)
         .with_writer(move || LineWriter(format));
     let subscriber: Box<dyn Subscriber + Send + Sync> = match format {
-        LoggingFormat::Text => Box::new(lines.finish()),
+        LoggingFormat::Text => Box::new(lines.finish().with(targets)),
         LoggingFormat::Json => {
-            Box::new(lines.json().flatten_event(true).with_span_list(false).finish())
+            Box::new(lines.json().flatten_event(true).with_span_list(false).finish().with(targets))
         }
     };
     // Only a test that starts two servers in one process sets it twice.

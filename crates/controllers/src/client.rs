@@ -23,13 +23,15 @@ pub struct Client {
     pub(crate) stop: CancellationToken,
     /// Whether this replica does the work that one of them is enough for.
     pub(crate) leads: Arc<AtomicBool>,
+    /// Tells this replica to leave that work to another, before `stop`.
+    pub(crate) resign: CancellationToken,
 }
 
 impl Client {
     /// A client whose controllers end when `stop` is cancelled.
     #[must_use]
     pub fn new(registry: Arc<Registry>, stop: CancellationToken) -> Self {
-        Self { registry, stop, leads: Arc::new(true.into()) }
+        Self { registry, resign: stop.child_token(), stop, leads: Arc::new(true.into()) }
     }
 
     /// A client whose controllers can be stopped by themselves.

@@ -9,6 +9,7 @@ pub use crate::crd::api_services::take_over_from_crd;
 pub use crate::enabled::SimulationOptions;
 pub use crate::rbac::first_start::bootstrap_policy;
 pub use crate::simulated::writer::{Rescale, Rescaled};
+pub use crate::system_objects::endpoints::EndpointReconciler;
 pub use crate::system_objects::start::{OptionalObjects, start_system_objects};
 use crate::{Client, Controllers};
 

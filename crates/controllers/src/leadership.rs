@@ -20,12 +20,16 @@ use crate::{Client, Controllers, start_enabled};
 const NAMESPACE: &str = "kube-system";
 const THEIRS: &str = "kube-controller-manager";
 const OURS: &str = "apiserver-controllers";
+/// Ends the identity of a holder that shares the endpoints of the Service `kubernetes` with the other
+/// replicas. Up to version 0.1.4, the holder lists only itself there.
+const SHARES_ENDPOINTS: &str = "_shares-endpoints";
 const FIELD_MANAGER: &str = "kube-apiserver";
 const LEASE_SECONDS: i64 = 15;
 const RENEWED_AFTER_SECONDS: i64 = 4;
 /// With the age of the last renewal, less than the Lease lasts.
 const RENEWAL_MAX: Duration = Duration::from_secs(8);
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const HAND_OVER_POLL: Duration = Duration::from_millis(10);
 
 /// What the controllers need.
 pub struct Needs {
@@ -44,15 +48,33 @@ pub async fn start(client: &Client, needs: Needs) -> Result<(), String> {
         client.leads.store(true, Ordering::Relaxed);
         return start_enabled(client, &needs.enabled, &needs.root_ca, &needs.quota_locks).await;
     };
-    let mut leadership =
-        Leadership { leases, needs, holder: uuid::Uuid::new_v4().to_string(), running: None };
+    let holder = format!("{}{SHARES_ENDPOINTS}", uuid::Uuid::new_v4());
+    let mut leadership = Leadership { leases, needs, holder, running: None };
     leadership.decide().await?;
-    let stop = client.stop.clone();
+    let client = client.clone();
     tokio::spawn(async move {
-        stop.run_until_cancelled(leadership.keep_deciding()).await;
+        client.resign.run_until_cancelled(leadership.keep_deciding()).await;
         leadership.resign().await;
+        client.leads.store(false, Ordering::Relaxed);
     });
     Ok(())
+}
+
+/// Stops the controllers, and returns once this replica has freed the Lease.
+pub(crate) async fn hand_over(client: &Client) {
+    client.resign.cancel();
+    while client.leads.load(Ordering::Relaxed) && leader(client).is_some() {
+        tokio::time::sleep(HAND_OVER_POLL).await;
+    }
+}
+
+pub(crate) fn is_led_by_earlier_version(client: &Client) -> bool {
+    leader(client).is_some_and(|holder| !holder.ends_with(SHARES_ENDPOINTS))
+}
+
+fn leader(client: &Client) -> Option<String> {
+    let lease = client.served().object("coordination.k8s.io", "leases", NAMESPACE, OURS)?;
+    live_holder(&lease, client.clock.timestamp().unix_seconds()).map(str::to_owned)
 }
 
 struct Leadership {

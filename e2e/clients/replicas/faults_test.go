@@ -114,8 +114,8 @@ func TestARestoreStopsTheDeletionsThatItUndoes(t *testing.T) {
 func TestAReplicaThatIsDelayedOrDead(t *testing.T) {
 	t.Parallel()
 	members := startEtcd(t, 1, "http")
-	leader := startReplicas(t, 1, members, "--advertise-address=192.0.2.1")[0]
-	other := startReplicas(t, 1, members, "--advertise-address=192.0.2.2")[0]
+	leader := startReplicas(t, 1, members)[0]
+	other := startReplicas(t, 1, members)[0]
 	quota := namespace + "/resourcequotas/few"
 	uses := func(count string) func() bool {
 		return func() bool { return at(leader.expect(t, 200, "GET", quota, nil), "status.used.secrets") == count }
@@ -191,17 +191,6 @@ func TestAReplicaThatIsDelayedOrDead(t *testing.T) {
 		if first.Type != "BOOKMARK" || revision(first.Object) != from {
 			t.Fatal(from, first)
 		}
-	})
-
-	t.Run("the endpoints name the leader", func(t *testing.T) {
-		names := func(address string) bool {
-			_, endpoints := other.call("GET", namespace+"/endpoints/kubernetes", nil)
-			_, slice := other.call("GET", "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes", nil)
-			return at(endpoints, "subsets.addresses.ip") == address && at(slice, "endpoints.addresses") == "["+address+"]"
-		}
-		eventually(t, "the first leader is named", func() bool { return names("192.0.2.1") })
-		leader.kill()
-		eventually(t, "its successor is named", func() bool { return names("192.0.2.2") })
 	})
 }
 

@@ -2,8 +2,9 @@
 
 mod api_services;
 mod authentication;
-mod endpoints;
+pub(crate) mod endpoints;
 mod objects;
+mod server_leases;
 pub(crate) mod start;
 
 use api::json::Fields;
@@ -40,7 +41,10 @@ pub async fn start_with(
     cas: watch::Receiver<TrustedCas>,
 ) -> Result<(), String> {
     let optional = OptionalObjects { keeps_endpoints, keeps_account: true };
-    start_system_objects(client, info, optional, cas).await
+    if let Some(endpoints) = start_system_objects(client, info, optional, cas).await? {
+        client.spawn(endpoints.run_until(client.stop.clone()));
+    }
+    Ok(())
 }
 
 async fn repair_addresses(client: &Client, services: &ServiceNetwork) {

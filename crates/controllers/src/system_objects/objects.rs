@@ -1,6 +1,6 @@
 //! The cluster's bootstrap objects.
 
-use std::net::{IpAddr, Ipv4Addr, UdpSocket};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, UdpSocket};
 
 use kinds::services::Network;
 use serde_json::{Value, json};
@@ -71,7 +71,7 @@ pub struct ClusterInfo<'a> {
 /// What the objects depend on.
 pub(super) struct Cluster {
     /// The ClusterIP of the `kubernetes` Service.
-    service_address: IpAddr,
+    pub(super) service_address: IpAddr,
     networks: Vec<Network>,
     /// The advertised address, if it is known and valid for an endpoint.
     address: Option<IpAddr>,
@@ -104,6 +104,11 @@ impl Cluster {
             now,
             group_versions,
         }
+    }
+
+    /// Where pods reach this server, if its address is valid for an endpoint.
+    pub(super) fn endpoint(&self) -> Option<SocketAddr> {
+        Some(SocketAddr::new(self.address?, self.port))
     }
 }
 
@@ -145,8 +150,10 @@ pub(super) fn required(cluster: &Cluster) -> Vec<SystemObject> {
     required.extend(service_networks(cluster));
     let account = json!({ "metadata": { "name": "default" } });
     required.push(SystemObject::new("", "serviceaccounts", account).within("default"));
-    required.push(service(cluster));
-    required.extend(endpoints(cluster));
+    required.push(service(cluster.service_address, cluster.port));
+    if let Some(address) = cluster.address {
+        required.extend(endpoints(&[address], cluster.port));
+    }
     required.push(legacy_token_tracking(cluster));
     let groups = cluster.group_versions.iter();
     let services = groups.filter_map(|(group, version)| api_services::local(group, version));
@@ -184,9 +191,9 @@ fn service_networks(cluster: &Cluster) -> Option<SystemObject> {
 }
 
 /// The `kubernetes` Service, which has the first address of the range.
-fn service(cluster: &Cluster) -> SystemObject {
-    let family = family(cluster.service_address);
-    let address = cluster.service_address.to_string();
+pub(super) fn service(address: IpAddr, target_port: u16) -> SystemObject {
+    let family = family(address);
+    let address = address.to_string();
     let object = json!({
         "metadata": {
             "name": "kubernetes",
@@ -204,34 +211,33 @@ fn service(cluster: &Cluster) -> SystemObject {
                 "name": "https",
                 "port": 443,
                 "protocol": "TCP",
-                "targetPort": cluster.port,
+                "targetPort": target_port,
             }],
         },
     });
     SystemObject::new("", "services", object).within("default").keeping(&["/spec/ports"])
 }
 
-/// The Endpoints and EndpointSlice of the `kubernetes` Service.
-fn endpoints(cluster: &Cluster) -> Vec<SystemObject> {
-    let Some(address) = cluster.address else { return Vec::new() };
-    let port = json!({ "name": "https", "port": cluster.port, "protocol": "TCP" });
+/// The Endpoints and EndpointSlice of the `kubernetes` Service. `addresses` are of one family.
+pub(super) fn endpoints(addresses: &[IpAddr], port: u16) -> Vec<SystemObject> {
+    let Some(&first) = addresses.first() else { return Vec::new() };
+    let port = json!({ "name": "https", "port": port, "protocol": "TCP" });
+    let in_subset = |address: &IpAddr| json!({ "ip": address.to_string() });
+    let in_slice = |address: &IpAddr| json!({ "addresses": [address.to_string()], "conditions": { "ready": true } });
     let old = json!({
         "metadata": {
             "name": "kubernetes",
             "labels": { "endpointslice.kubernetes.io/skip-mirror": "true" },
         },
-        "subsets": [{ "addresses": [{ "ip": address.to_string() }], "ports": [port] }],
+        "subsets": [{ "addresses": Value::from_iter(addresses.iter().map(in_subset)), "ports": [port] }],
     });
     let slice = json!({
         "metadata": {
             "name": "kubernetes",
             "labels": { "kubernetes.io/service-name": "kubernetes" },
         },
-        "addressType": family(address),
-        "endpoints": [{
-            "addresses": [address.to_string()],
-            "conditions": { "ready": true },
-        }],
+        "addressType": family(first),
+        "endpoints": Value::from_iter(addresses.iter().map(in_slice)),
         "ports": [port],
     });
     vec![

@@ -6,10 +6,9 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
+use super::endpoints::EndpointReconciler;
 use super::objects::{Cluster, SystemObject, required};
-use super::{
-    ClusterInfo, TrustedCas, api_services, authentication, endpoints, pass, repair_addresses,
-};
+use super::{ClusterInfo, TrustedCas, api_services, authentication, pass, repair_addresses};
 use crate::Client;
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
@@ -27,21 +26,25 @@ pub struct OptionalObjects {
     pub keeps_account: bool,
 }
 
-/// Like [`super::start_with`], with a choice of objects.
+/// Like [`super::start_with`], with a choice of objects. Among replicas, the caller must run the
+/// reconciler once the server takes requests.
 pub async fn start_system_objects(
     client: &Client,
     info: &ClusterInfo<'_>,
     OptionalObjects { keeps_endpoints, keeps_account }: OptionalObjects,
     cas: watch::Receiver<TrustedCas>,
-) -> Result<(), String> {
-    let (mut required, services) = (required(&Cluster::new(client, info)), info.services.clone());
+) -> Result<Option<EndpointReconciler>, String> {
+    let cluster = Cluster::new(client, info);
+    let mut required = required(&cluster);
+    let services = info.services.clone();
+    let mut endpoints = None;
     required.retain(|it| keeps_endpoints || !["endpoints", "endpointslices"].contains(&it.plural));
     required.retain(|it| keeps_account || it.plural != "serviceaccounts");
     if client.has_replicas() {
         // Until its Lease says otherwise.
         client.leads.store(false, Ordering::Relaxed);
         if keeps_endpoints {
-            endpoints::start(client, &mut required);
+            endpoints = EndpointReconciler::take_over(client, &cluster, &mut required);
         }
     }
     api_services::create_in_new_store(client, &required).await;
@@ -74,5 +77,5 @@ pub async fn start_system_objects(
             }
         }
     });
-    Ok(())
+    Ok(endpoints)
 }
