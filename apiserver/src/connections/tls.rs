@@ -4,6 +4,7 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use https::internal::LogLimit;
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::CryptoProvider;
 use rustls::server::ServerConfig;
@@ -132,11 +133,24 @@ impl Tls {
                 false => bundle.verify(leaf, intermediates, Usage::ClientAuth, now),
             });
         if let [Err(as_client), Err(as_proxy)] = &verdicts {
-            // The client only sees 401.
             let why = if *as_client == ChainError::UnknownAuthority { as_proxy } else { as_client };
-            tracing::warn!(%why, "a client certificate is not accepted");
+            log_rejection(leaf, why);
         }
         verdicts.map(Result::ok)
+    }
+}
+
+/// The client only sees 401, so this line is how an operator finds an expired certificate.
+fn log_rejection(leaf: &CertificateDer<'_>, why: &ChainError) {
+    static REJECTIONS: LogLimit = LogLimit::new();
+    let certificate = auth::pkix::Certificate::parse(leaf).ok();
+    let name = certificate.as_ref().map_or("", |it| it.subject.common_name());
+    // A stranger chooses these texts.
+    let common_name = format!("{name:.253}");
+    let subject = format!("{common_name} {:?}", std::mem::discriminant(why));
+    if let Some(skipped) = REJECTIONS.admit(&subject) {
+        let why = format!("{:.1000}", why.to_string());
+        tracing::warn!(common_name, %why, skipped, "a client certificate is not accepted");
     }
 }
 

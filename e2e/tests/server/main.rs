@@ -15,6 +15,7 @@ mod envtest;
 mod files;
 mod identity;
 mod life;
+mod operator_log;
 mod paths;
 mod pipes;
 mod process;

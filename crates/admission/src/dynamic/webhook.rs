@@ -14,12 +14,15 @@ use super::request::{Objects, Request};
 use super::review::{self, Answer, Version};
 use crate::observer::CallEnding;
 use codec::json as text;
+use https::internal::LogLimit;
 use https::webhook::{ConfigError, CredentialsByHost, Webhook};
 use registry::internal::{Dependency, Wait};
 use registry::resources::Resource;
 
 /// The default of `timeoutSeconds`.
 const TIMEOUT_SECONDS: u64 = 10;
+
+static FAILURES: LogLimit = LogLimit::new();
 
 /// A compiled webhook.
 #[derive(Debug)]
@@ -139,11 +142,8 @@ impl AdmissionWebhook {
             Ok(response) => response,
             Err(CallFailure { code, why }) => {
                 call.ending = Some(CallEnding::Failed(code));
-                if self.fails_closed {
-                    return Err(self.failure(&why));
-                }
-                tracing::warn!(webhook = self.name, %why, "a webhook failed; it is passed over");
-                return Ok(None);
+                self.log_failure(&why);
+                return if self.fails_closed { Err(self.failure(&why)) } else { Ok(None) };
             }
         };
         response.warnings.iter().for_each(|warning| request.warn(warning));
@@ -157,6 +157,14 @@ impl AdmissionWebhook {
         let refusal = review::refusal(&self.name, &response.result);
         call.ending = Some(CallEnding::Denied(refusal.code));
         Err(refusal)
+    }
+
+    fn log_failure(&self, why: &str) {
+        let Some(skipped) = FAILURES.admit(&self.name) else { return };
+        let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
+        // The cause can hold a whole response.
+        let why = format!("{why:.1000}");
+        tracing::warn!(webhook = self.name, failure_policy, %why, skipped, "an admission webhook failed");
     }
 
     fn failure(&self, why: &str) -> Status {

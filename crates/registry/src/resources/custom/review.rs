@@ -16,6 +16,7 @@ use validation::object_meta::{self, Metadata, NameRule};
 use super::{CrdVersions, decode};
 use crate::resources::GroupVersionKind;
 use codec::json as text;
+use https::internal::LogLimit;
 use https::webhook::{ConfigError, Services, Webhook};
 
 /// How long a webhook may take.
@@ -196,7 +197,8 @@ impl Reviewed {
         for indexes in others.values() {
             let sent: Vec<Value> = indexes.iter().map(|index| objects[*index].clone()).collect();
             let converted = self.convert_all(services, &sent, &wanted.api_version).await;
-            let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why })?;
+            let converted = converted.map_err(|why| ReviewError { kind: kind_of(&sent), why });
+            let converted = converted.inspect_err(log_failure)?;
             for (index, object) in indexes.iter().zip(converted) {
                 objects[*index] = object;
             }
@@ -248,6 +250,15 @@ impl Reviewed {
             check_v1(&reply, &uid).map_err(Failure::Response)?;
         }
         converted(reply, objects, wanted)
+    }
+}
+
+fn log_failure(error: &ReviewError) {
+    static FAILURES: LogLimit = LogLimit::new();
+    if let Some(skipped) = FAILURES.admit(&error.kind.to_string()) {
+        // The cause can hold a whole response.
+        let why = format!("{:.1000}", error.to_string());
+        tracing::warn!(%why, skipped, "a conversion webhook failed");
     }
 }
 

@@ -1,0 +1,84 @@
+//! What the log says at the default verbosity.
+
+use std::io::{BufReader, Write as _};
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::case::{Body, Call};
+use e2e::clock::poll;
+use e2e::http::{Introduction, Timeouts, read_response};
+use e2e::server::{Backend, Launch, Server};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+fn start() -> (Server, TempDir) {
+    let folder = tempfile::tempdir().unwrap();
+    let launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    let launch = launch.flag("--logging-format=json").flag("--emulated-version=1.34");
+    (launch.start().unwrap(), folder)
+}
+
+fn lines(folder: &TempDir, message: &str) -> Vec<Value> {
+    let log = std::fs::read_to_string(folder.path().join("stderr.log")).unwrap();
+    let lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    lines.filter(|line| line["message"] == message).collect()
+}
+
+fn eventually<T>(found: impl FnMut() -> Option<T>) -> T {
+    poll(Duration::from_secs(60), Duration::from_millis(20), found).unwrap()
+}
+
+#[test]
+fn the_start_is_described() {
+    let (server, folder) = start();
+    let line = eventually(|| lines(&folder, "the server has started").pop());
+    let fields =
+        ["version", "kubernetes", "mode", "store"].map(|name| line[name].as_str().unwrap());
+    assert_eq!(fields, [env!("CARGO_PKG_VERSION"), "1.34", "standalone", "memory"]);
+    assert!(server.ready_line().contains(line["address"].as_str().unwrap()), "{line}");
+}
+
+#[test]
+fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
+    let (server, folder) = start();
+    let post = |path: &str, object: Value| {
+        let call = Call::of("POST", path).with_body(Body::Json(object));
+        server.target().call(&call).unwrap().head.status
+    };
+    let closed = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let url = format!("https://{closed}");
+    let webhooks = ["Fail", "Ignore"].map(|policy| {
+        json!({"name": format!("{}.example.com", policy.to_lowercase()), "failurePolicy": policy,
+            "clientConfig": {"url": url}, "sideEffects": "None", "admissionReviewVersions": ["v1"],
+            "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]})
+    });
+    let configurations = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations";
+    assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
+
+    let secret = json!({"metadata": {"generateName": "a"}});
+    eventually(|| {
+        (post("/api/v1/namespaces/default/secrets", secret.clone()) == 500).then_some(())
+    });
+    for name in ["fail.example.com", "ignore.example.com"] {
+        let failures = || lines(&folder, "an admission webhook failed").into_iter();
+        let line = eventually(|| failures().find(|line| line["webhook"] == name));
+        assert!(line["why"].as_str().unwrap().ends_with("connection refused"), "{line}");
+    }
+}
+
+#[test]
+fn a_rejected_client_certificate_is_named_with_its_cause() {
+    let (server, folder) = start();
+    let made = rcgen::generate_simple_self_signed([]).unwrap();
+    let identity = Some((made.cert.pem(), made.signing_key.serialize_pem()));
+    let client = Introduction { protocols: Vec::new(), identity };
+    let mut connection =
+        server.target().address.connect_as(Timeouts::of_seconds(60), &client).unwrap();
+    write!(connection, "GET /api HTTP/1.1\r\nHost: a\r\n\r\n").unwrap();
+    connection.flush().unwrap();
+    assert_eq!(read_response(&mut BufReader::new(connection), "GET").unwrap().head.status, 401);
+
+    let line = eventually(|| lines(&folder, "a client certificate is not accepted").pop());
+    assert_eq!(line["common_name"], "rcgen self signed cert");
+    assert_eq!(line["why"], "x509: certificate signed by unknown authority");
+}
