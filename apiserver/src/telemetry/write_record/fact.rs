@@ -73,6 +73,9 @@ pub(crate) struct Names {
     /// Its controller, or else its first owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) owner: Option<Owner>,
+    /// Only of an object without an owner.
+    #[serde(default, rename = "generateName", skip_serializing_if = "String::is_empty")]
+    pub(crate) generate_name: String,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,6 +96,11 @@ impl Names {
             namespace: metadata.namespace.clone(),
             name: clipped(&metadata.name),
             uid: clipped(&metadata.uid),
+            generate_name: if owner.is_none() {
+                clipped(&metadata.generate_name)
+            } else {
+                String::new()
+            },
             owner: owner.map(|owner| Owner {
                 kind: clipped(&match owner.api_version.split_once('/') {
                     Some((group, _)) => format!("{}.{group}", owner.kind),

@@ -3,12 +3,44 @@
 //! A correct burst also creates while its first children are held, and a correct controller may
 //! replace children more often with lag. Neither has more children at once than without lag.
 //! One that only deletes later does, but it creates no other children than without lag.
+//!
+//! A child in another namespace can have no owner reference. Such objects are grouped by their
+//! `generateName`.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::{Children, History, Suspect, and_others, path};
-use crate::telemetry::write_record::fact::{Millis, Outcome, Write};
+use crate::telemetry::write_record::fact::{Millis, Names, Outcome, Write};
+
+/// The kind of the families that have only a `generateName` in common.
+const NO_OWNER: &str = "";
+
+/// What the objects of a family share.
+#[derive(Default, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Parent<'a> {
+    kind: &'a str,
+    /// The owner's name, or the `generateName`.
+    name: &'a str,
+    /// The owner's uid, or the namespace in which the names are generated.
+    scope: &'a str,
+}
+
+impl<'a> Parent<'a> {
+    fn of(object: &'a Names) -> Option<Self> {
+        if let Some(owner) = &object.owner {
+            return Some(Self { kind: &owner.kind, name: &owner.name, scope: &owner.uid });
+        }
+        // A correct controller may report more with lag.
+        let is_event = matches!(object.resource.as_str(), "events" | "events.events.k8s.io");
+        let is_grouped = !object.generate_name.is_empty() && !is_event;
+        is_grouped.then_some(Self {
+            kind: NO_OWNER,
+            name: &object.generate_name,
+            scope: &object.namespace,
+        })
+    }
+}
 
 /// The children that one owner has of one resource.
 #[derive(Default)]
@@ -16,6 +48,8 @@ struct Family<'a> {
     owner: &'a str,
     /// The most that it had at once.
     peak: usize,
+    /// How many were created in all.
+    created: usize,
     /// Until when the latest creations are held.
     unseen: VecDeque<Millis>,
     /// The last create with a new name that raised the peak while others were held, and their number.
@@ -30,17 +64,25 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
     let usual: BTreeSet<_> = writes.map(|write| resource_and_name(write)).collect();
     let (baseline, lagging) = (families(baseline, &usual), families(lagging, &usual));
     let suspects = lagging.iter().filter_map(|(key @ (kind, resource), families)| {
-        let grown: Vec<_> = with_usual_peaks(families, baseline.get(key)?)
+        let without_lag = baseline.get(key)?;
+        let is_owned = *kind != NO_OWNER;
+        let grown: Vec<_> = with_usual_peaks(families, without_lag)
             .into_iter()
             .filter(|(family, usual)| family.peak > *usual)
+            .filter(|(family, _)| is_owned || is_created_more(family.owner, families, without_lag))
             .filter_map(|(family, usual)| Some((family, usual, family.blind_create?)))
             .collect();
         let (family, usual, (create, unseen)) =
             grown.iter().max_by_key(|(family, usual, _)| family.peak - usual)?;
+        let creator = if is_owned { *kind } else { "a client" };
+        let (label, held) = if is_owned { ("", "of its") } else { ("generateName ", "such") };
         Some(Suspect {
-            claim: format!("{kind} creates more {resource} with lag: {}, not {usual}", family.peak),
+            claim: format!(
+                "{creator} creates more {resource} with lag: {}, not {usual}",
+                family.peak
+            ),
             example: format!(
-                "{}: created {} while the creation of {unseen} of its {resource} was held{}",
+                "{label}{}: created {} while the creation of {unseen} {held} {resource} was held{}",
                 path(&create.object.namespace, family.owner),
                 create.object.name,
                 and_others(grown.len()),
@@ -48,6 +90,18 @@ pub(super) fn find(baseline: &[History<'_>], lagging: &[History<'_>]) -> Vec<Sus
         })
     });
     suspects.collect()
+}
+
+/// Whether a run has created more objects of a `generateName` with lag than without. Tests generate
+/// names too, and how many of their objects live at once on one server depends on timing.
+fn is_created_more(name: &str, lagging: &[Family<'_>], baseline: &[Family<'_>]) -> bool {
+    // A prefix that only one run has is random in part, so all prefixes count together.
+    let is_in_both = baseline.iter().any(|family| family.owner == name);
+    let created = |families: &[Family<'_>]| -> usize {
+        let comparable = families.iter().filter(|family| !is_in_both || family.owner == name);
+        comparable.map(|family| family.created).sum()
+    };
+    created(lagging) > created(baseline)
 }
 
 fn resource_and_name(write: &Write) -> (&str, &str) {
@@ -60,14 +114,14 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
     for history in run {
         let (mut children, mut families) = (Children::default(), BTreeMap::<_, Family<'_>>::new());
         for &write in &history.writes {
-            children.apply(write, write.object.owner.as_ref().map(|owner| owner.uid.as_str()));
-            let (resource, Some(owner)) = (write.object.resource.as_str(), &write.object.owner)
-            else {
-                continue;
-            };
-            let family = families.entry((owner.kind.as_str(), resource, &owner.uid)).or_default();
-            let living = children.of(&owner.uid, resource).len();
+            let parent = Parent::of(&write.object);
+            children.apply(write, parent);
+            let Some(parent) = parent else { continue };
+            let resource = write.object.resource.as_str();
+            let family = families.entry((parent, resource)).or_default();
+            let living = children.of(parent, resource).len();
             if write.outcome == Outcome::Created {
+                family.created += 1;
                 while family.unseen.front().is_some_and(|until| *until <= write.at) {
                     family.unseen.pop_front();
                 }
@@ -77,10 +131,10 @@ fn families<'a>(run: &[History<'a>], usual: &BTreeSet<(&'a str, &'a str)>) -> Fa
                 }
                 family.unseen.extend(history.unseen_until(&write.object));
             }
-            (family.owner, family.peak) = (&owner.name, family.peak.max(living));
+            (family.owner, family.peak) = (parent.name, family.peak.max(living));
         }
-        for ((kind, resource, _), family) in families {
-            all.entry((kind, resource)).or_default().push(family);
+        for ((parent, resource), family) in families {
+            all.entry((parent.kind, resource)).or_default().push(family);
         }
     }
     for families in all.values_mut() {

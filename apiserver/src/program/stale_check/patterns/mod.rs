@@ -57,18 +57,19 @@ impl<'a> History<'a> {
     }
 }
 
-/// The children that clients have written and not deleted, up to some write.
+/// The children that clients have written and not deleted, up to some write. `K` identifies an
+/// owner.
 #[derive(Default)]
-struct Children<'a> {
-    /// By the owner's uid, their resource and their own uid.
-    living: BTreeMap<&'a str, BTreeMap<&'a str, BTreeMap<&'a str, &'a Names>>>,
-    /// The uid of each child's owner.
-    owners: BTreeMap<&'a str, &'a str>,
+struct Children<'a, K = &'a str> {
+    /// By their owner, their resource and their own uid.
+    living: BTreeMap<K, BTreeMap<&'a str, BTreeMap<&'a str, &'a Names>>>,
+    /// Each child's owner.
+    owners: BTreeMap<&'a str, K>,
 }
 
-impl<'a> Children<'a> {
-    /// `owner` is the uid of the object's owner after the write.
-    fn apply(&mut self, write: &'a Write, owner: Option<&'a str>) {
+impl<'a, K: Ord + Copy> Children<'a, K> {
+    /// `owner` is the object's owner after the write.
+    fn apply(&mut self, write: &'a Write, owner: Option<K>) {
         let object = &write.object;
         if let Some(former) = self.owners.remove(object.uid.as_str()) {
             self.of(former, &object.resource).remove(object.uid.as_str());
@@ -80,7 +81,7 @@ impl<'a> Children<'a> {
         }
     }
 
-    fn of(&mut self, owner: &'a str, resource: &'a str) -> &mut BTreeMap<&'a str, &'a Names> {
+    fn of(&mut self, owner: K, resource: &'a str) -> &mut BTreeMap<&'a str, &'a Names> {
         self.living.entry(owner).or_default().entry(resource).or_default()
     }
 }

@@ -2,8 +2,9 @@ use serde_json::json;
 
 use super::*;
 
-/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool, and `/NAME` is a namespace
-/// without an owner. The changes of both are held for `lag`.
+/// Each step is `TIME ACTION NAME`. `OWNER.NAME` is a pod of a pool. `/NAME` is a namespace,
+/// and `PREFIX+NAME` a Job with a `generateName`, both without an owner. The changes of all three are
+/// held for `lag`.
 fn record(lag: Millis, steps: &str) -> Vec<Fact> {
     let mut facts = Vec::new();
     for step in steps.split(", ") {
@@ -15,6 +16,10 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
             object["resource"] = json!("pods");
             object["owner"] = json!({ "kind": "Pool", "name": owner, "uid": owner });
         }
+        if let Some((prefix, _)) = name.split_once('+') {
+            object["resource"] = json!("jobs.batch");
+            object["generateName"] = json!(prefix);
+        }
         if let Some(name) = name.strip_prefix('/') {
             object = json!({ "resource": "namespaces", "name": name, "uid": format!("/{name}") });
         }
@@ -24,7 +29,7 @@ fn record(lag: Millis, steps: &str) -> Vec<Fact> {
             write["removedFinalizers"] = json!(["a/b"]);
         }
         facts.push(write);
-        if lag > 0 && name.contains(['.', '/']) && ["created", "changed"].contains(&action) {
+        if lag > 0 && name.contains(['.', '/', '+']) && ["created", "changed"].contains(&action) {
             let event = if action == "created" { "ADDED" } else { "MODIFIED" };
             facts.push(
                 json!({ "fact": "held", "at": at, "until": at + lag, "event": event, "object": object }),
@@ -114,4 +119,24 @@ fn a_child_that_can_have_no_owner_reference_is_known_by_its_name() {
         let older = format!("0 created /{child}, 1 created db, 3 finalized db");
         assert_eq!(found(&baseline, &older), "");
     }
+}
+
+#[test]
+fn objects_without_an_owner_are_grouped_by_their_generate_name() {
+    let expected = |prefix| {
+        format!(
+            "a client creates more jobs.batch with lag: 2, not 1 | \
+             generateName n/{prefix}: created {prefix}+y while the creation of 1 such jobs.batch was held"
+        )
+    };
+    assert_eq!(found("0 created a+1", "0 created a+x, 9 created a+y"), expected("a"));
+    assert_eq!(found("0 created a+1", "0 created b+x, 9 created b+y"), expected("b"));
+    assert_eq!(found("0 created a+1", "0 created a+x, 9 created b+y"), "");
+    assert_eq!(found("0 created a+1", "0 created a+x, 400 created a+y"), "");
+}
+
+#[test]
+fn as_many_generated_names_as_without_lag_are_not_suspect_if_they_overlap_longer() {
+    let baseline = "0 created a+1, 1 deleted a+1, 2 created a+2";
+    assert_eq!(found(baseline, "0 created a+x, 2 created a+y, 301 deleted a+x"), "");
 }
