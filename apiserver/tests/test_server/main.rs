@@ -22,6 +22,7 @@ mod pod_security_metrics;
 mod remote;
 mod reserved_keys;
 mod selectors;
+mod service_replicas;
 mod settings;
 mod takeover;
 mod webhook_credentials;
@@ -61,6 +62,24 @@ async fn garbage_is_collected_and_namespaces_are_deleted() {
     assert_eq!(admin.call("DELETE", "/api/v1/namespaces/a", &Value::Null).await.0, 200);
     wait_until_gone(&mut admin, "/api/v1/namespaces/a").await;
     wait_until_gone(&mut admin, &format!("{CONFIG_MAPS}/owned")).await;
+}
+
+#[tokio::test]
+async fn a_new_server_has_all_events_since_resource_version_one() {
+    use http_body_util::BodyExt as _;
+
+    let server = TestServer::start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    let events = "/api/v1/namespaces/default/events";
+    let event =
+        json!({ "metadata": { "name": "a" }, "involvedObject": { "namespace": "default" } });
+    assert_eq!(admin.call("POST", events, &event).await.0, 201);
+
+    let path = format!("{events}?watch=true&resourceVersion=1");
+    let mut watch = admin.send("GET", &path, &Value::Null).await;
+    let line = watch.frame().await.unwrap().unwrap().into_data().unwrap();
+    let first: Value = serde_json::from_slice(&line).unwrap();
+    assert_eq!(first["type"], "ADDED", "{first}");
 }
 
 #[tokio::test]
