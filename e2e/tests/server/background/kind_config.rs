@@ -336,6 +336,21 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
 }
 
 #[test]
+fn without_an_image_the_newest_version_that_has_the_feature_gates_is_served() {
+    let by_patch = "kubeadmConfigPatches: ['{kind: ClusterConfiguration, \
+        apiServer: {extraArgs: {feature-gates: GangScheduling=true}}}']";
+    for config in ["featureGates: {GenericWorkload: true, GangScheduling: true}", by_patch] {
+        let home = Home::new();
+        home.write("config", &format!("{HEAD}{config}"));
+        let with_image = "kind create cluster --config config --image kindest/node:v1.37.0";
+        home.fails(with_image, "unrecognized feature gate: GangScheduling");
+        let (said, get) = create(&home, "", "--config config");
+        assert!(said.contains("--image kindest/node:v1.36.0"), "{said}");
+        assert_eq!(get("/version")["minor"], "36");
+    }
+}
+
+#[test]
 fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
     let home = Home::new();
     home.ok("mkdir patches; touch patches/kube-apiserver+json.yaml");
@@ -376,6 +391,8 @@ fn a_config_that_is_wrong_or_cannot_be_honoured_is_refused() {
         ("nodes: [{labels: {spot: yes}}]", "\"spot\" would be read as true"),
         ("nodes: [{labels: {v: 1.1}}, {labels: {v: 1.10}}]", "\"v\" would be read as 1.1"),
         ("node: []", "unknown field `node`"),
+        ("nodes: [{extraPortMappings: [{hostPort: 80}, {role: worker}]}]", "unknown field `role`"),
+        ("nodes: [{extraMounts: [{role: worker}]}]", "unknown field `role`"),
         ("featureGates: {Nope: true}", "Nope"),
     ] {
         home.write("config", &format!("{HEAD}{config}"));

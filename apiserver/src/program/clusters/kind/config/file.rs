@@ -41,10 +41,24 @@ pub(super) struct NodeConfig {
     pub(super) image: String,
     pub(super) labels: BTreeMap<String, String>,
     pub(super) extra_mounts: Vec<Mount>,
-    extra_port_mappings: Vec<Value>,
+    extra_port_mappings: Vec<PortMapping>,
     pub(super) kubeadm_config_patches: Vec<String>,
     #[serde(rename = "kubeadmConfigPatchesJSON6902")]
     pub(super) kubeadm_json_patches: Vec<JsonPatch>,
+}
+
+/// It has no effect here. Its fields are checked, because a misindented node would vanish in it.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct PortMapping {
+    #[serde(rename = "containerPort")]
+    _container_port: Value,
+    #[serde(rename = "hostPort")]
+    _host_port: Value,
+    #[serde(rename = "listenAddress")]
+    _listen_address: Value,
+    #[serde(rename = "protocol")]
+    _protocol: Value,
 }
 
 #[derive(Debug, Clone, Default, Deserialize)]

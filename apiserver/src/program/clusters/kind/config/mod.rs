@@ -21,7 +21,7 @@ use std::net::IpAddr;
 use std::path::Path;
 
 use api::json::Fields as _;
-use features::Release;
+use features::{Features, Release};
 use validation::format::{Unit, dns_subdomain};
 
 pub(crate) use self::error::ConfigError;
@@ -91,8 +91,16 @@ pub(super) fn plan(
         // The server reports a wrong value.
         Some(values) => Release::from_flag(values.iter().map(String::as_str)).unwrap_or_default(),
     };
-    let generator =
-        Generator { config: &config, cluster: &place.name, release: release.unwrap_or_default() };
+    let has_image = image.is_some_and(|image| !image.is_empty())
+        || config
+            .nodes
+            .iter()
+            .any(|node| node.role == Role::ControlPlane && !node.image.is_empty());
+    let release = match release {
+        None if !has_image => release_for_gates(&config, &place.name, warnings),
+        chosen => chosen.unwrap_or_default(),
+    };
+    let generator = Generator { config: &config, cluster: &place.name, release };
     let mut configured = configure(&generator, warnings)?;
 
     // The first control plane node runs `kubeadm init`. The others join, and get all but their
@@ -159,6 +167,34 @@ pub(super) fn plan(
     }
     let launch = Launch { topology: Some(topology), flags, copies: mounts.copies };
     Ok(Plan { launch, reached: mounts.reached })
+}
+
+/// The default release, or else the newest that accepts the file's feature gates. A file without an
+/// image was written for the default image of some version of kind.
+fn release_for_gates(config: &Config, cluster: &str, warnings: &mut Warnings) -> Release {
+    let check = |release| {
+        let gates = gates_of_server(&Generator { config, cluster, release })?;
+        Some(Features::from_flag(release, gates.iter().map(String::as_str)))
+    };
+    let default = Release::default();
+    // The start reports any other fault of the file.
+    let Some(Err(why)) = check(default) else { return default };
+    let Some(release) = Release::all().rev().find(|it| matches!(check(*it), Some(Ok(_)))) else {
+        return default;
+    };
+    warnings.add(format!(
+        "Kubernetes {release} is served, because the config names no image and its feature gates do \
+         not fit {default} ({why}). Choose the version with --image kindest/node:v{release}.0"
+    ));
+    release
+}
+
+/// The values of the API server's `--feature-gates`, after the patches.
+fn gates_of_server(generator: &Generator<'_>) -> Option<Vec<String>> {
+    let configured = configure(generator, &mut Warnings::default()).ok()?;
+    let mut first = configured.into_iter().find(|node| node.config.role == Role::ControlPlane)?;
+    let flags = first.take(CLUSTER).flags("apiServer.extraArgs", |name| name == "feature-gates");
+    Some(flags.ok()?.into_iter().map(|(_, value)| value).collect())
 }
 
 fn configure<'a>(
