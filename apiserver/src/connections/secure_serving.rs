@@ -35,7 +35,8 @@ pub(crate) fn replace(listener: &Listener, settings: &Settings, pki: &Pki) -> Re
     Ok(())
 }
 
-fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
+/// The TLS settings of the flags and certificates.
+pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {
     let config = &settings.config;
     let authorities = Authorities {
         clients: pki.client_cas(),

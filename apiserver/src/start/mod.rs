@@ -6,6 +6,7 @@
 mod build;
 mod controller_manager;
 pub(crate) mod load;
+pub(crate) mod offline;
 mod prepare;
 mod ready;
 pub(crate) mod test_server;

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use admission::dynamic::WebhookCredentials;
+use delegation::aggregation::Aggregator;
 use registry::resources::Resources;
 
 use super::build::Parts;
@@ -29,6 +31,38 @@ pub(super) struct Prepared {
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
+/// What the files of the flags say, but for those of certificates, etcd and the audit log.
+pub(super) struct Files {
+    pub(super) admission: admission::Config,
+    pub(super) restrictions: admission::Restrictions,
+    pub(super) credentials: WebhookCredentials,
+    pub(super) plan: Plan,
+    pub(super) encryption: Arc<Encryption>,
+    pub(super) access: AccessFiles,
+    pub(super) aggregator: Aggregator,
+}
+
+impl Files {
+    pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
+        let config = &settings.config;
+        let (admission, restrictions, credentials) = files::admission::complete(settings)?;
+        let plan = Plan::read(&config.load)?;
+        let encryption = Encryption::configured(settings.encryption.as_ref())?;
+        let access = AccessFiles::read(config)?;
+        let aggregator =
+            files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
+        match settings.kubelet.as_ref().map(files::outgoing::kubelet) {
+            Some(Err(why)) if settings.cluster_mode.is_some() => {
+                return Err(why.to_string().into());
+            }
+            // Released versions did not read these files.
+            Some(Err(why)) => tracing::warn!("no kubelet can be reached: {why}"),
+            _ => {}
+        }
+        Ok(Self { admission, restrictions, credentials, plan, encryption, access, aggregator })
+    }
+}
+
 pub(super) async fn prepare(
     settings: &Settings,
     shutdown: &Shutdown,
@@ -37,9 +71,6 @@ pub(super) async fn prepare(
     let config = &settings.config;
     checks::check_flags(settings)?;
     let strict_transport_security = checks::strict_transport_security(settings)?;
-    let (admission, restrictions, credentials) = files::admission::complete(settings)?;
-    let plan = Arc::new(Plan::read(&config.load)?);
-    let encryption = Encryption::configured(settings.encryption.as_ref())?;
     let create_log = settings.create_log.as_deref();
     create_log.map(CreateLog::check).transpose().map_err(|error| error.to_string())?;
     let write_record = settings.write_record.as_deref();
@@ -47,16 +78,10 @@ pub(super) async fn prepare(
     // The type tables are built meanwhile.
     let (features, runtime_config) = (config.features(), config.runtime_config.clone());
     let resources = aside(move || Ok(Resources::for_features(features, &runtime_config)));
-    let access = AccessFiles::read(config)?;
-    let aggregator =
-        files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
+    let Files { admission, restrictions, credentials, plan, encryption, access, aggregator } =
+        Files::read(settings)?;
+    let plan = Arc::new(plan);
     let is_real_cluster = settings.cluster_mode.is_some();
-    match settings.kubelet.as_ref().map(files::outgoing::kubelet) {
-        Some(Err(why)) if is_real_cluster => return Err(why.to_string().into()),
-        // Released versions did not read these files.
-        Some(Err(why)) => tracing::warn!("no kubelet can be reached: {why}"),
-        _ => {}
-    }
     let store = Store::find(config).await;
     let store =
         store.map_err(|error| if is_real_cluster { error.in_real_cluster() } else { error })?;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api::json::Fields as _;
 use registry::objects::metadata;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{Manifest, ManifestError, ManifestSource, read};
 
@@ -88,5 +88,20 @@ impl Plan {
         let mut foundations = Vec::from_iter(ranked.into_iter().map(|(_, manifest)| manifest));
         let objects = foundations.split_off(count);
         Ok(Self { foundations, objects })
+    }
+
+    /// For a trial that must call no webhook. A CRD with a conversion webhook is applied as it is,
+    /// so that it is validated, and then again without the webhook.
+    pub(crate) fn without_conversion_webhooks(mut self) -> Self {
+        let converts = |manifest: &&Manifest| {
+            let conversion = manifest.object.member("spec").member("conversion");
+            manifest.group_kind() == CRD && conversion.text("strategy") == "Webhook"
+        };
+        let mut again: Vec<_> = self.foundations.iter().filter(converts).cloned().collect();
+        for crd in &mut again {
+            crd.object["spec"]["conversion"] = json!({ "strategy": "None" });
+        }
+        self.foundations.extend(again);
+        self
     }
 }

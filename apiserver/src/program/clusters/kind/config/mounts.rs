@@ -49,7 +49,7 @@ pub(super) enum Format {
 
 impl Format {
     /// The format of the file that a field names.
-    fn named_by(self, field: &str) -> Option<Self> {
+    pub(super) fn named_by(self, field: &str) -> Option<Self> {
         match (self, field) {
             (Self::Admission, "path") => Some(Self::Webhooks),
             (Self::Admission | Self::Webhooks, "kubeConfigFile") => Some(Self::Kubeconfig),

@@ -13,6 +13,7 @@ use super::super::flags::format;
 use super::super::kubeadm::{self, CLUSTER, Flags, V1BETA4};
 use super::super::mounts::Format;
 use super::Error;
+use super::local_files::WRITTEN;
 use super::server::{RELEASE, Server};
 use crate::program::envtest::release;
 
@@ -30,8 +31,6 @@ const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read fo
 /// Lists to which a flag adds. Any other flag replaces the file's.
 const ADDING: [&str; 4] =
     ["feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins"];
-/// Flags that name a file to write.
-const WRITTEN: [&str; 2] = ["audit-log-path", "log-creates"];
 
 #[derive(Default, PartialEq)]
 pub(super) struct Addition {

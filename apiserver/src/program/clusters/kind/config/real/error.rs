@@ -47,6 +47,10 @@ pub(crate) enum Error {
     Overridden(String),
     #[error("the server would not start: {}", .0.join("\n"))]
     Flags(Vec<String>),
+    #[error("the server would not start: {0}")]
+    File(String),
+    #[error("cannot make a certificate for checking the mounted files: {0}")]
+    StandIn(#[from] rcgen::Error),
 }
 
 impl Error {

@@ -7,6 +7,7 @@
 mod addition;
 mod binary;
 mod error;
+mod local_files;
 mod server;
 #[cfg(test)]
 mod tests;

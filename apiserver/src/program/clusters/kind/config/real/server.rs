@@ -1,6 +1,6 @@
 //! The API server's pod as kubeadm would write it, and whether this program would start in it.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use features::Release;
 use serde_json::Value;
@@ -12,17 +12,24 @@ use super::super::kubeadm::{self, CLUSTER, Document, Flags, V1BETA4};
 use super::super::mounts::Mounts;
 use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or};
 use super::Error;
+use super::local_files::LocalFiles;
+use crate::settings::config::Settings;
 use crate::settings::{checks, flags};
+use crate::start::offline;
 
 pub(super) const RELEASE: &str = "emulated-version";
+const ADMISSION: &str = "admission-control-config-file";
 
-/// kubeadm's flags besides `KEYS` and `FRONT_PROXY`, as far as other flags depend on them.
-const USUAL: [(&str, &str); 5] = [
+/// kubeadm's flags besides those for keys and `FRONT_PROXY`, as far as the checks depend on them.
+const USUAL: [(&str, &str); 4] = [
+    ("allow-privileged", "true"),
     ("enable-admission-plugins", "NodeRestriction"),
     ("etcd-servers", "https://127.0.0.1:2379"),
+    ("service-account-issuer", "https://kubernetes.default.svc.cluster.local"),
+];
+const KUBELET_KEYS: [(&str, &str); 2] = [
     ("kubelet-client-certificate", "apiserver-kubelet-client.crt"),
     ("kubelet-client-key", "apiserver-kubelet-client.key"),
-    ("service-account-issuer", "https://kubernetes.default.svc.cluster.local"),
 ];
 
 pub(super) struct Server {
@@ -31,6 +38,12 @@ pub(super) struct Server {
     /// `apiServer.extraVolumes`
     pub(super) volumes: Vec<Value>,
     pub(super) mounts: Mounts,
+    /// kubeadm's `certificatesDir`.
+    keys: PathBuf,
+    /// `networking.serviceSubnet`
+    services: String,
+    /// Whether etcd is the user's own, and so may have objects before the first start.
+    has_external_etcd: bool,
 }
 
 impl Server {
@@ -46,10 +59,13 @@ impl Server {
         let mut warnings = Warnings::default();
         let mut cluster: Document = configure(&generator, &mut warnings)?[first].take(CLUSTER);
         let volumes = cluster.patched["apiServer"]["extraVolumes"].as_array().cloned();
+        let keys = PathBuf::from(or(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
+        let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
+        let has_external_etcd = !cluster.patched["etcd"]["external"].is_null();
         let mounts = Mounts::new(
             config.nodes[first].extra_mounts.clone(),
             cluster.take(VOLUMES, "a list of volumes")?,
-            Path::new(&or(cluster.text("certificatesDir")?, KEYS_DIRECTORY)),
+            &keys,
         );
         let mut flags = cluster.peek_flags("apiServer.extraArgs")?;
         for (name, _) in &mut flags {
@@ -59,7 +75,8 @@ impl Server {
             *name =
                 flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
         }
-        Ok(Self { flags, volumes: volumes.unwrap_or_default(), mounts })
+        let volumes = volumes.unwrap_or_default();
+        Ok(Self { flags, volumes, mounts, keys, services, has_external_etcd })
     }
 
     /// The value that a flag has from the file, or else from kubeadm.
@@ -68,27 +85,64 @@ impl Server {
         kubeadm::last(&self.flags, name).or(usual).unwrap_or_default()
     }
 
-    /// If only the node knows its release, the flags must suit one that is served.
+    /// If only the node knows its release, the flags and files must suit one that is served.
     pub(super) fn check(mut self) -> Result<(), Error> {
-        let Err(errors) = self.check_with(None) else { return Ok(()) };
-        let is_open = kubeadm::last(&self.flags, RELEASE).is_none();
-        match is_open && Release::all().any(|release| self.check_with(Some(release)).is_ok()) {
-            true => Ok(()),
-            false => Err(Error::Flags(errors)),
+        let Err(mut error) = self.check_with(None) else { return Ok(()) };
+        if kubeadm::last(&self.flags, RELEASE).is_some() {
+            return Err(error);
         }
+        for release in Release::all() {
+            let Err(other) = self.check_with(Some(release)) else { return Ok(()) };
+            // This release takes the flags, so the fault is in a file.
+            if matches!((&error, &other), (Error::Flags(_), Error::File(_))) {
+                error = other;
+            }
+        }
+        Err(error)
     }
 
-    fn check_with(&mut self, release: Option<Release>) -> Result<(), Vec<String>> {
-        let usual = USUAL.into_iter().chain(KEYS).chain(FRONT_PROXY);
-        let usual = usual.filter(|(name, _)| kubeadm::last(&self.flags, name).is_none());
-        let all = usual.chain(self.flags.iter().map(|(name, value)| (&**name, &**value)));
-        let all = all.map(|(name, value)| format!("--{name}={value}"));
-        let all = all.chain(release.map(|release| format!("--{RELEASE}={release}")));
-        let mut settings = flags::parse_real_cluster(all.map(Into::into).collect())?;
-        // The only file that these checks read.
+    fn check_with(&mut self, release: Option<Release>) -> Result<(), Error> {
+        let flags = self.all_flags(release);
+        let mut settings = parse(&flags)?;
+        // The only file that the checks of flags read.
         let egress = settings.egress_selectors.take();
         settings.egress_selectors =
             egress.and_then(|path| Some(self.mounts.in_container(&path).ok()?.path));
-        checks::check_flags(&settings).map_err(|error| vec![error])
+        checks::check_flags(&settings).map_err(|error| match &settings.egress_selectors {
+            Some(path) if error.starts_with("--egress") => {
+                Error::File(format!("{}: {error}", path.display()))
+            }
+            _ => Error::Flags(vec![error]),
+        })?;
+        let mut files = LocalFiles::new(&mut self.mounts, &self.keys)?;
+        let local = files.translate(&flags)?;
+
+        // Whether a manifest is accepted depends on the stored objects, the other manifests
+        // and admission.
+        let is_store_new =
+            !self.has_external_etcd && kubeadm::last(&self.flags, "etcd-servers").is_none();
+        let count = |flags: &Flags, name| flags.iter().filter(|flag| flag.0 == name).count();
+        let is_mounted = |name| count(&local, name) == count(&flags, name);
+        let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
+        offline::check_files(parse(&local)?, applies_manifests)
+            .map_err(|error| Error::File(files.in_users_terms(error.to_string())))
     }
+
+    /// kubeadm's flags, and those of the file in their place.
+    fn all_flags(&self, release: Option<Release>) -> Flags {
+        let usual = USUAL.into_iter().chain(FRONT_PROXY);
+        let usual = usual.chain([("service-cluster-ip-range", self.services.as_str())]);
+        let usual = usual.map(|(name, value)| (name, value.to_owned()));
+        let keys = KEYS.into_iter().chain(KUBELET_KEYS);
+        let keys = keys.map(|(name, file)| (name, self.keys.join(file).display().to_string()));
+        let kept = usual.chain(keys).filter(|(name, _)| kubeadm::last(&self.flags, name).is_none());
+        let kept = kept.map(|(name, value)| (name.to_owned(), value));
+        let release = release.map(|release| (RELEASE.to_owned(), release.to_string()));
+        kept.chain(self.flags.clone()).chain(release).collect()
+    }
+}
+
+fn parse(flags: &Flags) -> Result<Settings, Error> {
+    let words = flags.iter().map(|(name, value)| format!("--{name}={value}").into());
+    flags::parse_real_cluster(words.collect()).map_err(Error::Flags)
 }

@@ -1,3 +1,5 @@
+mod mounted_files;
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -10,6 +12,7 @@ use crate::system::exit::Exit;
 const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
 const PROGRAM: &str = "/usr/local/bin/kube-apiserver";
 const VERSION: &str = "/usr/local/bin/emulated-version";
+const CONFIG_MAP: &str = "{apiVersion: v1, kind: ConfigMap, metadata: {name: a}}";
 
 /// An ELF file for this machine with one segment of this type, which spans the file.
 fn elf(segment: u8) -> Vec<u8> {
@@ -314,8 +317,11 @@ fn a_file_of_this_machine_is_mounted_only_if_the_server_reads_just_that() {
     let mut mounts = Server::read(&value(&printed), 0, V1BETA3).unwrap().mounts;
     let place = mounts.in_container(Path::new(&paths[2])).unwrap();
     assert_eq!((place.path, place.is_read_only), (folder.path("tokens").into(), true));
+    folder.write("jwks", include_str!("../../../../../../../../e2e/data/issuer-keys.json"), 0o600);
+    fs::create_dir(folder.path("manifests")).unwrap();
+    folder.write("manifests/a.yaml", CONFIG_MAP, 0o600);
     let keys = "--oidc-issuer-url=https://a.test --oidc-client-id=a \
-        --oidc-jwks-file=https://a.test=@tokens --load=@";
+        --oidc-jwks-file=https://a.test=@jwks --load=@manifests";
     let (flags, _) = pod(&folder.printed("", keys), V1BETA3);
     assert!(flags.contains("oidc-jwks-file=https://a.test=/opt/apiserver/oidc-jwks-file"));
     assert!(flags.contains("load=/opt/apiserver/load"));

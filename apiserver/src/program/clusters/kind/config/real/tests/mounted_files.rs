@@ -1,0 +1,179 @@
+//! A mounted file with which the server would refuse to start is an error.
+
+use std::io::ErrorKind;
+use std::net::TcpListener;
+use std::os::unix::fs::symlink;
+
+use super::*;
+
+const IMAGE: &str = "image: 'a:v1.34.0'";
+const GROUP: &str = "apiVersion: apiserver.config.k8s.io/v1";
+
+/// A file for kind that mounts the folder's `files` at `/in`, and gives the server these flags.
+fn mounting(folder: &Folder, flags: &str) -> String {
+    fs::create_dir_all(folder.path("files")).unwrap();
+    let mount = format!("{{hostPath: {}, containerPath: /node}}", folder.path("files"));
+    let volume = "{name: a, hostPath: /node, mountPath: /in, readOnly: true}";
+    let server = with_server(&format!("extraVolumes: [{volume}], extraArgs: {{{flags}}}"));
+    format!("{server}nodes: [{{{IMAGE}, extraMounts: [{mount}]}}]")
+}
+
+#[track_caller]
+fn assert_accepted(folder: &Folder, body: &str, flags: &str) {
+    folder.rewrite(format!("{HEAD}{body}"), flags).unwrap();
+}
+
+/// The error has the start's message, and the path of `file` on this machine.
+#[track_caller]
+fn assert_rejected(folder: &Folder, body: &str, flags: &str, file: &str, message: &str) {
+    let error = folder.rewrite(format!("{HEAD}{body}"), flags).unwrap_err();
+    assert!(error.contains(message) && error.contains(&folder.path(file)), "{error}");
+}
+
+fn kubeconfig(url: &str, authority: &str) -> String {
+    format!(
+        "{{apiVersion: v1, kind: Config, current-context: a, users: [{{name: a, user: {{}}}}], \
+         contexts: [{{name: a, context: {{cluster: a, user: a}}}}], clusters: [{{name: a, \
+         cluster: {{server: '{url}', certificate-authority: '{authority}'}}}}]}}"
+    )
+}
+
+/// Each flag that names a file which the start reads, with the flags that it needs.
+const READ: [(&str, &str); 17] = [
+    ("load", ""),
+    ("audit-policy-file", "audit-log-path: \"-\""),
+    ("audit-webhook-config-file", ""),
+    ("token-auth-file", ""),
+    ("authentication-config", ""),
+    ("authentication-token-webhook-config-file", ""),
+    ("authorization-config", ""),
+    ("authorization-webhook-config-file", "authorization-mode: Webhook"),
+    ("admission-control-config-file", ""),
+    ("encryption-provider-config", ""),
+    ("oidc-ca-file", "oidc-issuer-url: \"https://a.invalid\", oidc-client-id: a"),
+    ("client-ca-file", ""),
+    ("requestheader-client-ca-file", ""),
+    ("kubelet-certificate-authority", ""),
+    ("etcd-cafile", ""),
+    ("service-account-key-file", ""),
+    ("service-account-signing-key-file", ""),
+];
+
+#[test]
+fn a_broken_or_missing_file_is_rejected_and_one_of_the_node_is_accepted() {
+    let folder = Folder::new();
+    for (flag, others) in READ {
+        let with = |path| mounting(&folder, &format!("{flag}: {path}, {others}"));
+        assert_accepted(&folder, &with("/etc/kubernetes/pki/of-the-node"), "");
+        folder.write("files/broken", "{broken", 0o600);
+        for file in ["broken", "missing"] {
+            let body = mounting(&folder, &format!("{flag}: /in/{file}, {others}"));
+            assert_rejected(&folder, &body, "", &format!("files/{file}"), "would not start");
+        }
+    }
+}
+
+#[test]
+fn a_certificate_is_checked_with_its_key_if_both_are_mounted() {
+    let folder = Folder::new();
+    let both = mounting(&folder, "tls-cert-file: /in/crt, tls-private-key-file: /in/key");
+    let [one, other] = [(); 2].map(|()| rcgen::generate_simple_self_signed([]).unwrap());
+    folder.write("files/crt", one.cert.pem(), 0o600);
+    folder.write("files/key", one.signing_key.serialize_pem(), 0o600);
+    assert_accepted(&folder, &both, "");
+    assert_accepted(&folder, &mounting(&folder, "tls-cert-file: /in/crt"), "");
+    folder.write("files/key", other.signing_key.serialize_pem(), 0o600);
+    assert_rejected(&folder, &both, "", "files/", "would not start");
+}
+
+#[test]
+fn manifests_are_applied_as_in_the_cluster() {
+    let folder = Folder::new();
+    let body = format!("networking: {{serviceSubnet: 10.7.0.0/16}}\nnodes: [{{{IMAGE}}}]");
+    let service = "{apiVersion: v1, kind: Service, metadata: {name: a, namespace: kube-system}, \
+        spec: {clusterIP: 10.7.0.50, ports: [{port: 80}]}}";
+    let privileged = "{apiVersion: v1, kind: PodTemplate, metadata: {name: a}, template: {spec: \
+        {containers: [{name: a, image: a, securityContext: {privileged: true}}]}}}";
+    folder.write("a.yaml", format!("{service}\n---\n{privileged}"), 0o600);
+    assert_accepted(&folder, &body, "--load=@a.yaml");
+    for (manifest, message) in [
+        (service.replace("10.7.", "10.96."), "failed to allocate IP 10.96.0.50"),
+        (service.replace("kube-system", "none"), "namespaces \"none\" not found"),
+        (service.replace("Service", "Servise"), "no matches for kind \"Servise\""),
+    ] {
+        folder.write("a.yaml", manifest, 0o600);
+        assert_rejected(&folder, &body, "--load=@a.yaml", "a.yaml:1", message);
+    }
+}
+
+#[test]
+fn files_that_a_file_names_are_found_through_the_mounts() {
+    let folder = Folder::new();
+    let body = mounting(&folder, "admission-control-config-file: /in/admission");
+    let plugin = "{name: ValidatingAdmissionWebhook, path: webhooks}";
+    let admission = format!("{{{GROUP}, kind: AdmissionConfiguration, plugins: [{plugin}]}}");
+    folder.write("files/admission", &admission, 0o600);
+    let webhooks =
+        format!("{{{GROUP}, kind: WebhookAdmissionConfiguration, kubeConfigFile: /in/k}}");
+    folder.write("files/webhooks", webhooks, 0o600);
+    folder.write("files/k", kubeconfig("https://a.invalid", "/etc/kubernetes/pki/ca.crt"), 0o600);
+    assert_accepted(&folder, &body, "");
+    folder.write("files/admission", admission.replace("plugins", "typo: 1, plugins"), 0o600);
+    assert_rejected(&folder, &body, "", "files/admission", "unknown field \"typo\"");
+    folder.write("files/admission", &admission, 0o600);
+    fs::remove_file(folder.path("files/k")).unwrap();
+    assert_rejected(&folder, &body, "", "files/k", "No such file");
+}
+
+#[test]
+fn what_works_only_outside_the_container_is_rejected() {
+    let folder = Folder::new();
+    let body = mounting(&folder, "load: /in");
+    folder.write("files/a.yaml", CONFIG_MAP, 0o600);
+    symlink("a.yaml", folder.path("files/b.yaml")).unwrap();
+    assert_accepted(&folder, &body, "");
+    symlink(folder.path("files/a.yaml"), folder.path("files/c.yaml")).unwrap();
+    assert_rejected(&folder, &body, "", "files/c.yaml", "symbolic link");
+    let body = mounting(&folder, "audit-log-path: /in/audit.log");
+    assert_rejected(&folder, &body, "", "files/audit.log", "mounted read-only");
+}
+
+#[test]
+fn no_webhook_is_called_and_no_log_is_written() {
+    let folder = Folder::new();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("https://{}/", listener.local_addr().unwrap());
+    let flags = "load: /in/a.yaml, audit-policy-file: /in/policy, audit-log-path: /in/log, \
+        audit-webhook-config-file: /in/k, authentication-token-webhook-config-file: /in/k, \
+        authorization-mode: Webhook, authorization-webhook-config-file: /in/k";
+    let flags = format!("{flags}, oidc-issuer-url: \"{url}\", oidc-client-id: a");
+    let body = mounting(&folder, &flags).replace("readOnly: true", "readOnly: false");
+    folder.write("files/k", kubeconfig(&url, "/etc/kubernetes/pki/ca.crt"), 0o600);
+    let policy = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
+    folder.write("files/policy", policy, 0o600);
+    let schema = "schema: {openAPIV3Schema: {type: object, properties: {size: {type: integer}}}}";
+    let manifests = format!(
+        "apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {{name: widgets.example.com}}
+spec:
+  group: example.com
+  scope: Cluster
+  names: {{plural: widgets, kind: Widget}}
+  versions:
+  - {{name: v1, served: true, storage: true, {schema}}}
+  - {{name: v2, served: true, storage: false, {schema}}}
+  conversion:
+    strategy: Webhook
+    webhook: {{conversionReviewVersions: [v1], clientConfig: {{url: '{url}'}}}}
+---
+{{apiVersion: example.com/v2, kind: Widget, metadata: {{name: a}}, size: 1}}"
+    );
+    folder.write("files/a.yaml", &manifests, 0o600);
+    assert_accepted(&folder, &body, "");
+    folder.write("files/a.yaml", manifests.replace("size: 1", "size: big"), 0o600);
+    assert_rejected(&folder, &body, "", "files/a.yaml", "size");
+    listener.set_nonblocking(true).unwrap();
+    assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
+    assert!(!Path::new(&folder.path("files/log")).exists());
+}

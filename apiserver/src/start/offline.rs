@@ -1,0 +1,64 @@
+//! The steps of a real cluster's start that need neither etcd nor a socket, for `kind-config`.
+
+use std::net::{Ipv4Addr, SocketAddr};
+use std::sync::Arc;
+
+use api::time::{Clock, SystemClock};
+use registry::resources::Resources;
+use storage::memory::Memory;
+
+use super::build::Parts;
+use super::prepare::Files;
+use super::{StartError, trial};
+use crate::connections::{Shutdown, secure_serving};
+use crate::identity::access::TokenKeys;
+use crate::identity::pki::Pki;
+use crate::settings::config::Settings;
+use crate::settings::files::outgoing;
+use crate::telemetry::{audit::Audit, metrics::Counting};
+
+/// Fails as a start in cluster mode would for a file that it reads. It writes and contacts nothing.
+/// With `applies_manifests`, those of `--load` are also applied to an empty store in memory.
+pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
+    https::crypto::install_default();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = runtime.map_err(|error| format!("cannot start threads: {error}"))?;
+    runtime.block_on(Box::pin(check(settings, applies_manifests)))
+}
+
+async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
+    settings.config.audit.log = None;
+    // For a wildcard address the trial would look for this machine's own.
+    settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
+    let config = &settings.config;
+    let files = Files::read(&settings)?;
+    config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(|error| error.to_string())?;
+    let pki = Pki::of_flags(config)?;
+    let keys = TokenKeys::new(config, &pki)?;
+    secure_serving::tls(&settings, &pki).map_err(|error| error.to_string())?;
+    let clock: Arc<dyn Clock> = Arc::new(SystemClock);
+    let counting = Counting::of(config.features().release());
+    let webhook = settings.audit_webhook.as_ref();
+    Audit::open_with(&config.audit, webhook, counting.audit(), Arc::clone(&clock))?;
+    if !applies_manifests || !trial::is_needed(config) {
+        return Ok(());
+    }
+    let parts = Parts {
+        resources: Resources::for_features(config.features(), &config.runtime_config),
+        keys,
+        access: files.access,
+        tokens: None,
+        admission: files.admission,
+        restrictions: files.restrictions,
+        credentials: files.credentials,
+        aggregator: files.aggregator,
+        counting,
+        clock,
+        address: SocketAddr::new(config.bind_address, config.secure_port),
+        strict_transport_security: None,
+        runtimes: Vec::new(),
+        shutdown: Shutdown::default(),
+    };
+    let plan = Arc::new(files.plan.without_conversion_webhooks());
+    trial::run(&settings, &parts, &pki, Memory::new(), &plan).await
+}
