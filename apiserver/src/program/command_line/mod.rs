@@ -15,7 +15,7 @@ use features::Release;
 
 use self::cluster::ClusterCommand;
 use crate::program::commands::apf::{self, Apf};
-use crate::program::commands::{Subcommand, kind_assets};
+use crate::program::commands::{Subcommand, kind_assets, stray};
 use crate::program::envtest::{Etcd, Persona};
 use crate::settings::config::{Config, Settings, VERSION};
 use crate::settings::flags::{self, Mode, variable};
@@ -111,8 +111,11 @@ pub(crate) fn invocation_with(
         Some(stale_check::NAME) => stale_check::USAGE,
         _ => "",
     };
-    let matches = parser::program().try_get_matches_from(arguments).map_err(|error| {
-        let mut exit = Exit::from_parser(&error);
+    let matches = parser::program().try_get_matches_from(&arguments).map_err(|error| {
+        let mut exit = match persona {
+            Persona::Own => stray::explain(parser::program(), &arguments, &error),
+            _ => Exit::from_parser(&error),
+        };
         if let (ErrorKind::UnknownArgument, Exit::Failure(text)) = (error.kind(), &mut exit) {
             text.push_str(usage);
         }

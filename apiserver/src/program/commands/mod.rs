@@ -10,6 +10,7 @@ mod inputs;
 pub(crate) mod kind_assets;
 pub(crate) mod setup_envtest;
 mod storage;
+pub(crate) mod stray;
 #[cfg(test)]
 mod tests;
 mod validate;

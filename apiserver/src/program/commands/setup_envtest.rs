@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use features::{FlagError, Release};
 
-use super::{Findings, envtest_assets};
+use super::{Findings, envtest_assets, stray};
 use crate::program::envtest::release;
 use crate::system::exit::Exit;
 use crate::system::shell;
@@ -50,8 +50,8 @@ pub(crate) fn parser() -> Command {
 }
 
 pub(crate) fn run(arguments: &[OsString]) -> Result<Findings, Exit> {
-    let matches =
-        parser().try_get_matches_from(arguments).map_err(|error| Exit::from_parser(&error))?;
+    let matches = parser().try_get_matches_from(arguments);
+    let matches = matches.map_err(|error| stray::explain(parser(), arguments, &error))?;
     let text = |name| matches.get_one::<String>(name).map_or("", String::as_str);
     if text("command") == "version" {
         let text = format!("{NAME} version: v{}\n", env!("CARGO_PKG_VERSION"));

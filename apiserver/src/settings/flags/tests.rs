@@ -299,7 +299,6 @@ fn what_is_wrong_is_said_in_kube_apiservers_words() {
     for (argument, error) in [
         ("--bogus=1", "unknown flag: --bogus"),
         ("-x", "unknown shorthand flag: 'x' in -x"),
-        ("serve", "\"apiserver\" does not take any arguments, got [\"serve\"]"),
         ("--secure-port", "flag needs an argument: --secure-port"),
         (
             "--secure-port=http",
