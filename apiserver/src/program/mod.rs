@@ -4,6 +4,7 @@ pub(crate) mod clusters;
 pub(crate) mod command_line;
 pub mod commands;
 pub mod envtest;
+mod launcher;
 pub(crate) mod remote;
 mod run;
 mod run_environment;
@@ -40,6 +41,11 @@ const OWN_THREADS: usize = 2;
 pub fn main() -> ExitCode {
     let parent = Parent::now();
     let arguments: Vec<_> = std::env::args_os().collect();
+    if let Some([name, rest @ ..]) = launcher::original(&arguments) {
+        let error = launcher::restart_as(name, rest);
+        return fail(&format!("Error: cannot start as {}: {error}\n", name.display()));
+    }
+    name_process(&arguments);
     if let Some(code) = under_another_name(&arguments, parent) {
         return code;
     }
@@ -112,6 +118,16 @@ pub fn main() -> ExitCode {
             end(&kind::real::run(&request).map_or_else(failed, Exit::Success), failure)
         }
         Err(exit) => end(&exit, failure),
+    }
+}
+
+/// Lets `pgrep etcd` find a stand-in that a script has started, which has the name of our file.
+fn name_process(arguments: &[OsString]) {
+    if let Some(program) = arguments.first()
+        && Persona::of(program) != Persona::Own
+        && let Some(name) = std::path::Path::new(program).file_name()
+    {
+        crate::system::os::set_process_name(name);
     }
 }
 

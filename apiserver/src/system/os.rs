@@ -78,6 +78,13 @@ pub(crate) fn is_mount_point(path: &Path) -> bool {
     }
 }
 
+/// Sets the name that `ps` and `pgrep` show for this process. Only Linux allows that.
+pub(crate) fn set_process_name(name: &std::ffi::OsStr) {
+    if cfg!(target_os = "linux") {
+        drop(std::fs::write("/proc/self/comm", name.as_encoded_bytes()));
+    }
+}
+
 /// This machine's name.
 pub(crate) fn hostname() -> Option<String> {
     let system = rustix::system::uname();

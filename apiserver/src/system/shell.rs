@@ -1,7 +1,7 @@
 //! Paths in commands that people paste into a shell.
 
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 /// A path as one word of a POSIX shell.
 pub(crate) fn quoted(path: &Path) -> String {
@@ -11,15 +11,20 @@ pub(crate) fn quoted(path: &Path) -> String {
     if text.chars().all(is_plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
 }
 
-/// Looks `name` up in `PATH`, and returns an absolute path for use as a symlink target.
-pub(crate) fn on_path(name: &Path) -> Option<std::path::PathBuf> {
-    let path = std::env::var_os("PATH")?;
+/// Looks `name` up in `PATH`, and returns an absolute path.
+pub(crate) fn on_path(name: &Path) -> Option<PathBuf> {
+    all_on_path(name).into_iter().next()
+}
+
+/// The absolute paths of all programs of that name, in the order of `PATH`.
+pub(crate) fn all_on_path(name: &Path) -> Vec<PathBuf> {
+    let Some(path) = std::env::var_os("PATH") else { return Vec::new() };
     let candidates = std::env::split_paths(&path).map(|folder| folder.join(name));
-    let mut programs = candidates.filter(|candidate| {
+    let programs = candidates.filter(|candidate| {
         std::fs::metadata(candidate)
             .is_ok_and(|it| it.is_file() && it.permissions().mode() & 0o111 != 0)
     });
-    std::path::absolute(programs.next()?).ok()
+    programs.filter_map(|program| std::path::absolute(program).ok()).collect()
 }
 
 #[cfg(test)]

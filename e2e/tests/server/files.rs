@@ -100,13 +100,13 @@ fn envtest_assets_leaves_a_kubectl_that_runs_wherever_path_finds_it() {
         let kubectl = folder.path().join(real).join("kubectl");
         fs::create_dir_all(folder.path().join(real)).unwrap();
         symlink("disk", folder.path().join("link")).unwrap();
-        fs::write(&kubectl, "the real one").unwrap();
+        fs::write(&kubectl, "#!/bin/sh\nprintf 'the real one'").unwrap();
         fs::set_permissions(&kubectl, fs::Permissions::from_mode(0o755)).unwrap();
         let mut command = Command::new(fs::canonicalize(binary::server().unwrap()).unwrap());
         command.args(["envtest-assets", assets]).current_dir(folder.path()).env("PATH", path);
         assert!(command.output().unwrap().status.success());
-        let found = fs::read_to_string(folder.path().join(assets).join("kubectl"));
-        assert_eq!(found.unwrap(), "the real one");
+        let found = Command::new(folder.path().join(assets).join("kubectl")).output();
+        assert_eq!(found.unwrap().stdout, b"the real one");
     }
 }
 

@@ -17,6 +17,7 @@ use self::cluster::ClusterCommand;
 use crate::program::commands::apf::{self, Apf};
 use crate::program::commands::{Subcommand, kind_assets, stray};
 use crate::program::envtest::{Etcd, Persona};
+use crate::program::launcher;
 use crate::settings::config::{Config, Settings, VERSION};
 use crate::settings::flags::{self, Mode, variable};
 use crate::system::exit::Exit;
@@ -64,8 +65,10 @@ pub(crate) enum Invocation {
 /// [`crate::program::main`] carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets` and
 /// `kind-config`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
+    let arguments: Vec<_> = arguments.into_iter().collect();
+    let arguments = launcher::original(&arguments).unwrap_or(&arguments).to_vec();
     // A `Config` cannot hold cluster mode, so it gets the defaults for tests.
-    let name = match invocation_with(arguments.into_iter().collect(), None, None)? {
+    let name = match invocation_with(arguments, None, None)? {
         Invocation::Serve(settings) => {
             let config = flags::into_config(*settings);
             return Ok(Command::Serve(Box::new(config)));

@@ -2,21 +2,20 @@
 
 use std::fs;
 use std::io;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use features::Release;
 
-use super::Findings;
+use super::{Findings, setup_envtest};
 use crate::program::envtest::{Persona, release};
+use crate::program::launcher::{self, SIGNATURE};
 use crate::system::exit::Exit;
 use crate::system::shell;
 
 pub(super) const NAME: &str = "envtest-assets";
 const KUBECTL: &str = "kubectl";
-/// A phrase of the help text, which identifies the executable of any release.
-const SIGNATURE: &str = "A small Kubernetes API server";
 
 /// The arguments of `apiserver envtest-assets`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +40,7 @@ pub(super) fn parser() -> Command {
         )
         .arg(
             Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(
-                "Copy the program instead of linking to it, for a directory that will be moved",
+                "Copy the program instead of writing scripts that start it, for a directory that will be moved",
             ),
         )
 }
@@ -78,22 +77,44 @@ pub(crate) fn install(
     let file = folder.join(release::FILE);
     release::write(&file, release).map_err(failed(&file))?;
     let kubectl = folder.join(KUBECTL);
-    if let Some(found) = shell::on_path(KUBECTL.as_ref()).filter(|_| !kubectl.exists()) {
-        put(&found, &kubectl, false).map_err(failed(&kubectl))?;
+    if let Some(program) = kubectl_to_start(&kubectl) {
+        put_script_for(&program, &kubectl).map_err(failed(&kubectl))?;
     }
-    let setup = folder.join(super::setup_envtest::NAME);
-    if !setup.exists() {
-        put(Path::new("kube-apiserver"), &setup, false).map_err(failed(&setup))?;
+    // A real setup-envtest that make has installed here stays.
+    let setup = folder.join(setup_envtest::NAME);
+    if !is_another_program(&setup, &own_path()?).map_err(failed(&setup))? {
+        install_as(&[setup_envtest::NAME], &folder, copy)?;
     }
     Ok(folder)
+}
+
+/// The user's kubectl, for which `asset` is to become a script; `None` if `asset` stays as it is.
+fn kubectl_to_start(asset: &Path) -> Option<PathBuf> {
+    // Earlier versions put a link to the kubectl on PATH here.
+    if let Ok(target) = fs::read_link(asset)
+        && shell::all_on_path(KUBECTL.as_ref()).contains(&target)
+    {
+        return Some(target);
+    }
+    let works = |file: &Path| launcher::target(file).unwrap_or_else(|| file.to_owned()).exists();
+    if works(asset) {
+        return None;
+    }
+    shell::all_on_path(KUBECTL.as_ref()).into_iter().find(|found| works(found))
+}
+
+/// Makes `asset` a script that starts `program`, which is not this one.
+pub(crate) fn put_script_for(program: &Path, asset: &Path) -> io::Result<()> {
+    // Scripts that start scripts could form a loop.
+    let program = launcher::target(program).unwrap_or_else(|| program.to_owned());
+    put_script(&launcher::for_other(&program)?, asset)
 }
 
 /// Puts this program into a folder under each name, and returns the folder's absolute path.
 pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<PathBuf, Exit> {
     fs::create_dir_all(folder).map_err(failed(folder))?;
     let folder = fs::canonicalize(folder).map_err(failed(folder))?;
-    let own = std::env::current_exe().and_then(fs::canonicalize);
-    let own = own.map_err(failed(Path::new("this program")))?;
+    let own = own_path()?;
     let assets: Vec<_> = names.iter().map(|name| folder.join(name)).collect();
     for asset in &assets {
         if is_another_program(asset, &own).map_err(failed(asset))? {
@@ -102,9 +123,18 @@ pub(super) fn install_as(names: &[&str], folder: &Path, copy: bool) -> Result<Pa
         }
     }
     for asset in assets.iter().filter(|asset| **asset != own) {
-        put(&own, asset, copy).map_err(failed(asset))?;
+        let written = if copy {
+            put(asset, |draft| fs::copy(&own, draft).map(drop))
+        } else {
+            launcher::for_this_program(&own).and_then(|script| put_script(&script, asset))
+        };
+        written.map_err(failed(asset))?;
     }
     Ok(folder)
+}
+
+fn own_path() -> Result<PathBuf, Exit> {
+    std::env::current_exe().and_then(fs::canonicalize).map_err(failed(Path::new("this program")))
 }
 
 fn failed(path: &Path) -> impl Fn(io::Error) -> Exit {
@@ -120,16 +150,18 @@ fn is_another_program(asset: &Path, own: &Path) -> io::Result<bool> {
     Ok(!signature.is_match(&fs::read(asset)?))
 }
 
-/// Copies or links `program` to `asset` atomically, so that a concurrent start finds either the old
-/// or the new program.
-fn put(program: &Path, asset: &Path, copy: bool) -> io::Result<()> {
+fn put_script(script: &[u8], asset: &Path) -> io::Result<()> {
+    put(asset, |draft| {
+        fs::write(draft, script)?;
+        fs::set_permissions(draft, fs::Permissions::from_mode(0o755))
+    })
+}
+
+/// Replaces `asset` atomically, so that a concurrent start finds either the old or the new program.
+fn put(asset: &Path, write: impl FnOnce(&Path) -> io::Result<()>) -> io::Result<()> {
     let draft = asset.with_extension(format!("{}.draft", std::process::id()));
-    if copy {
-        fs::copy(program, &draft)?;
-    } else {
-        symlink(program, &draft)?;
-    }
-    fs::rename(&draft, asset).inspect_err(|_| drop(fs::remove_file(&draft)))
+    let replaced = write(&draft).and_then(|()| fs::rename(&draft, asset));
+    replaced.inspect_err(|_| drop(fs::remove_file(&draft)))
 }
 
 #[cfg(test)]
@@ -146,7 +178,7 @@ mod tests {
         let findings = run(&arguments).unwrap();
         let own = fs::canonicalize(std::env::current_exe().unwrap()).unwrap();
         for name in ["kube-apiserver", "etcd"] {
-            assert_eq!(fs::canonicalize(folder.join(name)).unwrap(), own);
+            assert_eq!(launcher::target(&folder.join(name)).unwrap(), own);
         }
         let last = findings.text.lines().last().unwrap();
         assert!(last.starts_with("export KUBEBUILDER_ASSETS='/"), "{last}");
@@ -171,17 +203,7 @@ mod tests {
 
         fs::write(&etcd, format!("\0{SIGNATURE} of an older release")).unwrap();
         run(&arguments).unwrap();
-        assert!(etcd.is_symlink());
+        assert!(launcher::target(&etcd).is_some());
         assert_eq!(fs::read_to_string(&kubectl).unwrap(), "the real kubectl");
-    }
-
-    #[test]
-    fn a_copy_is_independent_of_the_original() {
-        let outer = tempfile::tempdir().unwrap();
-        let (program, asset) = (outer.path().join("p"), outer.path().join("a"));
-        fs::write(&program, "x").unwrap();
-        put(&program, &asset, true).unwrap();
-        fs::remove_file(&program).unwrap();
-        assert_eq!(fs::read_to_string(&asset).unwrap(), "x");
     }
 }

@@ -14,8 +14,8 @@ pub(crate) fn parser() -> Command {
     let folder = Arg::new("folder").value_name("DIR");
     let command =
         Command::new(NAME).about("Create a directory for PATH that stands in for kind").long_about(
-            "Create a directory with a link to this program named kind, and print the shell \
-             command that puts it first on PATH",
+            "Create a directory with a script named kind that starts this program, and print the \
+             shell command that puts it first on PATH",
         );
     with_help(command.arg(folder.help("The directory; created if it is missing")))
 }

@@ -2,7 +2,7 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use super::Error;
@@ -50,8 +50,10 @@ fn install_assets(environment: &Environment, assets: &Path) -> Result<(), Error>
     let server = users.map(|folder| OsString::from(folder.join("kube-apiserver")));
     let release = release::beside(server.as_ref()).map_err(failed)?;
     fs::create_dir(assets).map_err(Error::at(assets))?;
-    if let Some(kubectl) = users.and_then(|folder| folder.join("kubectl").canonicalize().ok()) {
-        symlink(kubectl, assets.join("kubectl")).map_err(Error::at(assets))?;
+    let kubectl = users.and_then(|folder| std::path::absolute(folder.join("kubectl")).ok());
+    if let Some(kubectl) = kubectl.filter(|kubectl| kubectl.exists()) {
+        let asset = assets.join("kubectl");
+        envtest_assets::put_script_for(&kubectl, &asset).map_err(Error::at(&asset))?;
     }
     envtest_assets::install(assets, false, release).map(drop).map_err(failed)
 }

@@ -1,0 +1,68 @@
+//! Shell scripts that start a program, for directories such as `KUBEBUILDER_ASSETS`.
+//!
+//! Makefiles copy and download programs into those directories. A write to a symbolic link would
+//! overwrite the user's kubectl or the installed `apiserver`. A write to a script replaces only
+//! the script, and unlike a copy, a script still starts the current program after an upgrade.
+
+use std::ffi::OsString;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::os::unix::process::CommandExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Every version recognises its own files by this phrase, which is also in the help text.
+pub(super) const SIGNATURE: &str = "A small Kubernetes API server";
+/// As the first argument, it says that the second is the program's name. POSIX sh cannot set that.
+const STARTED_AS: &str = "--started-as";
+/// More than a script with the longest path has.
+const BYTES_MAX: u64 = 64 << 10;
+
+/// A script that starts `own`, which is this program, under the script's name.
+pub(super) fn for_this_program(own: &Path) -> io::Result<Vec<u8>> {
+    script(own, &format!("{STARTED_AS} \"$0\" \"$@\""))
+}
+
+/// A script that starts any other program.
+pub(super) fn for_other(program: &Path) -> io::Result<Vec<u8>> {
+    script(program, "\"$@\"")
+}
+
+fn head() -> String {
+    format!("#!/bin/sh\n# Written by apiserver ({SIGNATURE}).\nexec ")
+}
+
+fn script(program: &Path, arguments: &str) -> io::Result<Vec<u8>> {
+    let program = shlex::bytes::try_quote(program.as_os_str().as_bytes());
+    let program = program.map_err(io::Error::other)?;
+    Ok([head().as_bytes(), &program, b" ", arguments.as_bytes(), b"\n"].concat())
+}
+
+/// The program that a file starts, if the file is one of these scripts.
+pub(super) fn target(file: &Path) -> Option<PathBuf> {
+    if !file.is_file() {
+        return None;
+    }
+    let mut text = Vec::new();
+    File::open(file).ok()?.take(BYTES_MAX).read_to_end(&mut text).ok()?;
+    let words = shlex::bytes::split(text.strip_prefix(head().as_bytes())?)?;
+    Some(OsString::from_vec(words.into_iter().next()?).into())
+}
+
+/// The command line that a script was called with, if a script has passed these arguments.
+pub(super) fn original(arguments: &[OsString]) -> Option<&[OsString]> {
+    match arguments {
+        [_, flag, _, ..] if flag == STARTED_AS => Some(&arguments[2..]),
+        _ => None,
+    }
+}
+
+/// Replaces this process with one that has this command line, so that tools which look for
+/// `DIRECTORY/kube-apiserver` among the processes find it. Returns only if that fails.
+pub(super) fn restart_as(name: &OsString, arguments: &[OsString]) -> io::Error {
+    match std::env::current_exe() {
+        Ok(own) => Command::new(own).arg0(name).args(arguments).exec(),
+        Err(error) => error,
+    }
+}
