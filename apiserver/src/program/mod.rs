@@ -4,6 +4,7 @@ pub(crate) mod clusters;
 pub(crate) mod command_line;
 pub mod commands;
 pub mod envtest;
+mod health_check;
 mod launcher;
 pub(crate) mod remote;
 mod run;
@@ -73,6 +74,9 @@ pub fn main() -> ExitCode {
             added.as_deref().unwrap_or_default().display(),
         );
         let served = serve(settings, parent, async |ready| {
+            if !is_envtest {
+                health_check::start_answering(&ready.server);
+            }
             announce(settings, ready);
             report(&started);
             Ok(())
@@ -116,6 +120,9 @@ pub fn main() -> ExitCode {
         Ok(Invocation::KindConfig(request)) => {
             let failed = |error: kind::real::Error| Exit::failure([error.to_string()]);
             end(&kind::real::run(&request).map_or_else(failed, Exit::Success), failure)
+        }
+        Ok(Invocation::HealthCheck(patience)) => {
+            ended(health_check::run(patience).map_err(|error| error.to_string()))
         }
         Err(exit) => end(&exit, failure),
     }

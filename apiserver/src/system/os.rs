@@ -85,6 +85,24 @@ pub(crate) fn set_process_name(name: &std::ffi::OsStr) {
     }
 }
 
+/// The address of a socket that the processes of one container share. It is no file, so it needs no
+/// writable directory and ends with its process. Only Linux has such sockets.
+pub(crate) fn container_socket(name: &str) -> io::Result<std::os::unix::net::SocketAddr> {
+    #[cfg(target_os = "linux")]
+    {
+        use std::os::linux::net::SocketAddrExt as _;
+        // Containers can share a network, and with it these names, but each has its own mounts.
+        let container = std::fs::read_link("/proc/self/ns/mnt").unwrap_or_default();
+        let name = format!("{name} {}", container.display());
+        std::os::unix::net::SocketAddr::from_abstract_name(name)
+    }
+    #[cfg(not(target_os = "linux"))]
+    {
+        let _unused = name;
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
 /// This machine's name.
 pub(crate) fn hostname() -> Option<String> {
     let system = rustix::system::uname();

@@ -10,6 +10,8 @@ mod background;
 mod bench;
 mod certificates;
 mod cluster;
+#[cfg(target_os = "linux")]
+mod container;
 mod custom_resources;
 mod diff;
 mod envtest;

@@ -7,6 +7,7 @@ pub(crate) mod stale_check;
 
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use clap::ArgMatches;
 use clap::error::ErrorKind;
@@ -55,6 +56,8 @@ pub(crate) enum Invocation {
     Cluster(ClusterCommand),
     KindAssets(PathBuf),
     KindConfig(kind_config::Request),
+    /// With the time for which to wait.
+    HealthCheck(Duration),
 }
 
 /// Reads the command line; the first argument is the program's name, which decides how it runs.
@@ -62,8 +65,8 @@ pub(crate) enum Invocation {
 /// # Errors
 ///
 /// [`Exit`] where there is nothing to do but to say something, and for what only
-/// [`crate::program::main`] carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets` and
-/// `kind-config`.
+/// [`crate::program::main`] carries out: `run`, `stale-check`, `apf`, `cluster`, `kind-assets`,
+/// `kind-config` and `--health-check`.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, Exit> {
     let arguments: Vec<_> = arguments.into_iter().collect();
     let arguments = launcher::original(&arguments).unwrap_or(&arguments).to_vec();
@@ -80,6 +83,7 @@ pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Command, E
         Invocation::Cluster(_) => cluster::NAME,
         Invocation::KindAssets(_) => kind_assets::NAME,
         Invocation::KindConfig(_) => kind_config::NAME,
+        Invocation::HealthCheck(_) => parser::HEALTH_CHECK,
     };
     Err(Exit::failure([format!("this program has no command {name:?}")]))
 }
@@ -93,7 +97,7 @@ pub(crate) fn invocation(
 }
 
 /// `is_stub` says whether an item of `--etcd-servers` is the stand-in for etcd. Without it there is
-/// no cluster mode.
+/// no cluster mode, and `APISERVER_DEFAULT_FLAGS` is not read.
 pub(crate) fn invocation_with(
     arguments: Vec<OsString>,
     added: Option<&OsStr>,
@@ -154,6 +158,15 @@ pub(crate) fn invocation_with(
         // kube-apiserver has no such command, so it is this program's under every name.
         Some((parser::VERSION, _)) => Err(version(Persona::Own, &matches)),
         _ if matches.get_flag(parser::VERSION) => Err(version(persona, &matches)),
+        _ if matches.contains_id(parser::HEALTH_CHECK) => {
+            let patience = matches.get_one(parser::HEALTH_CHECK).copied();
+            Ok(Invocation::HealthCheck(patience.unwrap_or_default()))
+        }
+        _ if persona == Persona::Own && is_stub.is_some() => {
+            let defaults = std::env::var_os(variable::DEFAULTS).unwrap_or_default();
+            let settings = variable::interpret_over(&defaults, &matches).map_err(Exit::failure)?;
+            Ok(Invocation::Serve(Box::new(settings)))
+        }
         _ => {
             let mode = is_stub.map_or(Mode::Program(persona), |is_stub| {
                 flags::mode_of_program(persona, &matches, is_stub)

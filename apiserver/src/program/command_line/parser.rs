@@ -1,6 +1,7 @@
 //! The clap parser of the whole command line: the server's flags and all commands.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command, ValueHint, value_parser};
 use clap_complete::Shell;
@@ -11,6 +12,7 @@ use crate::settings::flags::{self, OUTPUT, temporary_default};
 pub(super) const RUN: &str = "run";
 pub(super) const COMPLETIONS: &str = "completions";
 pub(super) const VERSION: &str = "version";
+pub(super) const HEALTH_CHECK: &str = "health-check";
 
 /// The parser of the program.
 pub(crate) fn program() -> Command {
@@ -31,12 +33,34 @@ pub(crate) fn program() -> Command {
         .subcommand(with_help(Command::new(VERSION).about("Print the version")))
         .arg(help())
         .arg(version.help("Print the version and exit").hide_short_help(true))
+        .arg(health_check())
         .after_help(flags::summary(|_| None))
         .after_long_help("")
 }
 
 pub(super) fn help() -> Arg {
     commands::help().help_heading(OUTPUT).hide_short_help(true)
+}
+
+fn health_check() -> Arg {
+    let patience = |text: &str| -> Result<Duration, String> {
+        let parsed = api::internal::parse_duration(text)?;
+        Ok(if parsed.negative { Duration::ZERO } else { parsed.length })
+    };
+    Arg::new(HEALTH_CHECK)
+        .long(HEALTH_CHECK)
+        .value_name("duration")
+        .value_parser(patience)
+        .num_args(0..=1)
+        .require_equals(true)
+        .default_missing_value("0s")
+        .exclusive(true)
+        .help(
+            "In the container image: start no server, and exit with 0 if the container's server \
+             is ready, or becomes ready within the duration",
+        )
+        .help_heading(OUTPUT)
+        .hide_short_help(true)
 }
 
 fn run() -> Command {

@@ -108,6 +108,12 @@ impl Health {
         self.bootstrapped.store(true, Ordering::Relaxed);
     }
 
+    /// The names of the checks for which `/readyz` fails.
+    pub(crate) fn failed_readiness_checks(&self, probed: Probed<'_>) -> Vec<&'static str> {
+        let checks = self.checks(Endpoint::Readyz);
+        checks.filter(|check| self.failure(probed, check).is_some()).collect()
+    }
+
     /// Why a check fails, if it does.
     fn failure(&self, probed: Probed<'_>, check: &str) -> Option<String> {
         let unfinished =

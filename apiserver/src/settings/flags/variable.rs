@@ -1,4 +1,5 @@
 //! `APISERVER_FLAGS`: flags for a server whose command line a test framework writes.
+//! `APISERVER_DEFAULT_FLAGS`: other defaults for the plain server, which the container image sets.
 
 use std::ffi::OsStr;
 
@@ -10,6 +11,7 @@ use super::reader::Mode;
 use crate::settings::config::Settings;
 
 pub(crate) const NAME: &str = "APISERVER_FLAGS";
+pub(crate) const DEFAULTS: &str = "APISERVER_DEFAULT_FLAGS";
 
 /// If these changed, envtest would wait for a server at the old place until it times out.
 const OF_ENVTEST: [&str; 2] = ["secure-port", "cert-dir"];
@@ -29,12 +31,30 @@ pub(crate) fn interpret(
     {
         return Err(vec![format!("{NAME}: --{flag} is set by the test, which relies on it")]);
     }
-    interpret::interpret(&[command_line, &added], mode).map_err(|errors| {
-        // Whoever has forgotten the variable would look for the flag in vain.
-        let own = interpret::interpret(&[command_line], mode).err().unwrap_or_default();
-        let blame = |error| if own.contains(&error) { error } else { format!("{NAME}: {error}") };
-        errors.into_iter().map(blame).collect()
-    })
+    interpret::interpret(&[command_line, &added], mode)
+        .map_err(|errors| blame(NAME, errors, command_line, mode))
+}
+
+/// Reads `defaults`, the value of [`DEFAULTS`], and then the plain server's command line.
+pub(crate) fn interpret_over(
+    defaults: &OsStr,
+    command_line: &ArgMatches,
+) -> Result<Settings, Vec<String>> {
+    let mode = Mode::Program(Persona::Own);
+    if defaults.is_empty() {
+        return interpret::interpret(&[command_line], mode);
+    }
+    let defaults = parse(defaults).map_err(|why| vec![format!("{DEFAULTS}: {why}")])?;
+    interpret::interpret(&[&defaults, command_line], mode)
+        .map_err(|errors| blame(DEFAULTS, errors, command_line, mode))
+}
+
+/// Names the variable in each error that the command line alone does not have. Whoever has
+/// forgotten the variable would look for the flag in vain.
+fn blame(name: &str, errors: Vec<String>, command_line: &ArgMatches, mode: Mode) -> Vec<String> {
+    let own = interpret::interpret(&[command_line], mode).err().unwrap_or_default();
+    let blame = |error| if own.contains(&error) { error } else { format!("{name}: {error}") };
+    errors.into_iter().map(blame).collect()
 }
 
 /// Whether this process's variable has a flag.

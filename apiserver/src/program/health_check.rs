@@ -1,0 +1,93 @@
+//! `apiserver --health-check`: asks the server in the same container whether it is ready.
+//!
+//! The check gets none of the server's flags, so it knows neither the port nor the data directory,
+//! and it has no credentials. The server therefore answers on a local socket of its own, which
+//! only the container image turns on. Nothing is read from that socket.
+
+use std::io::{self, Read as _};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::Instant;
+
+use crate::serving::health::Probed;
+use crate::serving::server::Server;
+use crate::system::os;
+
+/// The variable with the socket's name.
+const VARIABLE: &str = "APISERVER_HEALTH_SOCKET";
+const READY: &str = "ok";
+const ANSWER_WAIT: Duration = Duration::from_secs(3);
+const ANSWER_BYTES_MAX: u64 = 4096;
+const PAUSE: Duration = Duration::from_millis(50);
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Error {
+    #[error("--health-check needs {VARIABLE}, which the container image sets")]
+    NoSocket,
+    #[error("the server is not running, or still starting: {0}")]
+    NoAnswer(#[from] io::Error),
+    #[error("the server is not ready; these checks of /readyz fail: {0}")]
+    NotReady(String),
+}
+
+fn socket_name() -> Option<String> {
+    std::env::var(VARIABLE).ok().filter(|name| !name.is_empty())
+}
+
+/// Answers health checks from now on, if the variable is set.
+pub(super) fn start_answering(server: &Arc<Server>) {
+    let Some(name) = socket_name() else { return };
+    match listen(&name) {
+        Ok(listener) => drop(tokio::spawn(keep_answering(listener, Arc::clone(server)))),
+        // A second server in the container finds the name taken.
+        Err(error) => tracing::warn!("--health-check cannot reach this server: {error}"),
+    }
+}
+
+fn listen(name: &str) -> io::Result<tokio::net::UnixListener> {
+    let listener = UnixListener::bind_addr(&os::container_socket(name)?)?;
+    listener.set_nonblocking(true)?;
+    tokio::net::UnixListener::from_std(listener)
+}
+
+async fn keep_answering(listener: tokio::net::UnixListener, server: Arc<Server>) {
+    loop {
+        let Ok((mut stream, _)) = listener.accept().await else {
+            // The process may be out of file descriptors for a while.
+            tokio::time::sleep(PAUSE).await;
+            continue;
+        };
+        let probed = Probed { storage: &*server.backend, draining: &server.draining };
+        let failed = server.health.failed_readiness_checks(probed).join(", ");
+        let answer = if failed.is_empty() { READY } else { &failed };
+        // The answer fits the socket's buffer, so a client that does not read delays nobody.
+        drop(stream.write_all(answer.as_bytes()).await);
+    }
+}
+
+/// Succeeds as soon as the server is ready, and tries again for as long as `patience`.
+pub(super) fn run(patience: Duration) -> Result<(), Error> {
+    let name = socket_name().ok_or(Error::NoSocket)?;
+    let started = Instant::now();
+    loop {
+        match ask(&name) {
+            Err(_) if started.elapsed() < patience => std::thread::sleep(PAUSE),
+            outcome => return outcome,
+        }
+    }
+}
+
+fn ask(name: &str) -> Result<(), Error> {
+    let stream = UnixStream::connect_addr(&os::container_socket(name)?)?;
+    stream.set_read_timeout(Some(ANSWER_WAIT))?;
+    let mut answer = String::new();
+    stream.take(ANSWER_BYTES_MAX).read_to_string(&mut answer)?;
+    match answer.as_str() {
+        READY => Ok(()),
+        "" => Err(Error::NoAnswer(io::ErrorKind::UnexpectedEof.into())),
+        _ => Err(Error::NotReady(answer)),
+    }
+}

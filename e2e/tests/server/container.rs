@@ -1,0 +1,185 @@
+//! The container image, without a container engine. These tests run the commands that the
+//! Containerfile names, with its variables and with a temporary directory for `/data`.
+
+use std::fs;
+use std::io::{BufRead as _, BufReader};
+use std::path::PathBuf;
+use std::process::{Child, Command, Output, Stdio};
+use std::time::Duration;
+
+use e2e::binary;
+use e2e::clock::poll;
+use rustix::process::{Pid, Signal, kill_process};
+use rustls::pki_types::{CertificateDer, pem::PemObject as _};
+use tempfile::TempDir;
+
+const CONTAINERFILE: &str = include_str!("../../../Containerfile");
+const MANUAL: &str = include_str!("../../../docs/guide/install.md");
+
+/// The arguments of each instruction of this name in the last stage.
+fn instructions(name: &str) -> Vec<String> {
+    let stage = CONTAINERFILE.rsplit("\nFROM ").next().unwrap().replace("\\\n", " ");
+    let lines = stage.lines().filter_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    lines.map(str::to_owned).collect()
+}
+
+/// The JSON array at the end of an instruction.
+fn command_of(name: &str) -> Vec<String> {
+    let text = instructions(name).remove(0);
+    serde_json::from_str(&text[text.find('[').unwrap()..]).unwrap()
+}
+
+struct Container(TempDir);
+
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ended = self.0.kill().and_then(|()| self.0.wait());
+    }
+}
+
+impl Container {
+    fn new() -> Self {
+        let container = Self(tempfile::tempdir().unwrap());
+        fs::create_dir(container.path("work")).unwrap();
+        container
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.0.path().join(name)
+    }
+
+    /// As `docker exec` runs it. The working directory is not the one above `/data`.
+    fn command(&self, words: &[String]) -> Command {
+        assert_eq!(words[0], "apiserver");
+        let mut command = Command::new(std::path::absolute(binary::server().unwrap()).unwrap());
+        command.args(&words[1..]).current_dir(self.path("work")).env_clear();
+        for variable in instructions("ENV") {
+            let (name, value) = variable.split_once('=').unwrap();
+            let value = match name {
+                // These containers share their namespaces.
+                "APISERVER_HEALTH_SOCKET" => format!("{value}{:?}", self.0.path().file_name()),
+                _ => value.trim_matches('"').replace("/data", self.path("data").to_str().unwrap()),
+            };
+            command.env(name, value);
+        }
+        command
+    }
+
+    /// As `docker run IMAGE ARGUMENTS` runs it.
+    fn entry_point(&self, arguments: &str) -> Command {
+        let mut words = command_of("ENTRYPOINT");
+        words.extend(arguments.split_whitespace().map(str::to_owned));
+        self.command(&words)
+    }
+
+    /// Returns the server and the address in its line `Ready at`.
+    fn start(&self, flags: &str) -> (Running, String) {
+        let mut command = self.entry_point(&format!("--secure-port=0 {flags}"));
+        let mut server = Running(command.stdout(Stdio::piped()).spawn().unwrap());
+        let mut line = String::new();
+        BufReader::new(server.0.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
+        let address = line.strip_prefix("Ready at https://").unwrap().split(". ").next().unwrap();
+        (server, address.to_owned())
+    }
+
+    fn health(&self) -> Output {
+        self.command(&command_of("HEALTHCHECK")).output().unwrap()
+    }
+
+    #[track_caller]
+    fn assert_unhealthy(&self, why: &str) {
+        let output = self.health();
+        // Docker reserves the exit code 2.
+        assert_eq!(output.status.code(), Some(1), "{output:?}");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(why), "{output:?}");
+    }
+}
+
+/// Whether the server with this address listens on all IPv4 addresses.
+fn listens_everywhere(address: &str) -> bool {
+    let port: u16 = address.rsplit(':').next().unwrap().parse().unwrap();
+    let listening = format!(": 00000000:{port:04X} 00000000:0000 0A");
+    fs::read_to_string("/proc/net/tcp").unwrap().contains(&listening)
+}
+
+#[test]
+fn flags_add_to_the_defaults_of_the_image() {
+    assert_eq!(instructions("CMD"), [""; 0], "a flag would replace it");
+    let container = Container::new();
+    let (_server, address) = container.start("--emulated-version=1.34");
+    assert!(listens_everywhere(&address));
+    assert!(container.path("data/kubeconfig").exists());
+}
+
+#[test]
+fn flags_replace_the_defaults_and_the_health_check_follows_them() {
+    let container = Container::new();
+    let flags = "--bind-address=127.0.0.1 --data-dir=own --anonymous-auth=false";
+    let (_server, address) = container.start(flags);
+    assert!(!listens_everywhere(&address));
+    assert!(container.path("work/own/kubeconfig").exists() && !container.path("data").exists());
+    assert!(container.health().status.success());
+}
+
+#[test]
+fn commands_get_none_of_the_defaults() {
+    let container = Container::new();
+    fs::write(container.path("work/a.yaml"), "{apiVersion: v1, kind: Secret, metadata: {name: a}}")
+        .unwrap();
+    for command in ["version", "validate a.yaml", "--help", "run -- /bin/sh -c :"] {
+        let output = container.entry_point(command).output().unwrap();
+        assert!(output.status.success(), "{command}: {output:?}");
+    }
+    assert!(!container.path("data").exists());
+}
+
+#[test]
+fn the_health_check_succeeds_only_while_the_server_is_ready() {
+    let container = Container::new();
+    container.assert_unhealthy("not running");
+    let wait = MANUAL.lines().find_map(|line| line.trim().strip_prefix("docker exec apiserver "));
+    let wait: Vec<_> = wait.unwrap().split(' ').map(str::to_owned).collect();
+    let mut waiting = Running(container.command(&wait).spawn().unwrap());
+
+    let mut server = container.entry_point("--secure-port=0 --shutdown-delay-duration=1h");
+    let server = Running(server.stdout(Stdio::null()).spawn().unwrap());
+    assert!(waiting.0.wait().unwrap().success());
+    assert!(container.path("data/kubeconfig").exists());
+    assert!(container.health().status.success());
+
+    kill_process(Pid::from_child(&server.0), Signal::TERM).unwrap();
+    let fails = || (!container.health().status.success()).then_some(());
+    poll(Duration::from_secs(60), Duration::from_millis(20), fails).unwrap();
+    container.assert_unhealthy("checks of /readyz fail: shutdown");
+    // The kubeconfig of the killed server remains.
+    drop(server);
+    container.assert_unhealthy("not running");
+}
+
+#[test]
+fn any_user_in_group_0_may_write_the_volume() {
+    let run = instructions("RUN").remove(0);
+    let install = run.split("&&").find(|command| command.trim().ends_with(" /data")).unwrap();
+    assert!(install.contains(" -g 0 ") && install.contains(" -m 775 "), "{install}");
+}
+
+#[test]
+fn the_compose_example_gives_a_kubeconfig_and_a_certificate_for_the_service_name() {
+    let line = |start| MANUAL.lines().map(str::trim).find(|line| line.starts_with(start)).unwrap();
+    let flag = line("command: [--").trim_start_matches("command: ").trim_matches(['[', ']']);
+    let container = Container::new();
+    let (_server, address) = container.start(flag);
+    let script = line("sed ").replace("/server/", "data/").replace("/tmp/", "work/");
+    let mut shell = Command::new("sh");
+    assert!(shell.args(["-ec", &script]).current_dir(&container.0).status().unwrap().success());
+    let kubeconfig = fs::read_to_string(container.path("work/kubeconfig")).unwrap();
+    let server = format!("server: https://{}\n", address.replace("127.0.0.1", "apiserver"));
+    assert!(kubeconfig.contains(&server), "{server}");
+
+    let certificate = CertificateDer::from_pem_file(container.path("data/pki/apiserver.crt"));
+    let certificate = certificate.unwrap();
+    let certificate = rustls::server::ParsedCertificate::try_from(&certificate).unwrap();
+    rustls::client::verify_server_name(&certificate, &"apiserver".try_into().unwrap()).unwrap();
+}
