@@ -133,9 +133,8 @@ impl CacheSet {
             stored => Some(stored?.value),
         };
         self.is_incomplete.fetch_or(stored.is_none(), Ordering::Relaxed);
-        let since =
-            if self.was_always_empty(prefix, revision).await { Revision::FIRST } else { revision };
-        let state = State::new(decode_all(&decoder, stored.as_deref().unwrap_or_default()), since);
+        let state =
+            State::new(decode_all(&decoder, stored.as_deref().unwrap_or_default()), revision);
         let cache = Arc::new(Cache {
             prefix: prefix.to_owned(),
             decoder,
@@ -151,22 +150,6 @@ impl CacheSet {
         let fed: Arc<dyn AnyCache> = Arc::clone(&cache) as _;
         self.caches.write().push(Arc::downgrade(&fed));
         Ok(cache)
-    }
-
-    /// Whether a new store has had nothing under a prefix up to a revision. A start writes a few
-    /// keys before it fills the caches, and a watch from revision 1 has missed nothing by that.
-    async fn was_always_empty(&self, prefix: &str, up_to: Revision) -> bool {
-        const NEW_STORE_REVISIONS_MAX: u64 = 16;
-        if up_to.0 > NEW_STORE_REVISIONS_MAX {
-            return false;
-        }
-        for revision in Revision::FIRST.0..=up_to.0 {
-            let stored = self.backend.range(prefix, At::Exact(Revision(revision)), Page::default());
-            if !stored.await.is_ok_and(|stored| stored.value.is_empty()) {
-                return false;
-            }
-        }
-        true
     }
 
     /// Returns the [`Feed`], whose `run` must be spawned, and a handle for adding caches later.

@@ -239,6 +239,7 @@ impl Watcher {
         let subscription = match fresh {
             Ok(()) => match start {
                 Start::After(revision) if !wants_state => {
+                    let revision = self.first_revision_needed(revision).await;
                     // A future revision is not an error: the watch waits for it.
                     cache.subscribe_matching(filter, revision.min(cache.progress()))
                 }
@@ -259,6 +260,26 @@ impl Watcher {
         Ok(futures_util::stream::unfold(stream, |mut stream| async move {
             stream.next().await.map(|bytes| (bytes, stream))
         }))
+    }
+
+    /// Skips the first revisions of a new store, which its caches lack, if they had no Event.
+    /// kube-apiserver watches Events without a cache, so clients ask for all of them with version 1.
+    async fn first_revision_needed(&self, asked: Revision) -> Revision {
+        const BEFORE_CACHES_MAX: Revision = Revision(16);
+        let group = self.resource.kind.group.as_str();
+        if self.resource.described.plural != "events" || !matches!(group, "" | "events.k8s.io") {
+            return asked;
+        }
+        let cache = &self.store.cache;
+        let mut needed = asked;
+        for revision in (asked.0..=BEFORE_CACHES_MAX.min(cache.progress()).0).map(Revision) {
+            let stored = Box::pin(cache.list_exact(revision)).await;
+            if !stored.is_ok_and(|stored| stored.entries.is_empty()) {
+                break;
+            }
+            needed = revision;
+        }
+        needed
     }
 
     /// Queues the watch's initial events.
