@@ -18,6 +18,7 @@ mod envtest;
 mod files;
 mod identity;
 mod life;
+mod manual;
 mod operator_log;
 mod paths;
 mod pipes;
