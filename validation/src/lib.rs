@@ -14,6 +14,12 @@ pub mod rules;
 pub mod text;
 mod view;
 
+/// For the other crates of this workspace. It may change in any commit.
+#[doc(hidden)]
+pub mod internal {
+    pub use validation_tags::{Format, info};
+}
+
 /// Runs the examples in the guides as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/development/adding-a-validation-rule.md")]

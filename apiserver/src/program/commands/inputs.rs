@@ -70,7 +70,9 @@ impl Inputs {
     pub(super) fn from_matches(matches: &ArgMatches) -> Result<Self, Exit> {
         let paths = [paths(matches, "paths"), paths(matches, "filename")].concat();
         if paths.is_empty() {
-            return Err(Exit::failure(["which files? name them with -f".to_owned()]));
+            return Err(Exit::failure([
+                "no files given; name a file or directory, or - for standard input".to_owned(),
+            ]));
         }
         Ok(Self { paths, recursive: matches.get_flag("recursive") })
     }

@@ -174,8 +174,8 @@ fn rules_are_explained_field_by_field_by_any_name_of_the_kind() {
     for lines in [
         "KIND:     PriorityLevelConfiguration\nVERSION:  flowcontrol.apiserver.k8s.io/v1\n",
         "\n(the object itself)\n  +k8s:supportsSubresource=\"/status\"\n",
-        "\nspec.type\n  +k8s:beta(since: \"1.37\")=+k8s:required\n      Enforces the payload only if \
-         `DeclarativeValidationBeta` is on. Must be set.\n",
+        "\nspec.type\n  +k8s:beta(since: \"1.37\")=+k8s:required\n      must be set \
+         (beta: the tag enforces this)\n",
         "\nspec.limited.limitResponse.queuing\n",
     ] {
         assert!(findings.text.contains(lines), "{lines} is not in\n{}", findings.text);
@@ -188,9 +188,41 @@ fn rules_are_explained_field_by_field_by_any_name_of_the_kind() {
 }
 
 #[test]
+fn a_rule_is_explained_with_its_values_and_conditions() {
+    for (kind, sentence) in [
+        ("Pod", "must be at least 0 (alpha: handwritten code enforces this)"),
+        ("Pod", "for each item, must be a user or group ID, from 0 to 2147483647"),
+        ("Lease", "must be at least 1"),
+        (
+            "Service",
+            "if the feature PreferSameTrafficDistribution is off, must be one of \"PreferClose\"",
+        ),
+        (
+            "EndpointSlice",
+            "must be one of \"FQDN\", \"IPv4\", \"IPv6\" (beta: the tag enforces this)",
+        ),
+        (
+            "ReplicationController",
+            "for its field name, must be a DNS-1123 subdomain (beta: the tag enforces this)",
+        ),
+        (
+            "PriorityLevelConfiguration",
+            "if type is \"Queue\", must be set (beta: the tag enforces this)",
+        ),
+        (
+            "PriorityLevelConfiguration",
+            "decides which of these fields may be set: limited, exempt (beta: the tag enforces this)",
+        ),
+    ] {
+        let text = run(&["explain-validation", kind], "").unwrap().text;
+        assert!(text.lines().any(|line| line.trim() == sentence), "{sentence} is not in\n{text}");
+    }
+}
+
+#[test]
 fn invalid_arguments_are_reported() {
     for (arguments, error) in [
-        (&["validate"][..], "which files? name them with -f"),
+        (&["validate"][..], "no files given; name a file or directory, or - for standard input"),
         (&["validate", "-f"], "flag needs an argument: --filename"),
         (
             &["validate", "-f", "-", "-o", "xml"],
@@ -201,7 +233,7 @@ fn invalid_arguments_are_reported() {
             "unrecognized feature gate: Bogus",
         ),
         (&["validate", "--bogus"], "unknown flag: --bogus"),
-        (&["explain-validation"], "which kind? name one, such as FlowSchema"),
+        (&["explain-validation"], "no kind given; name one, such as FlowSchema"),
         (&["explain-validation", "thing"], "the server doesn't have a resource type \"thing\""),
     ] {
         assert_eq!(failure(arguments), format!("Error: {error}\n"));

@@ -18,7 +18,7 @@ struct OwnTag {
 const TAGS: &[OwnTag] = &[
     OwnTag {
         name: "own:atLeast",
-        meaning: "At least this number; the second argument is the error's detail.",
+        meaning: "Must be at least this number. The second argument is the error's detail.",
         check: |errors, path, value, tag| {
             let min = tag.arguments.iter().find_map(|argument| match &argument.value {
                 Literal::Int(min) => min.parse::<i64>().ok(),
@@ -31,7 +31,7 @@ const TAGS: &[OwnTag] = &[
     },
     OwnTag {
         name: "own:id",
-        meaning: "The number of a user or group.",
+        meaning: "Must be a user or group ID, from 0 to 2147483647.",
         check: |errors, path, value, _| {
             if let Some(id) = value.as_i64().filter(|id| !(0..=i64::from(i32::MAX)).contains(id)) {
                 errors.push(Error::invalid(
@@ -44,12 +44,12 @@ const TAGS: &[OwnTag] = &[
     },
     OwnTag {
         name: "own:label",
-        meaning: "A DNS-1123 label.",
+        meaning: "Must be a DNS-1123 label.",
         check: |errors, path, value, _| checks::label(errors, path, text(value)),
     },
     OwnTag {
         name: "own:oneOf",
-        meaning: "Takes only these values.",
+        meaning: "Must be one of these values.",
         check: |errors, path, value, tag| {
             if !strings(tag).any(|supported| supported == text(value)) {
                 let supported: Vec<_> = strings(tag).collect();
@@ -59,17 +59,17 @@ const TAGS: &[OwnTag] = &[
     },
     OwnTag {
         name: "own:port",
-        meaning: "The number of a port, or its name where the field takes one.",
+        meaning: "Must be a port number, or a port name if the field accepts strings.",
         check: |errors, path, value, _| checks::port(errors, path, value),
     },
     OwnTag {
         name: "own:qualifiedName",
-        meaning: "A name with an optional DNS prefix, like the key of a label.",
+        meaning: "Must be a name with an optional DNS prefix, like the key of a label.",
         check: |errors, path, value, _| checks::qualified_name(errors, path, text(value)),
     },
     OwnTag {
         name: "own:subdomain",
-        meaning: "A DNS-1123 subdomain.",
+        meaning: "Must be a DNS-1123 subdomain.",
         check: |errors, path, value, _| checks::subdomain(errors, path, text(value)),
     },
 ];

@@ -8,16 +8,17 @@ use crate::table::{Arguments, PayloadKind, Scope, TAGS, TagInfo};
 const HEAD: &str = "\
 # Validation tags
 
-Generated from `crates/api/derive/tags/src/table.rs`; a test checks that this page is current.
+This page lists the tags of [declarative validation](../guide/declarative-validation.md). It is
+generated from `crates/api/derive/tags/src/table.rs`, and a test checks that it is current.
 
-A tag is written inside `#[k8s(validate(…))]`, on a field or on a struct:
+In Rust, a tag is written inside `#[k8s(validate(…))]`, on a field or on a struct:
 
 ```rust
 #[k8s(validate(beta(since: \"1.37\") = required, maxLength = 63))]
 pub name: String,
 ```
 
-A tag's payload is the value or tag after its `=`. The tags of a field run in order of their names,
+Some tags take a value or an inner tag after `=`. The tags of a field run in order of their names,
 not in the order they are written. Short-circuiting tags run first; if one fails, the field's other
 tags are skipped. An update does not revalidate unchanged values (ratcheting).
 

@@ -170,16 +170,16 @@ impl TagInfo {
 
 /// Every tag, by name.
 pub static TAGS: &[TagInfo] = &[
-    tag("alpha", VALUES, "Reports what the payload finds, but never enforces it.")
+    tag("alpha", VALUES, "The inner tag is only compared with the handwritten rule, and never enforced.")
         .settled(Beta)
         .arguments(Named(&["since"]))
         .takes(PayloadKind::Tag),
-    tag("beta", VALUES, "Enforces the payload only if `DeclarativeValidationBeta` is on.")
+    tag("beta", VALUES, "The inner tag is enforced if the feature gate `DeclarativeValidationBeta` is on.")
         .settled(Beta)
         .arguments(Named(&["since"]))
         .takes(PayloadKind::Tag),
     tag("customUnique", VALUES, "Uniqueness of list items is checked by handwritten code."),
-    tag("customValidation", &[Field, Type], "Calls a function."),
+    tag("customValidation", &[Field, Type], "Is checked by a handwritten function."),
     tag("dependentForbidden", &[Field], "If this field is set, the named one must not be.")
         .settled(Alpha)
         .arguments(One)
@@ -188,8 +188,8 @@ pub static TAGS: &[TagInfo] = &[
         .settled(Alpha)
         .arguments(One)
         .error("Required, `must be set when T is set`, dependentRequired"),
-    tag("eachKey", VALUES, "Applies the payload to every key of a map.").takes(PayloadKind::Tag),
-    tag("eachVal", VALUES, "Applies the payload to every item of a list or value of a map.")
+    tag("eachKey", VALUES, "Applies the inner tag to every key of a map.").takes(PayloadKind::Tag),
+    tag("eachVal", VALUES, "Applies the inner tag to every item of a list or value of a map.")
         .takes(PayloadKind::Tag),
     tag("enum", &[Type], "Must be one of the type's constants.")
         .error("NotSupported, `supported values: …`"),
@@ -201,7 +201,7 @@ pub static TAGS: &[TagInfo] = &[
     tag(
         "ifDisabled",
         &[Field, Type, ListValue, MapKey, MapValue, Constant],
-        "Applies the payload if the option is off.",
+        "Applies the inner tag if the option is off.",
     )
     .arguments(One)
     .takes(PayloadKind::Tag)
@@ -209,7 +209,7 @@ pub static TAGS: &[TagInfo] = &[
     tag(
         "ifEnabled",
         &[Field, Type, ListValue, MapKey, MapValue, Constant],
-        "Applies the payload if the option is on.",
+        "Applies the inner tag if the option is on.",
     )
     .arguments(One)
     .takes(PayloadKind::Tag)
@@ -217,7 +217,7 @@ pub static TAGS: &[TagInfo] = &[
     tag(
         "ifMode",
         &[Field],
-        "Applies the payload in that mode; in modes without one the field must not be set.",
+        "Applies the inner tag if the discriminator has that value. For a value that no `ifMode` names, the field must not be set.",
     )
     .arguments(OneOrNamed(&["modality", "mode"]))
     .takes(PayloadKind::Tag)
@@ -227,40 +227,40 @@ pub static TAGS: &[TagInfo] = &[
         .stops(),
     tag("isSubresource", &[Type], "The type is a subresource's, not a resource's.")
         .takes(PayloadKind::Text),
-    tag("item", VALUES, "Applies the payload to the list item with those keys.")
+    tag("item", VALUES, "Applies the inner tag to the list item with those keys.")
         .arguments(Keys)
         .takes(PayloadKind::Tag),
     tag("listMapKey", VALUES, "A key field that identifies list items.").takes(PayloadKind::Text),
     tag("listType", VALUES, "How list items are identified: `atomic`, `set` or `map`.")
         .takes(PayloadKind::Text)
         .error("Duplicate, for `set` and `map`"),
-    tag("maxBytes", VALUES, "At most N bytes.")
+    tag("maxBytes", VALUES, "Must have at most N bytes.")
         .takes(PayloadKind::Int)
         .error("TooLong, `may not be more than N bytes`, maxBytes"),
-    tag("maxItems", &[Field, Type, ListValue, MapValue], "At most N items.")
+    tag("maxItems", &[Field, Type, ListValue, MapValue], "Must have at most N items.")
         .takes(PayloadKind::Int)
         .error("TooMany, `must have at most N items`, maxItems")
         .stops(),
-    tag("maxLength", VALUES, "At most N characters.")
+    tag("maxLength", VALUES, "Must have at most N characters.")
         .takes(PayloadKind::Int)
         .error("TooLong, `may not be more than N characters`, maxLength"),
-    tag("maxProperties", &[Field, Type], "At most N entries.")
+    tag("maxProperties", &[Field, Type], "Must have at most N entries.")
         .takes(PayloadKind::Int)
         .error("TooMany, `must have at most N items`, maxProperties")
         .stops(),
-    tag("maximum", VALUES, "At most N.")
+    tag("maximum", VALUES, "Must be at most N.")
         .takes(PayloadKind::Int)
         .error("Invalid, `must be less than or equal to N`, maximum"),
-    tag("minItems", &[Field, Type, ListValue, MapValue], "At least N items.")
+    tag("minItems", &[Field, Type, ListValue, MapValue], "Must have at least N items.")
         .takes(PayloadKind::Int)
         .error("TooFew, `must have at least N items`, minItems"),
-    tag("minLength", VALUES, "At least N characters.")
+    tag("minLength", VALUES, "Must have at least N characters.")
         .takes(PayloadKind::Int)
         .error("TooShort, `must be at least N characters`, minLength"),
-    tag("minProperties", &[Field, Type], "At least N entries.")
+    tag("minProperties", &[Field, Type], "Must have at least N entries.")
         .takes(PayloadKind::Int)
         .error("TooFew, `must have at least N items`, minProperties"),
-    tag("minimum", VALUES, "At least N.")
+    tag("minimum", VALUES, "Must be at least N.")
         .takes(PayloadKind::Int)
         .error("Invalid, `must be greater than or equal to N`, minimum"),
     tag("modeDiscriminator", &[Field], "The field whose value is the mode of `ifMode`.")
@@ -273,9 +273,9 @@ pub static TAGS: &[TagInfo] = &[
         .takes(PayloadKind::Any)
         .error("Invalid, `must not be equal to V`, neq"),
     tag("opaqueType", VALUES, "The rules of the field's type are not applied."),
-    tag("optional", &[Field], "If not set, nothing else is checked.").stops(),
+    tag("optional", &[Field], "May be left out. If it is, no other tag of the field is checked.").stops(),
     tag("required", &[Field], "Must be set.").error("Required").stops(),
-    tag("subfield", VALUES, "Applies the payload to a field of the struct.")
+    tag("subfield", VALUES, "Applies the inner tag to a field of the struct.")
         .arguments(One)
         .takes(PayloadKind::Tag),
     tag("supportsSubresource", &[Type], "The type is also written through that subresource.")

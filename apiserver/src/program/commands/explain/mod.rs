@@ -1,15 +1,24 @@
 //! `apiserver explain-validation`: lists the validation rules of a kind.
 
+mod sentence;
+
 use std::fmt::Write as _;
 
 use clap::{Arg, ArgMatches, Command};
 use validation::rules::{DescribedRule, describe};
 
+use self::sentence::{Place, sentence};
 use super::Findings;
 use crate::system::exit::Exit;
 use registry::resources::Resource;
 
 pub(super) const NAME: &str = "explain-validation";
+
+const FOOTNOTE: &str = "
+These are the rules that validation tags declare in Kubernetes 1.37. The server also applies
+handwritten rules, which are not listed. An alpha tag is only compared with the handwritten rule.
+A beta tag replaces the handwritten rule, unless the feature gate DeclarativeValidationBeta is off.
+";
 
 /// The arguments of `apiserver explain-validation`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,14 +28,14 @@ pub struct Arguments {
 
 pub(super) fn parser() -> Command {
     Command::new(NAME)
-        .about("List the validation tags of a kind, field by field")
+        .about("Show the declarative validation rules of a kind")
         .arg(Arg::new("kind").value_name("KIND").help("A kind or resource, such as FlowSchema"))
 }
 
 impl Arguments {
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, Exit> {
         let kind = matches.get_one::<String>("kind").cloned();
-        let missing = || Exit::failure(["which kind? name one, such as FlowSchema".to_owned()]);
+        let missing = || Exit::failure(["no kind given; name one, such as FlowSchema".to_owned()]);
         kind.map(|kind| Self { kind }).ok_or_else(missing)
     }
 }
@@ -70,22 +79,18 @@ fn explained(resource: &Resource) -> String {
     let mut text = format!("KIND:     {}\nVERSION:  {}\n", kind.kind, kind.group_version());
     let rules = describe(resource.type_def());
     if rules.is_empty() {
-        text.push_str("\nNo rules are declared on its type.\n");
+        text.push_str("\nThis kind has no validation tags.\n");
     }
     for of_field in rules.chunk_by(|a, b| a.path == b.path) {
         let path = of_field.first().map_or("", |rule| rule.path.as_str());
         // Writing into a String cannot fail.
         let _written =
             writeln!(text, "\n{}", if path == "<nil>" { "(the object itself)" } else { path });
-        for rule in of_field {
-            let _written = writeln!(text, "  {}\n      {}", rule.tag, meaning(rule));
+        let place = Place::at(resource.type_def(), path);
+        for DescribedRule { tag, .. } in of_field {
+            let _written = writeln!(text, "  {tag}\n      {}", sentence(tag, place));
         }
     }
-    text.push_str("\nHandwritten rules are not listed here.\n");
+    text.push_str(FOOTNOTE);
     text
-}
-
-fn meaning(rule: &DescribedRule) -> String {
-    let own = rule.tag.chain().filter_map(|tag| kinds::rules::meaning_of_own_tag(&tag.name));
-    rule.meanings().chain(own).collect::<Vec<_>>().join(" ")
 }
