@@ -93,7 +93,7 @@ impl Leadership {
             match self.decide().await {
                 Err(error) => tracing::error!(%error, "the controllers cannot start"),
                 Ok(()) if was_running == self.running.is_some() => {}
-                Ok(()) if was_running => tracing::info!("the built-in controllers stand down"),
+                Ok(()) if was_running => tracing::info!("the built-in controllers stop"),
                 Ok(()) => tracing::info!("the built-in controllers take over"),
             }
         }

@@ -22,7 +22,7 @@ pub enum FlagError {
     DuplicateVersion(String, String),
     #[error("emulation version {0} is not between [{oldest}, {latest}.0]{remedy}", remedy = remedy(.0), oldest = Release::OLDEST, latest = Release::LATEST)]
     UnsupportedVersion(String),
-    #[error("the range {0} is empty: name the older release first")]
+    #[error("the range {0} is empty: name the older version first")]
     EmptyRange(String),
     #[error("component not registered: {0}")]
     UnknownComponent(String),

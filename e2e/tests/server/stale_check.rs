@@ -188,7 +188,7 @@ fn a_partial_check_is_not_clean() {
 fn a_bad_command_line_runs_nothing() {
     let project = Project::new();
     for (arguments, flags, expected, text) in [
-        (&["make", "test"][..], "", 2, "The command goes behind"),
+        (&["make", "test"][..], "", 2, "The command goes after"),
         (&["--watch-lag=300", "--", "true"], "", 2, "missing unit"),
         (&["--", "true"], "--watch-lag=1s", 2, "APISERVER_FLAGS must not have --watch-lag"),
         (&["--from=a", "--", "true"], "", 2, "cannot be used with"),

@@ -37,7 +37,7 @@ pub(crate) enum Error {
     Kubeconfig(#[from] kubeconfig::Error),
     #[error("kubeconfig {0} is in the cluster's own directory: name another with --kubeconfig")]
     InState(PathBuf),
-    #[error("{0}\nThe cluster has stopped. Mend or remove that file, and run the command again.")]
+    #[error("{0}\nThe cluster has stopped. Fix or remove that file, and run the command again.")]
     EntriesStay(kubeconfig::Error),
     #[error("the server has no CA to issue the certificate of a user")]
     NoAuthority,

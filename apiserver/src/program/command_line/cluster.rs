@@ -33,7 +33,10 @@ pub(super) fn parser() -> Command {
     let create = Command::new("create")
         .about("Start a cluster, and make it kubectl's current context")
         .arg(&name)
-        .arg(file.clone().help("The file to change; by default the one that kubectl would"))
+        .arg(
+            file.clone()
+                .help("The kubeconfig to change; by default the one that kubectl would change"),
+        )
         .disable_help_flag(true)
         .defer(|create| {
             let create = create.args(flags::arguments(default)).arg(parser::help());
@@ -45,7 +48,7 @@ pub(super) fn parser() -> Command {
         Command::new("delete")
             .about("Stop a cluster, and remove it from the kubeconfig")
             .arg(name)
-            .arg(file.help("A file to remove it from, besides the one that create changed")),
+            .arg(file.help("Also remove the cluster from this kubeconfig")),
     ];
     with_help(Command::new(NAME).about("Keep simulated clusters running in the background"))
         .subcommand(create)

@@ -178,10 +178,22 @@ pub(crate) fn invocation_with(
 }
 
 pub(crate) const RUN_USAGE: &str =
-    "The command goes behind \"--\": apiserver run [flags] -- COMMAND\n";
+    "The command goes after \"--\": apiserver run [flags] -- COMMAND\n";
+
+/// The commit, if the build was told it. A build script that asked git would recompile this large
+/// crate after every commit.
+const COMMIT: Option<&str> = option_env!("APISERVER_COMMIT");
+
+/// Scripts read the version as the second word.
+pub(crate) fn version_line(commit: Option<&str>, served: &str) -> String {
+    match commit {
+        None | Some("") => format!("apiserver {VERSION} (Kubernetes {served})\n"),
+        Some(commit) => format!("apiserver {VERSION} at commit {commit} (Kubernetes {served})\n"),
+    }
+}
 
 fn version(persona: Persona, matches: &ArgMatches) -> Exit {
-    let own = |served: &str| format!("apiserver {VERSION} (Kubernetes {served})\n");
+    let own = |served: &str| version_line(COMMIT, served);
     if persona != Persona::KubeApiserver {
         return Exit::Success(own(&Release::default().git_version()));
     }
@@ -197,7 +209,7 @@ fn check_no_flags(before: &ArgMatches, command: &str) -> Result<(), Exit> {
     let is_given =
         |id: &&clap::Id| before.value_source(id.as_str()) == Some(ValueSource::CommandLine);
     if let Some(flag) = before.ids().find(is_given) {
-        return Err(Exit::failure([format!("--{flag} must stand behind {command:?}")]));
+        return Err(Exit::failure([format!("--{flag} must come after {command:?}")]));
     }
     Ok(())
 }

@@ -80,9 +80,10 @@ fn run() -> Command {
                 .num_args(1..)
                 .last(true)
                 .help("The command and its arguments");
-            let context = Arg::new("context").long("context").value_name("NAME").help(
-                "The current context of the kubeconfig, and so the user that COMMAND is [admin]",
-            );
+            let context = Arg::new("context")
+                .long("context")
+                .value_name("NAME")
+                .help("The kubeconfig context, and so the user, that COMMAND runs as [admin]");
             run.arg(context)
                 .args(flags::arguments(temporary_default))
                 .arg(help())

@@ -11,7 +11,7 @@ use crate::system::exit::Exit;
 
 pub(crate) const NAME: &str = "stale-check";
 pub(crate) const USAGE: &str =
-    "The command goes behind \"--\": apiserver stale-check [flags] -- COMMAND\n";
+    "The command goes after \"--\": apiserver stale-check [flags] -- COMMAND\n";
 /// `owned` alone misses children without an owner reference, such as namespaces.
 const DEFAULT_LAG: &str = "owned=300ms,builtin=300ms";
 
@@ -46,14 +46,20 @@ pub(crate) fn parser() -> Command {
     let parser = Command::new(NAME)
         .about("Run a test suite twice to find stale reads")
         .long_about(
-            "Run COMMAND on this server twice, without and with watch lag, and name the tests \
-             that differ and the writes that suggest a stale read. The suite's output goes to \
-             standard error. The exit code is 1 for a suspect, 2 for an error, 3 if the suite \
-             fails without lag, 4 if not all was checked, and 5 if it only fails with lag.",
+            "Run COMMAND against this server twice: first normally, then with delayed watch \
+             events. Report the tests whose results differ, and the writes that suggest a stale \
+             read. The suite's output goes to standard error. The exit code is 1 if a stale read \
+             is suspected, 2 for an error, 3 if the suite fails without the delay, 4 if the \
+             check is incomplete, and 5 if the suite fails with the delay but no write is suspect.",
         )
         .override_usage("apiserver stale-check [flags] -- COMMAND [ARGUMENT]...")
-        .arg(lag.help(format!("What lags in the second run, as for a server [{DEFAULT_LAG}]")))
-        .arg(directory("keep").help("Keep the output and the records of both runs there"))
+        .arg(lag.help(format!(
+            "Which watch events are delayed in the second run, and by how much [{DEFAULT_LAG}]"
+        )))
+        .arg(
+            directory("keep")
+                .help("Keep the output and the records of both runs in this directory"),
+        )
         .arg(
             directory("from")
                 .exclusive(true)

@@ -43,8 +43,8 @@ pub(super) fn parser() -> Command {
         .long_about(
             "Read manifests and write the same objects in another version of their kind, with its \
              defaults, without a server. Objects of other API groups are written unchanged. Exits \
-             with 1 if one of that group has no such version, or if there is none; nothing is \
-             written then.",
+             with 1 and writes nothing if an object of that group has no such version, or if the \
+             input has no object of that group.",
         )
         .args(inputs::arguments())
         .arg(
@@ -52,7 +52,7 @@ pub(super) fn parser() -> Command {
                 .value_name("GROUP/VERSION")
                 .help("The version to write, such as flowcontrol.apiserver.k8s.io/v1"),
         )
-        .arg(option("output").short('o').value_name("yaml|json").help("How to write it [yaml]"))
+        .arg(option("output").short('o').value_name("yaml|json").help("The output format [yaml]"))
 }
 
 impl Arguments {

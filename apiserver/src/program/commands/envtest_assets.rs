@@ -36,7 +36,7 @@ pub(super) fn parser() -> Command {
         .arg(
             release
                 .value_parser(Release::containing)
-                .help("The Kubernetes release to serve, such as 1.34 or v1.34.x; 1.37 by default"),
+                .help("The Kubernetes version to serve, such as 1.34 or v1.34.x; 1.37 by default"),
         )
         .arg(
             Arg::new("copy").long("copy").action(ArgAction::SetTrue).help(

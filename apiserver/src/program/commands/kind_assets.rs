@@ -12,8 +12,9 @@ pub(crate) const NAME: &str = "kind-assets";
 
 pub(crate) fn parser() -> Command {
     let folder = Arg::new("folder").value_name("DIR");
-    let command =
-        Command::new(NAME).about("Create a directory for PATH that stands in for kind").long_about(
+    let command = Command::new(NAME)
+        .about("Create a directory for PATH with a replacement for kind")
+        .long_about(
             "Create a directory with a script named kind that starts this program, and print the \
              shell command that puts it first on PATH",
         );

@@ -40,7 +40,7 @@ pub(crate) fn parser() -> Command {
         .about("Print where envtest finds this server. Nothing is downloaded, so the flags about downloads are ignored")
         .args_override_self(true)
         .arg(Arg::new("command").value_parser(["use", "list", "version"]).default_value("use").help("What to do"))
-        .arg(Arg::new("version").default_value("latest").help("A release, such as 1.34, 1.34.x! or <1.36"))
+        .arg(Arg::new("version").default_value("latest").help("A Kubernetes version, such as 1.34, 1.34.x! or <1.36"))
         .arg(option("print").short('p').value_parser(["overview", "path", "env"]).help("What to print"))
         .arg(option("bin-dir").value_parser(value_parser!(PathBuf)).help("Where to put the assets [~/.cache]"))
         .arg(switch("use-env").help("Print KUBEBUILDER_ASSETS instead, if it is set"))

@@ -37,7 +37,7 @@ pub(super) static IDENTITY_FLAGS: &[Flag] = &[
         "oidc-username-prefix",
         Kind::Text,
         "",
-        "The prefix of user names; <issuer># by default, and none for - or the claim email",
+        "The prefix of user names; <issuer># by default, or no prefix if the claim is email; - turns it off",
     ),
     flag(AUTHENTICATION, "oidc-groups-claim", Kind::Text, "", "The claim with the user's groups"),
     flag(AUTHENTICATION, "oidc-groups-prefix", Kind::Text, "", "The prefix of group names"),

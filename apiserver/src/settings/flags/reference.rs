@@ -14,12 +14,14 @@ use crate::program::commands::setup_envtest;
 const REGENERATE: &str = "RECORD_REFERENCE=1 cargo test --workspace --lib flags::reference";
 
 const ABOUT_FLAGS: &str = "\
-The flags of `apiserver`, `apiserver run` and `TestServer`. [configuration.md](configuration.md) explains how they are read.
-kube-apiserver 1.34 has all but those marked †. The default for `run` is also that of `TestServer`.
-A flag of `strings` takes a list with commas and may be repeated; one of `string…` takes one value each time.";
+These are the flags of `apiserver`, `apiserver run` and `TestServer`. [Configuration](configuration.md) explains how they are read.
+
+- A flag marked † exists only in this server. kube-apiserver 1.34 has all the others.
+- A default \"for `run`\" also applies to `TestServer`.
+- The value `strings` is a comma-separated list, and `string…` is a single value. You can repeat flags of both types.";
 
 const ABOUT_COMMANDS: &str = "\
-Without a command, `apiserver` serves ([its flags](flags.md)). [validate.md](../guide/validate.md) leads to the guides.
+Without a command, `apiserver` starts a server with [these flags](flags.md). The [manual](../README.md) has a guide for each task.
 Every command takes `-h` for a summary and `--help` for all its flags. Defaults are in brackets.
 `setup-envtest` is the same program under [another name](../guide/envtest.md).";
 
@@ -112,8 +114,8 @@ fn other_flags() -> [String; 8] {
         "## Deprecated names".to_owned(),
         table(["flag", "sets"], former),
         "## Refused".to_owned(),
-        "These end the start, unless the value is empty, the port is 0, or the row names an exception. \
-         So do [some values of other flags](configuration.md#settings-that-are-refused)."
+        "The server refuses to start with these flags, unless the value is empty, the port is 0, or the row names an exception. \
+         It also refuses [some values of other flags](configuration.md#settings-that-are-refused)."
             .to_owned(),
         table(["flag", "why"], refused),
         "## Accepted without effect".to_owned(),

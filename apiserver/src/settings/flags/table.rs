@@ -56,7 +56,7 @@ static FLAGS: &[Flag] = &[
         "event-ttl",
         Kind::Duration,
         "1h0m0s",
-        "How long an Event is kept after its last write; for ever if 0",
+        "How long an Event is kept after its last write; 0 keeps it forever",
     ).restricting(),
     flag(
         STORAGE,
@@ -91,7 +91,7 @@ static FLAGS: &[Flag] = &[
         "watch-lag",
         Kind::List,
         "",
-        "How long after its commit a change reaches watches, to find bugs from stale caches: 300ms, owned=300ms, builtin=300ms or pods=1s,widgets.example.com=0; at most 10s",
+        "Delay watch events, to find bugs caused by stale caches. Examples: 300ms, owned=300ms, builtin=300ms or pods=1s,widgets.example.com=0; at most 10s",
     ),
     flag(SERVING, "bind-address", Kind::Address, "127.0.0.1", "The address to listen on"),
     flag(
@@ -185,8 +185,8 @@ static FLAGS: &[Flag] = &[
         "emulated-version",
         Kind::List,
         "",
-        "The Kubernetes release to serve, such as 1.34; 1.37 by default",
-    ).common("The Kubernetes release, such as 1.34"),
+        "The Kubernetes version to serve, such as 1.34; 1.37 by default",
+    ).common("The Kubernetes version, such as 1.34"),
     flag(GENERIC, "feature-gates", Kind::List, "", "Feature gates to set, as name=true|false"),
     flag(
         GENERIC,
@@ -342,7 +342,7 @@ static FLAGS: &[Flag] = &[
         "simulate-nodes",
         Kind::Integer,
         "0",
-        "Start with so many simulated nodes, on which workloads roll out without containers. Admission webhooks behind simulated pods allow every request",
+        "Start with this many simulated nodes, on which workloads roll out without containers. Admission webhooks behind simulated pods allow every request",
     ).common("Simulated nodes for workloads"),
     flag(
         CONTROLLERS,
@@ -356,7 +356,7 @@ static FLAGS: &[Flag] = &[
         "simulate-state",
         Kind::Array,
         "",
-        "Rules for simulated pods that no annotation steers, such as 'exit 1 if image~*:broken'; shell-commands stands for rules about sleep, exit and false",
+        "Rules for the state of simulated pods that have no state annotation, such as 'exit 1 if image~*:broken'; shell-commands stands for rules about sleep, exit and false",
     ),
     flag(
         CONTROLLERS,
@@ -377,14 +377,14 @@ static FLAGS: &[Flag] = &[
         "log-creates",
         Kind::Text,
         "",
-        "A file to which the resource of each object that a client creates is appended, one a line",
+        "Append a line to this file for each object that a client creates, with the name of its resource",
     ),
     flag(
         OUTPUT,
         "record-writes",
         Kind::Text,
         "",
-        "A directory for a file that names the writes of clients and the changes that --watch-lag holds; stale-check sets it",
+        "Record clients' writes, and the events that --watch-lag delays, in this directory; stale-check sets this flag",
     ),
     flag(OUTPUT, "v", Kind::Integer, "0", "The log verbosity, from 0 to 10"),
 ];

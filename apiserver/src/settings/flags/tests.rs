@@ -469,7 +469,14 @@ fn help_and_version_are_no_failures() {
         }
     }
     let Err(Exit::Success(text)) = read(&["--version"]) else { panic!() };
-    assert_eq!(text, format!("apiserver {VERSION} (Kubernetes v1.37.2)\n"));
+    let line = |commit| crate::program::command_line::version_line(commit, "v1.37.2");
+    assert_eq!(text, line(option_env!("APISERVER_COMMIT")));
+    assert_eq!(line(None), format!("apiserver {VERSION} (Kubernetes v1.37.2)\n"));
+    assert_eq!(line(Some("")), line(None));
+    assert_eq!(
+        line(Some("0a1b")),
+        format!("apiserver {VERSION} at commit 0a1b (Kubernetes v1.37.2)\n")
+    );
 }
 
 #[test]
@@ -556,7 +563,7 @@ fn a_slip_is_answered_with_what_may_have_been_meant() {
         (&["run"], RUN_USAGE.trim_end()),
         (
             &["--anonymous-auth=false", "run", "--", "true"],
-            "Error: --anonymous-auth must stand behind \"run\"",
+            "Error: --anonymous-auth must come after \"run\"",
         ),
         (
             &["--load="],

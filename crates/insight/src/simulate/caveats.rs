@@ -15,7 +15,7 @@ pub(super) const FEW_REJECTIONS: u64 = 5;
 const LOOP_REQUESTS_MIN: u64 = 50;
 
 const LOAD: &str =
-    "Service times stay the same under any load. More seats add no processors and no etcd.";
+    "Service times stay the same under any load. More seats do not add CPU or make etcd faster.";
 const BORROWING: &str =
     "Borrowing starts from an idle server, and the phase of its 10s period is a guess.";
 

@@ -118,7 +118,7 @@ fn an_access_control_list_is_neither_lost_nor_gained() {
 fn one_file_that_cannot_be_changed_keeps_no_entries_in_the_others() {
     let home = Home::new();
     home.ok("kind create cluster; for file in .a .b; do kind export kubeconfig --kubeconfig $file; done");
-    home.fails("chmod 400 .a; rm .b; mkdir .b; kind delete cluster", "Mend or remove that file");
+    home.fails("chmod 400 .a; rm .b; mkdir .b; kind delete cluster", "Fix or remove that file");
     assert_eq!(home.read(CONFIG), without_current(PRODUCTION));
     home.ok("chmod 600 .a; kind delete cluster");
     assert!(!home.read(".a").contains("kind-kind"));

@@ -30,7 +30,7 @@ pub(super) struct Flags {
     #[arg(long, value_name = "NAME", conflicts_with = "base")]
     #[arg(value_parser = clap::builder::NonEmptyStringValueParser::new())]
     context: Option<String>,
-    /// The kubeconfig [as kubectl finds it]; without --context, its current context is read
+    /// The kubeconfig [kubectl's default]; without --context, its current context is read
     #[arg(long, value_name = "FILE", conflicts_with = "base")]
     kubeconfig: Option<PathBuf>,
     /// Read subdirectories too
@@ -46,7 +46,7 @@ pub(super) struct Flags {
     /// The server's --request-timeout; a request may wait for a quarter of it [1m]
     #[arg(long, value_name = "DURATION", value_parser = duration)]
     request_timeout: Option<Duration>,
-    /// The cluster's release, such as 1.34, for its bootstrap objects and seat estimates
+    /// The cluster's Kubernetes version, such as 1.34, for its built-in objects and seat estimates
     #[arg(long, value_name = "VERSION", value_parser = Release::containing, default_value_t)]
     pub(super) emulated_version: Release,
 }

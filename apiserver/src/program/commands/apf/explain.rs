@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     /// Also list the FlowSchemas about other users, or all rows of a log
     #[arg(long)]
     all: bool,
-    /// The format
+    /// The output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Output,
 }

@@ -25,7 +25,7 @@ pub(crate) struct Arguments {
     /// Rules to report as errors
     #[arg(long, value_name = "RULE,...", value_delimiter = ',')]
     deny: Vec<Rule>,
-    /// The format
+    /// The output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Output,
 }
@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     cluster.filename.extend(paths);
     if cluster.filename.is_empty() && !cluster.has_base() {
         return Err(Error::Usage(
-            "which files? name manifests with -f, a dump with --base, or a cluster with --context",
+            "nothing to lint; name manifests with -f, a dump with --base, or a cluster with --context",
         ));
     }
     let Cluster { base, new, server, .. } = cluster.read([], stdin)?;

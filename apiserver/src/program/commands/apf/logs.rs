@@ -33,8 +33,8 @@ pub(super) struct TimedFlags {
     /// kube-apiserver's own log at -v=3, which has the true service times
     #[arg(long, value_name = "FILE", num_args = 1..)]
     server_log: Vec<PathBuf>,
-    /// How many servers wrote the logs: 1 joins all files, and more share the clients of a log that
-    /// names no servers [as the logs show]
+    /// How many servers wrote the logs: 1 treats all files as one server, and a larger number
+    /// spreads the clients of a log that names no servers [detected from the logs]
     #[arg(long, value_name = "N")]
     #[arg(value_parser = clap::value_parser!(u16).range(1..=100))]
     servers: Option<u16>,

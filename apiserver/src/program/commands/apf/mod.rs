@@ -41,7 +41,7 @@ pub(crate) enum Apf {
 pub(crate) enum Report {
     /// Show which FlowSchema matches a request and why, or classify the requests of an audit log
     Explain(explain::Arguments),
-    /// Find FlowSchemas and priority levels that do not do what was meant
+    /// Find mistakes in FlowSchemas and priority levels
     Lint(lint::Arguments),
     /// Predict 429s and waits under another configuration, from an audit log or a workload
     Simulate(simulate::Arguments),

@@ -25,8 +25,8 @@ pub(crate) struct Arguments {
     /// Delete an object in the new configuration, such as flowschema/old; may be repeated
     #[arg(long, value_name = "KIND/NAME")]
     remove: Vec<Removal>,
-    /// The server's seats in the new configuration. --seats means the same where the metrics have
-    /// the present ones
+    /// The server's seats in the new configuration. If the metrics give the current number, --seats
+    /// has the same effect
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=SEATS_MAX))]
     new_seats: Option<u64>,
     /// A description of traffic, in place of --audit

@@ -12,10 +12,10 @@ use crate::program::commands::Findings;
 pub(crate) struct Arguments {
     #[command(flatten)]
     logs: logs::TimedFlags,
-    /// What the rows are: user, verb, resource, namespace, user-agent, or several of them
+    /// Group the rows by user, verb, resource, namespace, user-agent, or several of them
     #[arg(long, value_name = "KEY,...", value_delimiter = ',', default_value = "user")]
     by: Vec<By>,
-    /// What the first row has most of: seats, requests, wait or 429s
+    /// Sort the rows by seats, requests, wait or 429s
     #[arg(long, value_name = "COLUMN", default_value = "seats")]
     sort_by: Order,
     /// Only requests from this time on, such as 2026-03-02T10:15:00Z or, in UTC, 10:15
@@ -29,7 +29,7 @@ pub(crate) struct Arguments {
     /// List all rows
     #[arg(long)]
     all: bool,
-    /// The format
+    /// The output format
     #[arg(short, long, value_name = "FORMAT", default_value = "text")]
     output: Output,
 }

@@ -5,10 +5,10 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, clap::Args)]
 #[group(skip)]
 pub(crate) struct Arguments {
-    /// The kubeconfig [as kubectl finds it]
+    /// The kubeconfig [kubectl's default]
     #[arg(long, value_name = "FILE")]
     pub(crate) kubeconfig: Option<PathBuf>,
-    /// Its context [the current one]
+    /// The kubeconfig context [the current one]
     #[arg(long, value_name = "NAME")]
     pub(crate) context: Option<String>,
     /// The page's port on 127.0.0.1 [a free one]

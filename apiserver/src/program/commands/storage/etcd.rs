@@ -17,8 +17,7 @@ pub(super) fn arguments() -> [Arg; 5] {
     let argument =
         |name, value_name, help| Arg::new(name).long(name).value_name(value_name).help(help);
     let with_servers = |name, value_name, help| argument(name, value_name, help).requires(SERVERS);
-    let servers =
-        argument(SERVERS, "URL,...", "Use the store in this etcd, not that in --data-dir");
+    let servers = argument(SERVERS, "URL,...", "Use the store in this etcd instead of --data-dir");
     [
         servers.action(ArgAction::Append).value_delimiter(',').conflicts_with("data-dir"),
         with_servers("etcd-prefix", "PREFIX", "The prefix of its keys [/registry]"),

@@ -69,7 +69,7 @@ pub(super) fn parser() -> Command {
         .long_about(
             "Report the errors that the server would return if these objects were created, without \
              a server. A file may hold several documents, YAML or JSON, and Lists. Custom resources \
-             are validated by the CRDs among the files or in --crds. Files in a directory that are no \
+             are validated by the CRDs among the files or in --crds. Files in a directory that are not \
              manifests are skipped. Kustomize patches, SOPS files and objects with ${VARIABLES} are \
              checked as far as they are known. Exits with 1 if there is an error, or no object at all.",
         )
@@ -81,21 +81,21 @@ pub(super) fn parser() -> Command {
                 .help("Skip custom resources whose CRD is not given"),
         )
         .arg(option("exclude").value_name("GLOB").value_parser(selection::pattern).help(
-            "Leave out the files and directories whose paths end like this; may be repeated",
+            "Skip the files and directories whose paths end with this pattern; may be repeated",
         ))
         .arg(option("skip").value_name("KIND,...").value_delimiter(',').help(
             "Skip these kinds, each as Kind, Kind.group or group/version/Kind",
         ))
         .arg(option("strict").action(ArgAction::SetTrue).help(
-            "Take every file as a rendered manifest, as kubectl apply does",
+            "Treat every file as a rendered manifest, as kubectl apply does",
         ))
-        .arg(option("output").short('o').value_name("text|json|junit|github").help("The format [text]"))
+        .arg(option("output").short('o').value_name("text|json|junit|github").help("The output format [text]"))
         .arg(option("emulated-version").value_name("RELEASES").help(format!(
-            "Check these releases, such as 1.34, 1.34,1.36 or 1.34..1.37; a dropped field is then an error [{}]",
+            "Check against these Kubernetes versions, such as 1.34, 1.34,1.36 or 1.34..1.37; a dropped field is then an error [{}]",
             Release::default()
         )))
         .arg(option("allow-dropped-fields").action(ArgAction::SetTrue).help(
-            "Only warn of fields that a release drops because their feature gate is off",
+            "Report a field that is dropped because its feature gate is off as a warning, not an error",
         ))
         .arg(option("feature-gates").value_name("strings").help(
             "The cluster's feature gates, as name=true|false",
