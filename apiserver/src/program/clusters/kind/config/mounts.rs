@@ -16,7 +16,7 @@ use crate::program::clusters::audit_line;
 use crate::program::clusters::state::Cluster;
 
 /// The directories of CAs that kubeadm puts into the container, besides that of its own keys.
-const TRUST_STORES: [&str; 6] = [
+pub(super) const TRUST_STORES: [&str; 6] = [
     "/etc/ssl/certs",
     "/etc/ca-certificates",
     "/etc/pki/ca-trust",

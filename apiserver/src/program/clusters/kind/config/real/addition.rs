@@ -13,7 +13,6 @@ use super::super::flags::format;
 use super::super::kubeadm::{self, CLUSTER, Flags, V1BETA4};
 use super::super::mounts::Format;
 use super::Error;
-use super::local_files::WRITTEN;
 use super::server::{RELEASE, Server};
 use crate::program::envtest::release;
 
@@ -27,6 +26,9 @@ const NODE_VERSION: &str = "/kind/version";
 /// These start the patches that a later run replaces, because the file may have changed.
 const RELEASE_MARK: &str = "# apiserver kind-config: the release of the image\n";
 const REFUSAL_MARK: &str = "# apiserver kind-config: this file cannot be read for this version\n";
+
+/// Flags for a log file, which is of use only in a volume.
+const LOGS: [&str; 2] = ["audit-log-path", "log-creates"];
 
 /// Lists to which a flag adds. Any other flag replaces the file's.
 const ADDING: [&str; 4] =
@@ -81,9 +83,7 @@ impl Addition {
                 Ok(format!("{issuer}={}", self.path(server, name, path.trim())?))
             }
             _ if ADDING.contains(&name) => Ok(joined(server.value(name), value)),
-            _ if format(name).is_some() || WRITTEN.contains(&name) => {
-                self.path(server, name, value)
-            }
+            _ if format(name).is_some() || LOGS.contains(&name) => self.path(server, name, value),
             _ => Ok(value.to_owned()),
         }
     }
@@ -98,7 +98,7 @@ impl Addition {
         }
         let unmounted = |why| Err(Error::Unmounted(format!("--{name}={value}"), why));
         match format(name) {
-            _ if WRITTEN.contains(&name) => unmounted("the server would write it"),
+            _ if LOGS.contains(&name) => unmounted("the server would write it"),
             _ if path.is_dir() && name != "load" => unmounted("it is a directory"),
             Some(Format::Plain) if path.is_file() || path.is_dir() => {
                 self.mount(server, path, name, MOUNTS)?;

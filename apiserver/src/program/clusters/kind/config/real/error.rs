@@ -49,6 +49,11 @@ pub(crate) enum Error {
     Flags(Vec<String>),
     #[error("the server would not start: {0}")]
     File(String),
+    #[error(
+        "the server would not start on nodes[{node}]: it reads {path}, which only another control \
+         plane node mounts (from {source_path}). Give each control plane node these extraMounts"
+    )]
+    OnOtherNode { node: usize, path: PathBuf, source_path: String },
     #[error("cannot make a certificate for checking the mounted files: {0}")]
     StandIn(#[from] rcgen::Error),
 }

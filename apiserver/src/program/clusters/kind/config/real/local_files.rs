@@ -4,7 +4,9 @@
 //! A file that is not mounted exists only in the cluster. Its flag is left out, or it gets a valid
 //! stand-in where the server cannot do without it.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
@@ -14,12 +16,12 @@ use super::super::ConfigError;
 use super::super::error::FileError;
 use super::super::flags::format;
 use super::super::kubeadm::{self, Flags};
-use super::super::mounts::{Format, Mounts};
+use super::super::mounts::{Format, Mounts, TRUST_STORES};
 use super::Error;
 use crate::system::manifests::files;
 
-/// Flags that name a file to write.
-pub(super) const WRITTEN: [&str; 3] = ["audit-log-path", "log-creates", "record-writes"];
+/// Flags that name a file or a directory to write.
+const WRITTEN: [&str; 3] = ["audit-log-path", "log-creates", "record-writes"];
 
 /// Flags, and fields of a kubeconfig, for a certificate and its key.
 const PAIRS: [[&str; 2]; 5] = [
@@ -47,7 +49,9 @@ pub(super) struct LocalFiles<'a> {
     /// Each copy, with the user's file.
     copies: Vec<(String, String)>,
     /// Each flag whose file is mounted, with the user's file.
-    mounted: Flags,
+    pub(super) mounted: Flags,
+    /// The files that a node has only through its mounts: the user's, by their path in the container.
+    pub(super) needed: BTreeMap<PathBuf, String>,
     /// The certificate and the key that stand in for all others.
     stand_ins: [String; 2],
 }
@@ -62,6 +66,7 @@ impl<'a> LocalFiles<'a> {
             written: 0,
             copies: Vec::new(),
             mounted: Vec::new(),
+            needed: BTreeMap::new(),
             stand_ins: Default::default(),
         };
         let generated = rcgen::generate_simple_self_signed(["stand-in".to_owned()])?;
@@ -114,19 +119,53 @@ impl<'a> LocalFiles<'a> {
 
     fn flag(&mut self, name: &str, value: &str) -> Result<Option<String>, Error> {
         if WRITTEN.contains(&name) {
-            let place = self.mounts.in_container(Path::new(value));
-            return match place {
-                Ok(place) if place.is_read_only => {
-                    Err(in_flag(name, FileError::ReadOnly(place.path)))
-                }
-                _ => Ok(None),
-            };
+            self.check_written(name, Path::new(value)).map_err(|error| in_flag(name, error))?;
+            return Ok(None);
         }
         if let ("oidc-jwks-file", Some((issuer, path))) = (name, value.split_once('=')) {
             let local = self.file(name, name, Path::new(path.trim()), Format::Plain)?;
             return Ok(local.map(|local| format!("{issuer}={local}")));
         }
         self.file(name, name, Path::new(value), format(name).unwrap_or(Format::Plain))
+    }
+
+    /// The start's own checks do not serve here: they write, and only the server runs as root.
+    fn check_written(&mut self, name: &str, path: &Path) -> Result<(), FileError> {
+        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
+        if place.is_read_only {
+            return Err(FileError::ReadOnly(place.path));
+        }
+        if name == "record-writes" {
+            return self.check_directory(path);
+        }
+        match fs::metadata(&place.path) {
+            Ok(found) if found.is_dir() => {
+                Err(FileError::Io(place.path, ErrorKind::IsADirectory.into()))
+            }
+            Err(error) if error.kind() == ErrorKind::NotADirectory => {
+                Err(FileError::Io(place.path, error))
+            }
+            // The audit log creates its own directory.
+            Err(_) if name == "log-creates" && !place.is_mount_point => {
+                self.check_directory(path.parent().unwrap_or(path))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn check_directory(&mut self, path: &Path) -> Result<(), FileError> {
+        let Ok(place) = self.mounts.in_container(path) else { return Ok(()) };
+        let error = match fs::metadata(&place.path) {
+            Ok(found) if found.is_dir() => return Ok(()),
+            Ok(_) => ErrorKind::NotADirectory.into(),
+            Err(error) => error,
+        };
+        match error.kind() {
+            ErrorKind::PermissionDenied => Ok(()),
+            // The container runtime creates a missing mount point.
+            ErrorKind::NotFound if place.is_mount_point => Ok(()),
+            _ => Err(FileError::Io(place.path, error)),
+        }
     }
 
     /// What the check reads for `path`, which the flag or field `name` has. `flag` has led there.
@@ -150,6 +189,10 @@ impl<'a> LocalFiles<'a> {
         }
         let users = mounted.to_str().ok_or_else(|| Error::Path(mounted.clone()))?.to_owned();
         self.mounted.push((flag.to_owned(), users.clone()));
+        let is_of_image = TRUST_STORES.iter().any(|store| path.starts_with(store));
+        if mounted.is_file() && !is_of_image && !self.is_of_kubeadm(path) {
+            self.needed.insert(path.to_owned(), users.clone());
+        }
         if format == Format::Plain {
             return Ok(Some(users));
         }
@@ -215,19 +258,22 @@ impl<'a> LocalFiles<'a> {
         if !place.is_mount_point && place.path.is_symlink() {
             self.check_link(path, place.path.clone())?;
         }
-        let is_of_kubeadm = path.starts_with(self.keys)
-            || (path.starts_with(KUBEADM_DIRECTORY) && path.extension() == Some("conf".as_ref()));
         let is_readable_now = match fs::metadata(&place.path) {
             // Reading a pipe would block, or take what is meant for the server.
             Ok(metadata) => metadata.is_file() || metadata.is_dir(),
-            Err(_) => place.is_mount_point || !is_of_kubeadm,
+            Err(_) => place.is_mount_point || !self.is_of_kubeadm(path),
         };
         // The server runs as root, and this command may not.
         let is_forbidden = || {
             fs::File::open(&place.path)
-                .is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied)
+                .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
         };
         Ok((is_readable_now && !is_forbidden()).then_some(place.path))
+    }
+
+    fn is_of_kubeadm(&self, path: &Path) -> bool {
+        path.starts_with(self.keys)
+            || (path.starts_with(KUBEADM_DIRECTORY) && path.extension() == Some("conf".as_ref()))
     }
 
     /// In the container, a link works only if it leads into one of the volumes.

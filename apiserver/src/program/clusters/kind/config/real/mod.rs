@@ -11,8 +11,9 @@ mod local_files;
 mod server;
 #[cfg(test)]
 mod tests;
+mod token_keys;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use api::json::Fields as _;
@@ -23,14 +24,24 @@ use self::addition::Addition;
 pub(crate) use self::error::Error;
 use self::server::Server;
 use super::ConfigError;
+use super::error::FileError;
 use super::file::{API_VERSION, Config, release_of};
 use super::kubeadm::{Flags, V1BETA3, V1BETA4};
+use crate::program::clusters::notes;
 use crate::program::clusters::topology::Role;
 use crate::program::command_line::kind_config::Request;
 use crate::system::manifests::files;
 
-/// Returns the text of the file.
+type Warnings = BTreeSet<&'static str>;
+
+/// Returns the text of the file, and prints warnings to standard error.
 pub(crate) fn run(request: &Request) -> Result<String, Error> {
+    let (text, warnings) = rewrite(request)?;
+    warnings.into_iter().for_each(notes::print);
+    Ok(text)
+}
+
+fn rewrite(request: &Request) -> Result<(String, Warnings), Error> {
     let mut file = match &request.file {
         None => json!({ "kind": "Cluster", "apiVersion": API_VERSION }),
         Some(path) => {
@@ -42,11 +53,11 @@ pub(crate) fn run(request: &Request) -> Result<String, Error> {
     if Config::of(file.clone())?.nodes.is_empty() {
         file.set("nodes", json!([{ "role": "control-plane" }]));
     }
-    add_server(&mut file, &binary, &request.flags)?;
-    Ok(addition::yaml(&file))
+    let warnings = add_server(&mut file, &binary, &request.flags)?;
+    Ok((addition::yaml(&file), warnings))
 }
 
-fn add_server(file: &mut Value, binary: &Path, flags: &Flags) -> Result<(), Error> {
+fn add_server(file: &mut Value, binary: &Path, flags: &Flags) -> Result<Warnings, Error> {
     let nodes = Config::of(file.clone())?.nodes;
     let planes: Vec<_> =
         (0..nodes.len()).filter(|at| nodes[*at].role == Role::ControlPlane).collect();
@@ -72,17 +83,46 @@ fn add_server(file: &mut Value, binary: &Path, flags: &Flags) -> Result<(), Erro
     }
     unreadable.iter().for_each(|(format, _)| addition::refuse(node, format));
     let mounts: BTreeMap<_, _> = additions.iter().flat_map(|(_, it)| &it.mounts).collect();
-    for at in planes {
+    for &at in &planes {
         for (on_node, here) in &mounts {
             mount(&mut file["nodes"][at], here, on_node)?;
         }
     }
+    let mut warnings = Warnings::new();
     for (format, addition) in &additions {
-        let server = Server::read(file, first, format)?;
-        addition.check_kept(&server)?;
-        server.check()?;
+        addition.check_kept(&Server::read(file, first, format)?)?;
+        warnings.extend(check_planes(file, &planes, format)?);
     }
-    Ok(())
+    Ok(warnings)
+}
+
+/// Checks the server of each control plane node. They differ in their mounts.
+fn check_planes(file: &Value, planes: &[usize], format: &str) -> Result<Warnings, Error> {
+    let nodes = file.items("nodes");
+    let have_same =
+        |field: &str, one: usize, other: usize| nodes[one][field] == nodes[other][field];
+    let server_on = |node| Server::read_on(node, file, planes[0], format);
+    let mut warnings = Warnings::new();
+    for (position, &node) in planes.iter().enumerate() {
+        if planes[..position].iter().any(|&earlier| have_same("extraMounts", earlier, node)) {
+            continue;
+        }
+        let checked = server_on(node)?.check()?;
+        // kind copies the first node's keys to the others.
+        if position == 0 {
+            warnings.extend(checked.warning);
+        }
+        // Another image may have the files itself.
+        for &other in planes.iter().filter(|&&other| have_same("image", other, node)) {
+            let mut mounts = server_on(other)?.mounts;
+            for (path, source_path) in checked.needed.clone() {
+                if matches!(mounts.in_container(&path), Err(FileError::NoMount(_))) {
+                    return Err(Error::OnOtherNode { node: other, path, source_path });
+                }
+            }
+        }
+    }
+    Ok(warnings)
 }
 
 /// kind writes v1beta4 from Kubernetes 1.36 on, but only since its own version 0.32.

@@ -1,5 +1,6 @@
 //! The API server's pod as kubeadm would write it, and whether this program would start in it.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use features::Release;
@@ -11,8 +12,8 @@ use super::super::generated::Generator;
 use super::super::kubeadm::{self, CLUSTER, Document, Flags, V1BETA4};
 use super::super::mounts::Mounts;
 use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or};
-use super::Error;
 use super::local_files::LocalFiles;
+use super::{Error, token_keys};
 use crate::settings::config::Settings;
 use crate::settings::{checks, flags};
 use crate::start::offline;
@@ -46,9 +47,26 @@ pub(super) struct Server {
     has_external_etcd: bool,
 }
 
+/// What the check of a server that would start has found.
+pub(super) struct Checked {
+    /// As [`LocalFiles::needed`].
+    pub(super) needed: BTreeMap<PathBuf, String>,
+    pub(super) warning: Option<&'static str>,
+}
+
 impl Server {
     /// `first` is the index of the node that runs `kubeadm init`, and `format` kubeadm's apiVersion.
     pub(super) fn read(file: &Value, first: usize, format: &str) -> Result<Self, ConfigError> {
+        Self::read_on(first, file, first, format)
+    }
+
+    /// The server on any control plane node. It has the first's configuration, and its own mounts.
+    pub(super) fn read_on(
+        node: usize,
+        file: &Value,
+        first: usize,
+        format: &str,
+    ) -> Result<Self, ConfigError> {
         const VOLUMES: &str = "apiServer.extraVolumes";
         let mut config = Config::of(file.clone())?;
         config.networking.complete()?;
@@ -63,7 +81,7 @@ impl Server {
         let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
         let has_external_etcd = !cluster.patched["etcd"]["external"].is_null();
         let mounts = Mounts::new(
-            config.nodes[first].extra_mounts.clone(),
+            config.nodes[node].extra_mounts.clone(),
             cluster.take(VOLUMES, "a list of volumes")?,
             &keys,
         );
@@ -86,13 +104,19 @@ impl Server {
     }
 
     /// If only the node knows its release, the flags and files must suit one that is served.
-    pub(super) fn check(mut self) -> Result<(), Error> {
-        let Err(mut error) = self.check_with(None) else { return Ok(()) };
+    pub(super) fn check(&mut self) -> Result<Checked, Error> {
+        let mut error = match self.check_with(None) {
+            Ok(checked) => return Ok(checked),
+            Err(error) => error,
+        };
         if kubeadm::last(&self.flags, RELEASE).is_some() {
             return Err(error);
         }
         for release in Release::all() {
-            let Err(other) = self.check_with(Some(release)) else { return Ok(()) };
+            let other = match self.check_with(Some(release)) {
+                Ok(checked) => return Ok(checked),
+                Err(other) => other,
+            };
             // This release takes the flags, so the fault is in a file.
             if matches!((&error, &other), (Error::Flags(_), Error::File(_))) {
                 error = other;
@@ -101,7 +125,7 @@ impl Server {
         Err(error)
     }
 
-    fn check_with(&mut self, release: Option<Release>) -> Result<(), Error> {
+    fn check_with(&mut self, release: Option<Release>) -> Result<Checked, Error> {
         let flags = self.all_flags(release);
         let mut settings = parse(&flags)?;
         // The only file that the checks of flags read.
@@ -125,7 +149,9 @@ impl Server {
         let is_mounted = |name| count(&local, name) == count(&flags, name);
         let applies_manifests = is_store_new && is_mounted("load") && is_mounted(ADMISSION);
         offline::check_files(parse(&local)?, applies_manifests)
-            .map_err(|error| Error::File(files.in_users_terms(error.to_string())))
+            .map_err(|error| Error::File(files.in_users_terms(error.to_string())))?;
+        let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
+        Ok(Checked { needed: files.needed, warning: may_mismatch.then_some(token_keys::WARNING) })
     }
 
     /// kubeadm's flags, and those of the file in their place.

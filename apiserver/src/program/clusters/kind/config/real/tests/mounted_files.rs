@@ -177,3 +177,82 @@ spec:
     assert_eq!(listener.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
     assert!(!Path::new(&folder.path("files/log")).exists());
 }
+
+#[test]
+fn a_path_to_write_is_rejected_only_if_the_start_would_fail() {
+    let folder = Folder::new();
+    let body = mounting(&folder, "").replace("readOnly: true", "readOnly: false");
+    fs::create_dir(folder.path("files/directory")).unwrap();
+    folder.write("files/file", "", 0o600);
+    for (flags, file, message) in [
+        ("--audit-log-path=/in/directory", "files/directory", "is a directory"),
+        ("--audit-log-path=/in/file/log", "files/file/log", "Not a directory"),
+        ("--log-creates=/in/directory", "files/directory", "is a directory"),
+        ("--log-creates=/in/missing/log", "files/missing", "No such file"),
+        ("--record-writes=/in/missing", "files/missing", "No such file"),
+        ("--record-writes=/in/file", "files/file", "not a directory"),
+    ] {
+        assert_rejected(&folder, &body, flags, file, message);
+    }
+    assert_accepted(&folder, &body, "--audit-log-path=/in/missing/log --record-writes=/tmp");
+    assert_accepted(&folder, &body, "--log-creates=/in/directory/log --record-writes=/in");
+    assert_eq!(fs::read_dir(folder.path("files")).unwrap().count(), 2);
+
+    // Docker creates the directory of a mount.
+    fs::remove_dir_all(folder.path("files")).unwrap();
+    assert_accepted(&folder, &body, "--log-creates=/in/log --record-writes=/in");
+}
+
+#[test]
+fn every_control_plane_node_needs_valid_files() {
+    let folder = Folder::new();
+    let server = with_server("extraVolumes: [{name: a, hostPath: /node, mountPath: /in}]");
+    let node = |source: &str, on_node: &str| {
+        let mount = format!("{{hostPath: {}, containerPath: {on_node}}}", folder.path(source));
+        format!("{{{IMAGE}, extraMounts: [{mount}]}}")
+    };
+    let planes = |first: &str, second: &str| format!("{server}nodes: [{first}, {second}]");
+    for (directory, content) in [("valid", CONFIG_MAP), ("broken", "{broken")] {
+        fs::create_dir(folder.path(directory)).unwrap();
+        folder.write(&format!("{directory}/a.yaml"), content, 0o600);
+    }
+    let [valid, broken] = ["valid", "broken"].map(|source| node(source, "/node"));
+    let bare = format!("{{{IMAGE}}}");
+    let load = "--load=/in/a.yaml";
+    assert_accepted(&folder, &planes(&valid, &valid), load);
+    assert_rejected(&folder, &planes(&valid, &broken), load, "broken/a.yaml", "would not start");
+    assert_rejected(&folder, &planes(&valid, &bare), load, "valid/a.yaml", "on nodes[1]");
+    assert_rejected(&folder, &planes(&bare, &valid), load, "valid/a.yaml", "on nodes[0]");
+    assert_accepted(&folder, &planes(&valid, "{image: 'own:v1.34.0'}"), load);
+    assert_accepted(&folder, &planes(&valid, &bare), "--audit-log-path=/in/log");
+
+    // kind copies the first node's CA.
+    folder.write("ca", rcgen::generate_simple_self_signed([]).unwrap().cert.pem(), 0o600);
+    assert_accepted(&folder, &planes(&node("ca", "/etc/kubernetes/pki/ca.crt"), &bare), "");
+}
+
+#[test]
+fn a_signing_key_that_no_key_file_has_gets_a_warning() {
+    let folder = Folder::new();
+    for name in ["one", "other"] {
+        folder.write(name, rcgen::KeyPair::generate().unwrap().serialize_pem(), 0o600);
+    }
+    let pki = |name| format!("/etc/kubernetes/pki/{name}");
+    for (signing, verifying, warns) in [
+        (None, None, false),
+        (Some(folder.path("one")), None, true),
+        (None, Some(folder.path("one")), true),
+        (Some(folder.path("one")), Some(folder.path("other")), true),
+        (Some(folder.path("one")), Some(folder.path("one")), false),
+        (Some(pki("own.key")), Some(pki("own.pub")), false),
+    ] {
+        let mut words = vec!["apiserver".to_owned(), "kind-config".to_owned()];
+        words.push(format!("--binary={}", folder.path("static")));
+        words.extend(signing.map(|path| format!("--service-account-signing-key-file={path}")));
+        words.extend(verifying.map(|path| format!("--service-account-key-file={path}")));
+        let parsed = invocation(words.iter().map(Into::into).collect(), None);
+        let Ok(Invocation::KindConfig(request)) = parsed else { panic!("{parsed:?}") };
+        let (_, warnings) = rewrite(&request).unwrap();
+        assert_eq!(warnings.contains(token_keys::WARNING), warns, "{words:?}");
+    }
+}
