@@ -99,6 +99,21 @@ fn the_links_of_an_earlier_version_are_replaced() {
 }
 
 #[test]
+fn a_link_to_a_kubectl_that_is_not_on_the_path_is_replaced_too() {
+    let home = Home::new();
+    home.run("mkdir old a b c; sed s/own/old/ \"$BIN/kubectl\" >old/kubectl; chmod +x old/kubectl");
+    home.run("ln -s \"$HOME/old/kubectl\" a; ln -s ../old/kubectl b");
+    for folder in ["a", "b"] {
+        let script = format!("apiserver envtest-assets {folder} >&2; {folder}/kubectl x");
+        assert_eq!(home.run(&script), "old kubectl [x]");
+        assert_eq!(home.run(&format!("overwrite {folder}; old/kubectl y")), "old kubectl [y]");
+    }
+    // This one depends on the name under which it is started.
+    home.run("cp old/kubectl old/k3s; ln -s ../old/k3s c/kubectl; apiserver envtest-assets c");
+    assert!(home.0.path().join("c/kubectl").is_symlink());
+}
+
+#[test]
 fn the_assets_follow_an_upgrade_unless_they_are_copies() {
     let home = Home::new();
     home.run(

@@ -90,17 +90,19 @@ pub(crate) fn install(
 
 /// The user's kubectl, for which `asset` is to become a script; `None` if `asset` stays as it is.
 fn kubectl_to_start(asset: &Path) -> Option<PathBuf> {
-    // Earlier versions put a link to the kubectl on PATH here.
-    if let Ok(target) = fs::read_link(asset)
-        && shell::all_on_path(KUBECTL.as_ref()).contains(&target)
-    {
-        return Some(target);
-    }
     let works = |file: &Path| launcher::target(file).unwrap_or_else(|| file.to_owned()).exists();
     if works(asset) {
-        return None;
+        return link_to_replace(asset);
     }
     shell::all_on_path(KUBECTL.as_ref()).into_iter().find(|found| works(found))
+}
+
+/// The target of `asset`, if that is a link to a kubectl elsewhere, as earlier versions made.
+fn link_to_replace(asset: &Path) -> Option<PathBuf> {
+    let target = asset.parent()?.join(fs::read_link(asset).ok()?);
+    // A program such as k3s acts as kubectl only under that name, which a script cannot give it.
+    let is_kubectl = target.file_name()?.to_str()?.starts_with(KUBECTL);
+    (is_kubectl && target.parent() != asset.parent()).then_some(target)
 }
 
 /// Makes `asset` a script that starts `program`, which is not this one.
