@@ -31,7 +31,8 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
     let is_flag_value = api::strconv::parse_bool(word).is_ok();
     let (message, hint) = if command.has_subcommands() && !is_flag_value {
         let message = format!("unknown command {} for {}", go_quote(word), go_quote(&typed));
-        (message, Some(command_hint(command, &typed, word, error)))
+        let hint = duration_hint(command, arguments, word);
+        (message, hint.or_else(|| Some(command_hint(command, &typed, word, error))))
     } else {
         let takes_some = command.get_positionals().any(|argument| !argument.is_last_set());
         let limit = if takes_some { "any more" } else { "any" };
@@ -56,6 +57,15 @@ fn stray_word(error: &clap::Error) -> Option<&str> {
 
 fn did_you_mean(text: &str) -> String {
     format!("Did you mean {}?", go_quote(text))
+}
+
+/// For `--health-check 60s`: a value that may be left out must follow an `=`.
+fn duration_hint(command: &Command, arguments: &[OsString], word: &str) -> Option<String> {
+    api::internal::parse_duration(word).ok()?;
+    let before = arguments.windows(2).find(|pair| pair[1] == word)?[0].to_str()?;
+    let name = before.strip_prefix("--")?;
+    let flag = command.get_arguments().find(|flag| flag.get_long() == Some(name))?;
+    flag.is_require_equals_set().then(|| did_you_mean(&format!("{before}={word}")))
 }
 
 fn command_hint(parent: &Command, typed: &str, word: &str, error: &clap::Error) -> String {
@@ -144,6 +154,12 @@ mod tests {
             let error = error(&format!("apiserver {line}"));
             assert!(error.starts_with(&format!("Error: {expected}")), "{error}");
         }
+    }
+
+    #[test]
+    fn a_duration_without_its_equals_sign_leads_to_it() {
+        let error = error("apiserver --health-check 60s");
+        assert!(error.ends_with("Did you mean \"--health-check=60s\"?\n"), "{error}");
     }
 
     #[test]
