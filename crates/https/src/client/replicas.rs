@@ -66,7 +66,15 @@ impl Rotation {
     }
 
     fn avoid(&self, address: &Address, duration: Duration) {
-        self.avoided_until.lock().insert(address.0.to_string(), Instant::now() + duration);
+        let until = Instant::now() + duration;
+        let mut avoided_until = self.avoided_until.lock();
+        let known = avoided_until.entry(address.0.to_string()).or_insert(until);
+        *known = until.max(*known);
+    }
+
+    /// Otherwise one slow call would put a healthy replica on a level with one that hangs.
+    fn stop_avoiding(&self, address: &Address) {
+        self.avoided_until.lock().remove(address.0.as_str());
     }
 }
 
@@ -138,7 +146,10 @@ impl Client {
                 }
             };
             let error = match outcome {
-                Ok(response) => return Ok(response),
+                Ok(response) => {
+                    self.rotation.stop_avoiding(address);
+                    return Ok(response);
+                }
                 Err(error) => error,
             };
             self.rotation.avoid(address, AVOIDED_AFTER_FAILURE);
@@ -240,6 +251,31 @@ mod tests {
             drop(unanswered);
             assert_eq!(!rotation.avoided_until.lock().is_empty(), is_avoided);
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_later_failure_does_not_shorten_the_avoidance() {
+        let rotation = Rotation::default();
+        let addresses = [1, 2].map(at);
+        rotation.avoid(&addresses[0], AVOIDED_AFTER_SILENCE);
+        rotation.avoid(&addresses[0], AVOIDED_AFTER_FAILURE);
+        tokio::time::advance(AVOIDED_AFTER_FAILURE).await;
+        assert_eq!(rotation.order(&addresses)[0].0.port_u16(), Some(2));
+    }
+
+    #[tokio::test]
+    async fn a_replica_that_responds_is_preferred_again() {
+        let slow_once = Mock::start(|_| response("200 OK", "")).await;
+        let hung = Mock::start(|_| String::new()).await;
+        let addresses = [slow_once.port, hung.port].map(at);
+        let client = client();
+        for address in &addresses {
+            client.rotation.avoid(address, AVOIDED_AFTER_SILENCE);
+        }
+        for _ in 0..4 {
+            assert_eq!(post(&client, &addresses).await, Ok(200));
+        }
+        assert_eq!(hung.seen.lock().len(), 0);
     }
 
     #[tokio::test]
