@@ -3,6 +3,8 @@
 use std::io::{BufReader, Write as _};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::clock::poll;
@@ -10,6 +12,8 @@ use e2e::http::{Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
 use serde_json::{Value, json};
 use tempfile::TempDir;
+
+use crate::custom_resources::webhook::Webhook;
 
 fn start() -> (Server, TempDir) {
     let folder = tempfile::tempdir().unwrap();
@@ -64,6 +68,51 @@ fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
         let line = eventually(|| failures().find(|line| line["webhook"] == name));
         assert!(line["why"].as_str().unwrap().ends_with("connection refused"), "{line}");
     }
+}
+
+#[test]
+fn a_webhook_whose_patch_cannot_be_applied_is_named() {
+    let (server, folder) = start();
+    let webhook = Webhook::start(&folder.path().join("data/pki"), |review| {
+        let patch = STANDARD.encode(r#"[{"op": "remove", "path": "/missing"}]"#);
+        Some(json!({"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response":
+            {"uid": review["request"]["uid"], "allowed": true, "patchType": "JSONPatch", "patch": patch}}))
+    });
+    let post = |path: &str, object: Value| {
+        let call = Call::of("POST", path).with_body(Body::Json(object));
+        server.target().call(&call).unwrap().head.status
+    };
+    let webhooks = json!([{"name": "patch.example.com", "clientConfig": webhook.client_config("/"),
+        "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        "rules": [{"operations": ["CREATE"], "apiGroups": [""], "apiVersions": ["v1"], "resources": ["secrets"]}]}]);
+    let configurations = "/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations";
+    assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
+
+    let secret = json!({"metadata": {"generateName": "a"}});
+    eventually(|| {
+        (post("/api/v1/namespaces/default/secrets", secret.clone()) == 500).then_some(())
+    });
+    let line = eventually(|| lines(&folder, "an admission webhook failed").pop());
+    assert_eq!(line["webhook"], "patch.example.com");
+    assert!(line["why"].as_str().unwrap().starts_with("its patch cannot be applied: "), "{line}");
+}
+
+#[test]
+fn the_warning_about_an_untrusted_signing_key_names_the_context_that_fails() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut launch = Launch::new(&binary::server().unwrap(), folder.path(), Backend::Memory);
+    for flag in ["service-account-signing-key-file", "service-account-key-file"] {
+        let file = folder.path().join(flag);
+        std::fs::write(&file, rcgen::KeyPair::generate().unwrap().serialize_pem()).unwrap();
+        launch = launch.flag(format!("--{flag}={}", file.display()));
+    }
+    let _server = launch.start().unwrap();
+    let warning =
+        "rejects the tokens that it issues, including that of the context service-account";
+    eventually(|| {
+        let log = std::fs::read_to_string(folder.path().join("stderr.log")).unwrap();
+        log.contains(warning).then_some(())
+    });
 }
 
 #[test]

@@ -304,9 +304,14 @@ impl TokenKeys {
             }
         }
         if verifying.iter().all(|known| known.id() != key.public().id()) {
+            let context = match config.writes_kubeconfig {
+                true => ", including that of the context service-account in its kubeconfig",
+                false => "",
+            };
             tracing::warn!(
                 "no --service-account-key-file has the public key of \
-                 --service-account-signing-key-file, so this server rejects the tokens that it issues"
+                 --service-account-signing-key-file, so this server rejects the tokens that it \
+                 issues{context}"
             );
         }
         let issuer = config.service_account_issuers.first().cloned().unwrap_or_default();

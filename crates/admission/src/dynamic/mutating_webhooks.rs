@@ -49,7 +49,10 @@ pub(crate) async fn mutate(
         let mut changed = None;
         if let Some(patch) = response.and_then(|response| response.patch) {
             let result = patched(webhook, request, &resource, object.as_ref(), &patch, &call).await;
-            changed = result.inspect_err(|_| call.ending = Some(CallEnding::Internal))?;
+            changed = result.inspect_err(|error| {
+                call.ending = Some(CallEnding::Internal);
+                webhook.log_failure(&format!("its patch cannot be applied: {}", error.message));
+            })?;
         }
         call.has_mutated = changed.is_some();
         if changed.is_some() {

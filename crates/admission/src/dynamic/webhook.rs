@@ -159,7 +159,7 @@ impl AdmissionWebhook {
         Err(refusal)
     }
 
-    fn log_failure(&self, why: &str) {
+    pub(super) fn log_failure(&self, why: &str) {
         let Some(skipped) = FAILURES.admit(&self.name) else { return };
         let failure_policy = if self.fails_closed { "Fail" } else { "Ignore" };
         // The cause can hold a whole response.

@@ -16,4 +16,4 @@ mod storing;
 mod subresources;
 mod support;
 mod versions;
-mod webhook;
+pub(crate) mod webhook;
