@@ -66,8 +66,8 @@ impl Node {
             tls: Some(Tls { config, name: self.host.clone() }),
             host: self.host,
             port,
-            // As in kube-apiserver, since a kubelet may run on this host. The path is this server's.
             fallbacks: Vec::new(),
+            // As in kube-apiserver, since a kubelet may run on this host. The path is this server's.
             reach: Reach::Any,
             connect_max: flags.timeout.unwrap_or(CONNECT_MAX),
         })
