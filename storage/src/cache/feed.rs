@@ -7,18 +7,16 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::fill::decode_all;
 use super::state::State;
 use super::timeline::Timeline;
-use super::{Cache, Decoder, Entry};
+use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
-use crate::internal::run_blocking;
 
-/// The maximum number of new caches that are queued for filling.
+/// The maximum number of new caches that wait to join the feed.
 const JOINS_MAX: usize = 16;
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: usize = 32;
-/// From this many objects on, filling a cache would hold up the thread's connections.
-const LONG_FILL_MIN: usize = 1000;
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
 /// The retry interval while the backend has unreadable values, as with an unknown encryption key.
@@ -42,20 +40,24 @@ impl<D: Decoder> AnyCache for Cache<D> {
     }
 
     fn apply(&self, events: &[Arc<Event>], fresh_since: Revision) {
-        let decode = |event: &Arc<Event>| (event.kind, self.decode(&event.current));
+        if let Some(deferred) = &mut *self.deferred.lock() {
+            return deferred.extend_from_slice(events);
+        }
         // Decoded before the lock is taken.
-        let changes: Vec<_> = events.iter().map(decode).collect();
-        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
+        let changes = self.decode_changes(events);
         self.state.lock().apply(changes, fresh_since);
     }
 
     fn replace(&self, stored: &[KeyValue], revision: Revision) {
         let state = State::new(decode_all(&self.decoder, stored), revision);
+        // If the cache is still being filled, this takes the place of that.
+        let mut deferred = self.deferred.lock();
+        *deferred = None;
         let mut current = self.state.lock();
         self.resets.fetch_add(1, Ordering::Release);
         let old = std::mem::replace(&mut *current, state);
         self.is_invalid.store(false, Ordering::Release);
-        drop(current);
+        drop((current, deferred));
         // Ends the watches, which may have missed events.
         drop(old);
     }
@@ -74,11 +76,6 @@ impl<D: Decoder> AnyCache for Cache<D> {
     fn close(&self) {
         self.state.lock().close();
     }
-}
-
-fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Arc<Entry<D::Object>>> {
-    let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
-    run_blocking(stored.len() >= LONG_FILL_MIN, decode)
 }
 
 /// The caches of one backend, before their [`Feed`] runs.
@@ -139,6 +136,7 @@ impl CacheSet {
             prefix: prefix.to_owned(),
             decoder,
             state: Mutex::new(state),
+            deferred: Mutex::default(),
             backend: Arc::clone(&self.backend),
             progress: self.progress.subscribe(),
             reached: AtomicU64::default(),
@@ -175,10 +173,11 @@ impl CacheSet {
     }
 }
 
-/// A request to fill a new cache and add it to the feed.
+/// A request to add a new cache to the feed.
 struct Join {
     cache: Arc<dyn AnyCache>,
-    filled: oneshot::Sender<Result<(), Error>>,
+    /// Gets the revision after which the cache receives every change.
+    joined: oneshot::Sender<Revision>,
 }
 
 /// Adds caches to a running [`Feed`].
@@ -190,7 +189,8 @@ pub struct Caches {
 }
 
 impl Caches {
-    /// Creates and fills the cache of a prefix. It starts without history.
+    /// Creates and fills the cache of a prefix. It starts without history. The caller's task does
+    /// the work, so the other caches go on receiving changes.
     ///
     /// # Errors
     ///
@@ -205,6 +205,7 @@ impl Caches {
             prefix: prefix.to_owned(),
             decoder,
             state: Mutex::new(State::new(Vec::new(), *self.progress.borrow())),
+            deferred: Mutex::new(Some(Vec::new())),
             backend,
             progress: self.progress.clone(),
             reached: AtomicU64::default(),
@@ -213,10 +214,10 @@ impl Caches {
             events: AtomicU64::default(),
             timeline: Arc::clone(&self.timeline),
         });
-        let (filled, done) = oneshot::channel();
-        let join = Join { cache: Arc::clone(&cache) as _, filled };
+        let (joined, revision) = oneshot::channel();
+        let join = Join { cache: Arc::clone(&cache) as _, joined };
         self.joins.send(join).await.map_err(|_| Error::Closed)?;
-        done.await.map_err(|_| Error::Closed)??;
+        cache.fill(revision.await.map_err(|_| Error::Closed)?).await?;
         Ok(cache)
     }
 }
@@ -262,7 +263,7 @@ impl Feed {
             let next = tokio::select! {
                 next = changes.next() => next,
                 Some(join) = self.joins.recv() => {
-                    self.join(join).await;
+                    self.join(join);
                     continue;
                 }
             };
@@ -290,33 +291,11 @@ impl Feed {
         }
     }
 
-    /// Fills a new cache at the revision of the last dispatched change, so that it misses no event.
-    async fn join(&mut self, join: Join) {
-        let Join { cache, filled } = join;
-        let result = match self.fill(&*cache).await {
-            // That revision is compacted, so all caches must be refilled.
-            Err(Error::Compacted { .. }) => {
-                self.caches.push(Arc::downgrade(&cache));
-                self.changes = None;
-                drop(filled.send(self.refill().await));
-                return;
-            }
-            result => result,
-        };
-        if result.is_ok() {
-            self.caches.retain(|cache| cache.strong_count() > 0);
-            self.caches.push(Arc::downgrade(&cache));
-        }
+    fn join(&mut self, Join { cache, joined }: Join) {
+        self.caches.retain(|cache| cache.strong_count() > 0);
+        self.caches.push(Arc::downgrade(&cache));
         // The caller may have stopped waiting.
-        let _gone = filled.send(result);
-    }
-
-    async fn fill(&self, cache: &dyn AnyCache) -> Result<(), Error> {
-        let backend = self.backend.upgrade().ok_or(Error::Closed)?;
-        let revision = *self.progress.borrow();
-        let stored = backend.range(cache.prefix(), At::Exact(revision), Page::default()).await?;
-        cache.replace(&stored.value, revision);
-        Ok(())
+        let _gone = joined.send(*self.progress.borrow());
     }
 
     /// Refills all caches from the current state, which ends their watches.

@@ -7,11 +7,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::fill::decode_all;
 use super::state::{List, Lookup, State};
 use super::timeline::Timeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
-use crate::backend::{At, Backend, Error, KeyValue, Page, Revision};
+use crate::backend::{At, Backend, Error, Event, Page, Revision};
 use crate::engine::RELOADING;
 
 /// How long a read waits for a revision in the future.
@@ -22,6 +23,8 @@ pub struct Cache<D: Decoder> {
     pub(super) prefix: String,
     pub(super) decoder: D,
     pub(super) state: Mutex<State<D::Object>>,
+    /// While a new cache is being filled: the changes that it has yet to apply.
+    pub(super) deferred: Mutex<Option<Vec<Arc<Event>>>>,
     pub(super) backend: Arc<dyn Backend>,
     pub(super) progress: watch::Receiver<Revision>,
     /// The highest value of `progress` that a reader has seen. Reading it takes no lock.
@@ -192,7 +195,7 @@ impl<D: Decoder> Cache<D> {
         let read = self.backend.range(&self.prefix, At::Exact(revision), Page::default()).await;
         match read {
             Ok(read) => {
-                let entries = read.value.iter().map(|stored| self.decode(stored)).collect();
+                let entries = decode_all(&self.decoder, &read.value).into();
                 Ok(List { entries, revision })
             }
             Err(Error::Compacted { oldest }) => {
@@ -228,12 +231,8 @@ impl<D: Decoder> Cache<D> {
         self.state.lock().close();
     }
 
-    fn fresh_since(&self) -> Revision {
+    pub(super) fn fresh_since(&self) -> Revision {
         self.timeline.lock().fresh_since(tokio::time::Instant::now().into_std())
-    }
-
-    pub(super) fn decode(&self, stored: &KeyValue) -> Arc<Entry<D::Object>> {
-        Entry::decoded(&self.decoder, stored)
     }
 }
 

@@ -4,6 +4,7 @@
 //! cache; only lists older than its history are read from the backend.
 
 mod feed;
+mod fill;
 mod filter;
 mod handle;
 mod indexes;
@@ -32,6 +33,13 @@ pub trait Decoder: Send + Sync + 'static {
 
     /// Decodes a value. An invalid value must yield an object that records the error.
     fn decode(&self, stored: &KeyValue) -> Self::Object;
+
+    /// Decodes the last value of a deleted key. `last` is that value as it was decoded before, at
+    /// its own revision, which can save the work.
+    #[doc(hidden)]
+    fn decode_deleted(&self, stored: &KeyValue, _last: &Self::Object) -> Self::Object {
+        self.decode(stored)
+    }
 }
 
 /// A decoded object with its key, revision and size.
@@ -49,11 +57,15 @@ pub struct Entry<T> {
 
 impl<T> Entry<T> {
     fn decoded(decoder: &impl Decoder<Object = T>, stored: &KeyValue) -> Arc<Self> {
+        Self::of(stored, decoder.decode(stored))
+    }
+
+    fn of(stored: &KeyValue, object: T) -> Arc<Self> {
         Arc::new(Self {
             key: stored.key.clone(),
             modified: stored.modified,
             bytes: stored.value.len(),
-            object: decoder.decode(stored),
+            object,
         })
     }
 }

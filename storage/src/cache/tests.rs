@@ -353,3 +353,46 @@ async fn changes_that_wait_together_reach_exactly_their_caches_in_order() {
         assert_eq!(texts.join(" "), expected);
     }
 }
+
+/// Blocks on the value `slow` until it is told to go on.
+struct Gated {
+    reached: mpsc::Sender<()>,
+    go_on: parking_lot::Mutex<std::sync::mpsc::Receiver<()>>,
+}
+
+impl Decoder for Gated {
+    type Object = String;
+
+    fn decode(&self, stored: &KeyValue) -> String {
+        if stored.value.starts_with(b"slow") {
+            self.reached.try_send(()).unwrap();
+            self.go_on.lock().recv().unwrap();
+        }
+        String::from_utf8_lossy(&stored.value[..4]).into_owned()
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_cache_that_is_being_filled_delays_no_other_and_misses_nothing() {
+    let store = Arc::new(Memory::new());
+    store.commit(create("/y/a", &"slow".repeat(100_000))).await.unwrap();
+    let set = CacheSet::new(Arc::clone(&store) as Arc<dyn Backend>).unwrap();
+    let other = set.cache("/x/", Text).await.unwrap();
+    let (feed, caches) = set.feed();
+    tokio::spawn(feed.run());
+    let (reached, mut is_filling) = mpsc::channel(1);
+    let (open, go_on) = std::sync::mpsc::channel();
+    let decoder = Gated { reached, go_on: go_on.into() };
+    let filling = tokio::spawn(async move { caches.cache("/y/", decoder).await.unwrap() });
+    is_filling.recv().await.unwrap();
+
+    store.commit(create("/y/b", "late")).await.unwrap();
+    store.commit(create("/x/a", "1")).await.unwrap();
+    assert_eq!(texts(&other.list(Freshness::Consistent).await.unwrap()), ["1"]);
+
+    open.send(()).unwrap();
+    let filled = filling.await.unwrap();
+    assert_eq!(texts(&filled.peek_list()), ["slow", "late"]);
+    store.commit(create("/y/c", "last")).await.unwrap();
+    assert_eq!(filled.list(Freshness::Consistent).await.unwrap().entries.len(), 3);
+}

@@ -1,0 +1,90 @@
+//! Decodes what goes into a cache, and fills a new cache while the feed goes on.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use super::state::State;
+use super::{Cache, Decoder, Entry};
+use crate::backend::{At, Error, Event, EventKind, KeyValue, Page, Revision};
+use crate::internal::run_blocking;
+
+/// Decoding more than this would hold up the thread's other tasks.
+const SHORT_BYTES_MAX: usize = 128 * 1024;
+
+type Decoded<D> = Arc<Entry<<D as Decoder>::Object>>;
+
+pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<Decoded<D>> {
+    let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
+    let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
+    run_blocking(bytes > SHORT_BYTES_MAX, decode)
+}
+
+impl<D: Decoder> Cache<D> {
+    /// Decodes changes that directly follow the cache's state.
+    pub(super) fn decode_changes(&self, events: &[Arc<Event>]) -> Vec<(EventKind, Decoded<D>)> {
+        self.events.fetch_add(events.len() as u64, Ordering::Relaxed);
+        let decode = |(index, event): (usize, &Arc<Event>)| {
+            let stored = &event.current;
+            let is_last_value_cached = event.kind == EventKind::Delete
+                && events[..index].iter().all(|earlier| earlier.current.key != stored.key);
+            let last = is_last_value_cached.then(|| self.peek(stored.key.as_str())).flatten();
+            let object = match last {
+                Some(last) => self.decoder.decode_deleted(stored, &last.object),
+                None => self.decoder.decode(stored),
+            };
+            (event.kind, Entry::of(stored, object))
+        };
+        events.iter().enumerate().map(decode).collect()
+    }
+
+    /// Fills a cache that has been collecting the changes after `joined`, and applies those.
+    pub(super) async fn fill(&self, joined: Revision) -> Result<(), Error> {
+        let (revision, stored) = match self.read_all(joined).await {
+            // The feed lags behind a compaction. It will deliver the later changes, or refill.
+            Err(Error::Compacted { .. }) => {
+                let newest = self.backend.status().revision;
+                let stored = self.read_all(newest).await?;
+                self.wait_for(newest).await?;
+                (newest, stored)
+            }
+            stored => (joined, stored?),
+        };
+        let state = State::new(decode_all(&self.decoder, &stored), revision);
+        self.unless_refilled(|| *self.state.lock() = state);
+        while let Some(mut events) = self.take_deferred() {
+            events.retain(|event| event.revision() > revision);
+            run_blocking(true, || {
+                for event in events.chunks(1) {
+                    let changes = self.decode_changes(event);
+                    let fresh_since = self.fresh_since();
+                    self.unless_refilled(|| self.state.lock().apply(changes, fresh_since));
+                }
+            });
+        }
+        Ok(())
+    }
+
+    /// Off the caller's thread, because an encrypted store decrypts every value.
+    async fn read_all(&self, revision: Revision) -> Result<Vec<KeyValue>, Error> {
+        let mut read = self.backend.range(&self.prefix, At::Exact(revision), Page::default());
+        let read = poll_fn(|context| run_blocking(true, || read.as_mut().poll(context)));
+        Ok(read.await?.value)
+    }
+
+    /// The feed refills all caches when it has missed changes, and its state is then the newer one.
+    fn unless_refilled(&self, change: impl FnOnce()) {
+        let deferred = self.deferred.lock();
+        if deferred.is_some() {
+            change();
+        }
+    }
+
+    /// The changes that have been collected. If there are none, the feed applies the next ones.
+    fn take_deferred(&self) -> Option<Vec<Arc<Event>>> {
+        let mut deferred = self.deferred.lock();
+        let events = deferred.take().filter(|events| !events.is_empty())?;
+        *deferred = Some(Vec::new());
+        Some(events)
+    }
+}
