@@ -6,6 +6,7 @@ pub mod crypto;
 #[doc(hidden)]
 pub mod internal;
 mod log_limit;
+mod names;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod webhook;

@@ -14,7 +14,7 @@ use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpSocket, TcpStream, lookup_host};
+use tokio::net::{TcpSocket, TcpStream};
 use tokio_rustls::TlsConnector;
 
 use crate::error::Error;
@@ -129,8 +129,7 @@ impl Backend {
     }
 
     async fn connect(&self) -> Result<Box<dyn Transport>, Error> {
-        let found = lookup_host((self.host.as_str(), self.port)).await;
-        let found: Vec<_> = found.into_iter().flatten().collect();
+        let found = https::internal::NODES.lookup(&self.host, self.port).await;
         let socket = self.connect_to(&found).await?;
         let Some(Tls { config, name }) = &self.tls else { return Ok(Box::new(socket)) };
         let name =

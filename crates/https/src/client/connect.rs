@@ -1,5 +1,6 @@
 //! Opens connections: TCP, perhaps through a proxy, then TLS.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use hyper_rustls::{
     ResolveServerName,
 };
 use hyper_util::client::legacy::connect::HttpConnector;
+use hyper_util::client::legacy::connect::dns::Name;
 use hyper_util::client::legacy::connect::proxy::{SocksV5, Tunnel};
 use hyper_util::client::proxy::matcher::Intercept;
 use hyper_util::rt::TokioIo;
@@ -21,6 +23,7 @@ use tower::{ServiceExt as _, service_fn};
 
 use super::stream::Stream;
 use super::{Cause, Proxies};
+use crate::names::SERVICES;
 
 /// The connect timeout. The pool keeps connecting even after the request has ended.
 const CONNECT_MAX: Duration = Duration::from_secs(30);
@@ -86,7 +89,10 @@ async fn transport(
 }
 
 async fn dial(url: Uri) -> Result<TokioIo<TcpStream>, Cause> {
-    let mut tcp = HttpConnector::new();
+    let resolver = service_fn(|name: Name| async move {
+        Ok::<_, Infallible>(SERVICES.lookup(name.as_str(), 0).await.into_iter())
+    });
+    let mut tcp = HttpConnector::new_with_resolver(resolver);
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_keepalive(Some(KEEPALIVE));

@@ -1,0 +1,117 @@
+//! Looks up host names.
+//!
+//! The system's resolver blocks a thread and cannot be cancelled, so a lookup outlives the request
+//! that gave up on it. Lookups therefore have threads of their own, and all callers that ask for a
+//! name share one lookup: a silent name server costs one thread for each name, however often
+//! clients retry.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
+
+use parking_lot::Mutex;
+use tokio::sync::{Semaphore, watch};
+
+/// How many names one [`Resolver`] looks up at once.
+const LOOKUPS_MAX: usize = 64;
+
+/// For the nodes and pods that clients connect to.
+pub static NODES: Resolver = Resolver::new(ask_system);
+/// For webhooks, token issuers and aggregated API servers.
+pub(crate) static SERVICES: Resolver = Resolver::new(ask_system);
+
+/// The result of a lookup, once it has ended.
+type Found = watch::Receiver<Vec<SocketAddr>>;
+
+/// A bounded set of lookups, which no other set can delay.
+pub struct Resolver {
+    ask: fn(&str) -> Vec<SocketAddr>,
+    running: Mutex<BTreeMap<String, Found>>,
+    threads: Semaphore,
+}
+
+fn ask_system(host: &str) -> Vec<SocketAddr> {
+    (host, 0).to_socket_addrs().map(Iterator::collect).unwrap_or_default()
+}
+
+impl Resolver {
+    const fn new(ask: fn(&str) -> Vec<SocketAddr>) -> Self {
+        let threads = Semaphore::const_new(LOOKUPS_MAX);
+        Self { ask, running: Mutex::new(BTreeMap::new()), threads }
+    }
+
+    /// The addresses of a host name or of an IP address in text; none if the lookup fails.
+    pub async fn lookup(&'static self, host: &str, port: u16) -> Vec<SocketAddr> {
+        if let Ok(address) = host.parse::<IpAddr>() {
+            return vec![SocketAddr::new(address, port)];
+        }
+        let Ok(mut found) = self.join_or_start(host).await else { return Vec::new() };
+        // It fails only if the thread panicked, and the list is then empty.
+        let _ended = found.changed().await;
+        let mut addresses = found.borrow().clone();
+        addresses.iter_mut().for_each(|address| address.set_port(port));
+        addresses
+    }
+
+    async fn join_or_start(&'static self, host: &str) -> io::Result<Found> {
+        if let Some(found) = self.running.lock().get(host) {
+            return Ok(found.clone());
+        }
+        let permit = self.threads.acquire().await.map_err(io::Error::other)?;
+        let mut running = self.running.lock();
+        // Another caller may have started it while this one waited.
+        if let Some(found) = running.get(host) {
+            return Ok(found.clone());
+        }
+        let (result, found) = watch::channel(Vec::new());
+        let name = host.to_owned();
+        std::thread::Builder::new().name("name-lookup".to_owned()).spawn(move || {
+            let addresses = (self.ask)(&name);
+            self.running.lock().remove(&name);
+            result.send_replace(addresses);
+            drop(permit);
+        })?;
+        running.insert(host.to_owned(), found.clone());
+        Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::Ipv4Addr;
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use super::*;
+
+    /// Locked while the name server is silent about the names that start with `slow`.
+    static SILENCE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
+
+    fn ask(host: &str) -> Vec<SocketAddr> {
+        if host.starts_with("slow") {
+            drop(SILENCE.blocking_lock());
+        }
+        vec![(Ipv4Addr::LOCALHOST, 0).into()]
+    }
+
+    fn ask_and_give_up(resolver: &'static Resolver, host: &str) {
+        let lookup = pin!(tokio::task::coop::unconstrained(resolver.lookup(host, 1)));
+        assert!(lookup.poll(&mut Context::from_waker(Waker::noop())).is_pending());
+    }
+
+    #[tokio::test]
+    async fn abandoned_lookups_take_one_thread_for_each_name_up_to_the_limit() {
+        static RESOLVER: Resolver = Resolver::new(ask);
+        let silence = SILENCE.lock().await;
+        (0..1000).for_each(|_| ask_and_give_up(&RESOLVER, "slow"));
+        assert_eq!(RESOLVER.running.lock().len(), 1);
+        assert_eq!(RESOLVER.lookup("quick", 443).await, [(Ipv4Addr::LOCALHOST, 443).into()]);
+
+        (0..1000).for_each(|number| ask_and_give_up(&RESOLVER, &format!("slow-{number}")));
+        assert!(RESOLVER.running.lock().len() <= LOOKUPS_MAX);
+        assert_eq!(RESOLVER.lookup("::1", 80).await, ["[::1]:80".parse().unwrap()]);
+
+        drop(silence);
+        assert_eq!(RESOLVER.lookup("slow", 80).await, [(Ipv4Addr::LOCALHOST, 80).into()]);
+    }
+}
