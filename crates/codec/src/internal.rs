@@ -6,7 +6,11 @@ use api::meta::GroupVersionKind;
 use api::schema::TypeDef;
 use features::Release;
 
+pub use crate::json::projection::Projection;
+pub use crate::protobuf::envelope::push_watch_event;
 use crate::protobuf::known;
+pub use crate::protobuf::list::ListEnvelope;
+pub use crate::protobuf::partial::leading_metadata;
 pub use crate::protobuf::transcode::message_of_text;
 
 /// The type of a built-in kind in a release.

@@ -1,6 +1,7 @@
 //! JSON as kube-apiserver writes it: `<`, `>`, `&`, U+2028 and U+2029 escaped, a newline at the end.
 
 mod members;
+pub(crate) mod projection;
 
 use std::io;
 

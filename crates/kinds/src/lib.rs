@@ -26,6 +26,7 @@ mod groups;
 pub mod internal;
 mod kind;
 pub mod raw;
+mod row_fields;
 pub mod rules;
 mod selectable;
 pub mod services;

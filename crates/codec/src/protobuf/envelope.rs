@@ -2,7 +2,7 @@
 
 use validation::text::go_quote as quote;
 
-use super::wire::{BYTES, Cursor, put_bytes, put_message};
+use super::wire::{BYTES, Cursor, put_bytes, put_length, put_message};
 use super::{DecodeError, PREFIX};
 use api::meta::GroupVersionKind;
 
@@ -122,15 +122,26 @@ impl Envelope {
 /// Wraps a message in an envelope, with the two empty strings that kube-apiserver appends.
 pub(super) fn seal(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     let mut out = Vec::with_capacity(api_version.len() + kind.len() + raw.len() + 32);
+    put_head(&mut out, api_version, kind, raw.len());
+    out.extend_from_slice(raw);
+    put_tail(&mut out);
+    out
+}
+
+/// Appends what precedes a message of this length in its envelope.
+pub(super) fn put_head(out: &mut Vec<u8>, api_version: &str, kind: &str, length: usize) {
     out.extend_from_slice(&PREFIX);
-    put_message(&mut out, 1, |out| {
+    put_message(out, 1, |out| {
         put_bytes(out, 1, api_version.as_bytes());
         put_bytes(out, 2, kind.as_bytes());
     });
-    put_bytes(&mut out, 2, raw);
-    put_bytes(&mut out, 3, &[]);
-    put_bytes(&mut out, 4, &[]);
-    out
+    put_length(out, 2, length);
+}
+
+/// Appends what follows the message.
+pub(super) fn put_tail(out: &mut Vec<u8>) {
+    put_bytes(out, 3, &[]);
+    put_bytes(out, 4, &[]);
 }
 
 /// One event of a watch: `object` is in its envelope, the event is not.
@@ -140,6 +151,22 @@ pub fn watch_event(event_type: &str, object: &[u8]) -> Vec<u8> {
     put_bytes(&mut event, 1, event_type.as_bytes());
     put_message(&mut event, 2, |out| put_bytes(out, 1, object));
     event
+}
+
+/// Appends the [`watch_event`] of a message, which is copied only once.
+pub fn push_watch_event(out: &mut Vec<u8>, event_type: &str, kind: &GroupVersionKind, raw: &[u8]) {
+    let mut head = Vec::new();
+    put_head(&mut head, &kind.group_version(), &kind.kind, raw.len());
+    let mut tail = Vec::new();
+    put_tail(&mut tail);
+    let sealed_length = head.len() + raw.len() + tail.len();
+    let mut object_head = Vec::new();
+    put_length(&mut object_head, 1, sealed_length);
+    put_bytes(out, 1, event_type.as_bytes());
+    put_length(out, 2, object_head.len() + sealed_length);
+    for part in [&object_head[..], &head, raw, &tail] {
+        out.extend_from_slice(part);
+    }
 }
 
 /// A message of a stream, with its length in front. `None` for one of 4 GiB or more.

@@ -5,12 +5,13 @@
 //! non-pointer values written even when zero.
 
 mod any;
-mod envelope;
+pub(crate) mod envelope;
 #[cfg(test)]
 pub(super) mod generate;
 pub mod known;
 mod layout;
-mod partial;
+pub(crate) mod list;
+pub(crate) mod partial;
 mod raw;
 mod read;
 mod repeated;
@@ -20,7 +21,6 @@ mod wire;
 mod write;
 
 use api::decode::Tree;
-use api::meta::ListMeta;
 use api::schema::{Described, TypeDef};
 use api::status::Status;
 use kinds::raw::RawMember;
@@ -30,6 +30,7 @@ use super::raw::RawTexts;
 use api::meta::GroupVersionKind;
 
 pub use envelope::{Envelope, watch_event, with_length};
+use list::ListEnvelope;
 pub use partial::partial_object_metadata;
 pub use read::Lookup;
 pub use wire::WireError;
@@ -121,14 +122,12 @@ pub fn seal_list(
     metadata: &Value,
     messages: impl IntoIterator<Item = impl AsRef<[u8]>>,
 ) -> Vec<u8> {
-    let mut list = Vec::new();
-    if let Some(list_meta) = ListMeta::type_def() {
-        wire::put_message(&mut list, 1, |out| write::message(out, list_meta, metadata));
-    }
+    let mut items = Vec::new();
     for message in messages {
-        wire::put_bytes(&mut list, 2, message.as_ref());
+        ListEnvelope::push_item(&mut items, message.as_ref());
     }
-    seal(kind, &list)
+    let ListEnvelope { head, tail } = ListEnvelope::new(kind, metadata, items.len());
+    [head, items, tail].concat()
 }
 
 /// A Status in its envelope.

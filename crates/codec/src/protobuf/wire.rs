@@ -212,3 +212,11 @@ fn low_bits(wire: u64) -> u8 {
 
 /// The wire type of a double.
 pub(super) const DOUBLE: u8 = FIXED64;
+
+/// Appends the tag and the length of a field whose bytes the caller appends.
+pub(super) fn put_length(out: &mut Vec<u8>, number: u32, length: usize) {
+    // An integer field has the same bytes, but for the wire type in the low bits of the first one.
+    let tag = out.len();
+    put_integer(out, number, length as i64);
+    out[tag] |= BYTES;
+}

@@ -69,6 +69,15 @@ impl JsonPath {
         self.steps.is_some()
     }
 
+    /// The field names that the path starts with. It reads nothing outside the value that they name.
+    pub(super) fn leading_fields(&self) -> Vec<&str> {
+        let names = self.steps.iter().flatten().map_while(|step| match step {
+            Step::Field(name) => Some(name.as_str()),
+            _ => None,
+        });
+        names.collect()
+    }
+
     /// Returns the first value in `object` that the path matches.
     pub(super) fn first<'v>(&self, object: &'v Value) -> Option<&'v Value> {
         self.evaluate(object, &mut Budget(VISITS_MAX))

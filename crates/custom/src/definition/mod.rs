@@ -208,6 +208,10 @@ pub enum Cell {
 }
 
 impl Column {
+    pub(crate) fn leading_fields(&self) -> Vec<&str> {
+        self.path.leading_fields()
+    }
+
     /// Evaluates the column's JSONPath on an object and converts the result to the column's type.
     #[must_use]
     pub fn cell(&self, object: &Value) -> Cell {

@@ -131,6 +131,10 @@ impl Schema {
         Ok(schema)
     }
 
+    pub(crate) fn has_source_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.source, &other.source)
+    }
+
     /// Compiles the CEL rules now instead of when the first object is validated.
     pub(crate) fn compile_rules(&self) -> Result<(), SchemaError> {
         self.source.rules().map(drop).map_err(SchemaError::clone)

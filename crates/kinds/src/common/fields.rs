@@ -31,14 +31,24 @@ fn two_units(large: i64, large_unit: &str, small: i64, small_unit: &str) -> Stri
     }
 }
 
+/// Like [`Value::pointer`], which copies each step to undo escapes. These pointers have none.
+fn at<'a>(object: &'a Value, pointer: &str) -> Option<&'a Value> {
+    debug_assert!(!pointer.contains('~'));
+    pointer.split('/').skip(1).try_fold(object, |parent, step| match parent {
+        Value::Object(fields) => api::json::find(fields, step),
+        Value::Array(items) => items.get(step.parse::<usize>().ok()?),
+        _ => None,
+    })
+}
+
 /// The value at `pointer`, unless it is absent or null.
 pub(crate) fn present<'a>(object: &'a Value, pointer: &str) -> Option<&'a Value> {
-    object.pointer(pointer).filter(|value| !value.is_null())
+    at(object, pointer).filter(|value| !value.is_null())
 }
 
 /// The string at `pointer`, which may be empty.
 pub(crate) fn optional<'a>(object: &'a Value, pointer: &str) -> Option<&'a str> {
-    object.pointer(pointer)?.as_str()
+    at(object, pointer)?.as_str()
 }
 
 pub(crate) fn string<'a>(object: &'a Value, pointer: &str) -> &'a str {
@@ -51,15 +61,15 @@ pub(crate) fn string_or<'a>(object: &'a Value, pointer: &str, other: &'a str) ->
 }
 
 pub(crate) fn integer(object: &Value, pointer: &str) -> i64 {
-    object.pointer(pointer).and_then(Value::as_i64).unwrap_or(0)
+    at(object, pointer).and_then(Value::as_i64).unwrap_or(0)
 }
 
 pub(crate) fn boolean(object: &Value, pointer: &str) -> bool {
-    object.pointer(pointer).and_then(Value::as_bool).unwrap_or(false)
+    at(object, pointer).and_then(Value::as_bool).unwrap_or(false)
 }
 
 pub(crate) fn list<'a>(object: &'a Value, pointer: &str) -> &'a [Value] {
-    object.pointer(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+    at(object, pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
 }
 
 pub(crate) fn strings<'a>(object: &'a Value, pointer: &str) -> Vec<&'a str> {
@@ -67,12 +77,12 @@ pub(crate) fn strings<'a>(object: &'a Value, pointer: &str) -> Vec<&'a str> {
 }
 
 pub(crate) fn map<'a>(object: &'a Value, pointer: &str) -> Option<&'a Map<String, Value>> {
-    object.pointer(pointer)?.as_object()
+    at(object, pointer)?.as_object()
 }
 
 /// The length of the list or map at `pointer`.
 pub(crate) fn count(object: &Value, pointer: &str) -> usize {
-    match object.pointer(pointer) {
+    match at(object, pointer) {
         Some(Value::Array(elements)) => elements.len(),
         Some(Value::Object(fields)) => fields.len(),
         _ => 0,

@@ -1,0 +1,108 @@
+//! The fields that the Table of a built-in kind reads, so that a row need not parse its whole object.
+//! Debug builds compare each row with the one made from the whole object.
+
+use crate::groups;
+
+/// What every Table may read.
+const METADATA: &[&str] =
+    &["metadata.name", "metadata.creationTimestamp", "metadata.deletionTimestamp"];
+
+/// The metadata of a kind that is not listed in [`of_large_kind`]: all but managedFields.
+const MORE_METADATA: &[&str] = &[
+    "metadata.namespace",
+    "metadata.generation",
+    "metadata.labels",
+    "metadata.annotations",
+    "metadata.ownerReferences",
+    "metadata.finalizers",
+];
+
+const POD: &[&str] = &[
+    "spec.containers.name",
+    "spec.initContainers.name",
+    "spec.initContainers.restartPolicy",
+    "spec.nodeName",
+    "spec.readinessGates",
+    "status.phase",
+    "status.reason",
+    "status.nominatedNodeName",
+    "status.podIPs",
+    "status.conditions.type",
+    "status.conditions.status",
+    "status.conditions.reason",
+    "status.containerStatuses.ready",
+    "status.containerStatuses.restartCount",
+    "status.containerStatuses.state",
+    "status.containerStatuses.lastState.terminated.finishedAt",
+    "status.initContainerStatuses.name",
+    "status.initContainerStatuses.ready",
+    "status.initContainerStatuses.started",
+    "status.initContainerStatuses.restartCount",
+    "status.initContainerStatuses.state",
+    "status.initContainerStatuses.lastState.terminated.finishedAt",
+];
+
+const NODE: &[&str] = &[
+    "metadata.labels",
+    "spec.unschedulable",
+    "status.addresses",
+    "status.conditions.type",
+    "status.conditions.status",
+    "status.nodeInfo",
+];
+
+const WORKLOAD: &[&str] = &[
+    "spec.replicas",
+    "spec.completions",
+    "spec.parallelism",
+    "spec.selector",
+    "spec.template.spec.containers.name",
+    "spec.template.spec.containers.image",
+    "spec.template.spec.nodeSelector",
+    "status",
+];
+
+const DEFINITION: &[&str] =
+    &["spec.scope", "spec.group", "spec.names", "spec.versions.name", "status.conditions"];
+
+/// Paths of field names, separated by dots. A path goes through lists.
+#[derive(Debug, Default)]
+pub struct RowFields {
+    /// The fields whose values are read.
+    pub read: Vec<&'static str>,
+    /// The maps and lists of which only the size is read.
+    pub counted: &'static [&'static str],
+    /// Whether the top-level fields other than `metadata` may all be read.
+    pub reads_content: bool,
+}
+
+/// The fields that the Table of a resource reads.
+#[must_use]
+pub fn row_fields(group: &str, plural: &str) -> RowFields {
+    if let Some((read, counted)) = of_large_kind(group, plural) {
+        return RowFields { read: [METADATA, read].concat(), counted, reads_content: false };
+    }
+    let has_own_table = groups::find_resource(group, plural).is_some_and(|kind| {
+        kind.table.is_some_and(|table| !std::ptr::eq(table, &crate::table::PLAIN))
+            || kind.table_before.is_some()
+    });
+    let more = if has_own_table { MORE_METADATA } else { &[] };
+    RowFields { read: [METADATA, more].concat(), counted: &[], reads_content: has_own_table }
+}
+
+type Paths = &'static [&'static str];
+
+/// The read and the counted fields of the kinds whose objects are large or numerous.
+fn of_large_kind(group: &str, plural: &str) -> Option<(Paths, Paths)> {
+    Some(match (group, plural) {
+        ("", "pods") => (POD, &[]),
+        ("", "nodes") => (NODE, &[]),
+        ("", "secrets") => (&["type"], &["data"]),
+        ("", "configmaps") => (&[], &["data", "binaryData"]),
+        ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets")
+        | ("batch", "jobs") => (WORKLOAD, &[]),
+        ("apps", "controllerrevisions") => (&["metadata.ownerReferences", "revision"], &[]),
+        ("apiextensions.k8s.io", "customresourcedefinitions") => (DEFINITION, &[]),
+        _ => return None,
+    })
+}
