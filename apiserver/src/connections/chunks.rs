@@ -1,6 +1,6 @@
 //! Splits a response body into chunks, so that the client's progress can be observed.
 
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll};
 
 use axum::body::Body;
@@ -10,15 +10,20 @@ use hyper::body::{Frame, SizeHint};
 /// The maximum chunk size. A connection buffers a whole chunk even if it can send only one byte.
 const CHUNK_BYTES: usize = 32 * 1024;
 
+/// After this much the connection yields its thread. A client that reads quickly would keep it busy
+/// with encryption until the whole body is sent.
+pub(crate) const BYTES_IN_A_ROW_MAX: usize = 256 * 1024;
+
 /// Splits `body` into chunks. `on_chunk` is called for each, and dropped with the body.
 pub(crate) fn in_chunks(body: Body, on_chunk: impl FnMut() + Send + Unpin + 'static) -> Body {
-    Body::new(Chunks { body, left: Bytes::new(), on_chunk })
+    Body::new(Chunks { body, left: Bytes::new(), bytes_in_a_row: 0, on_chunk })
 }
 
 struct Chunks<F> {
     body: Body,
     /// The remainder of a frame that was larger than a chunk.
     left: Bytes,
+    bytes_in_a_row: usize,
     on_chunk: F,
 }
 
@@ -30,6 +35,11 @@ impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        if self.bytes_in_a_row >= BYTES_IN_A_ROW_MAX {
+            self.bytes_in_a_row = 0;
+            // Unlike a plain wake-up, this lets the thread poll its sockets first.
+            std::task::ready!(pin!(tokio::task::yield_now()).poll(context));
+        }
         if self.left.is_empty() {
             match std::task::ready!(Pin::new(&mut self.body).poll_frame(context)) {
                 Some(Ok(frame)) => match frame.into_data() {
@@ -41,6 +51,7 @@ impl<F: FnMut() + Unpin> hyper::body::Body for Chunks<F> {
         }
         let chunk_bytes = self.left.len().min(CHUNK_BYTES);
         let chunk = self.left.split_to(chunk_bytes);
+        self.bytes_in_a_row += chunk_bytes;
         (self.on_chunk)();
         Poll::Ready(Some(Ok(Frame::data(chunk))))
     }

@@ -39,12 +39,13 @@ use last_request::LastRequest;
 use stall_timeout::StallTimeout;
 use write_timeout::Patience;
 
-pub(crate) use chunks::in_chunks;
+pub(crate) use chunks::{BYTES_IN_A_ROW_MAX, in_chunks};
 pub use client_chain::ClientCertificate;
 pub use listener::{Listener, Reloader};
 pub use request_body::Arriving;
 pub use serve::Connection;
 pub(crate) use serve::{Abort, when_woken};
+pub(crate) use stall_timeout::LargeBody;
 pub use tls::{Authorities, Tls, TlsError};
 pub use workers::Workers;
 

@@ -236,7 +236,7 @@ async fn respond(
     // HTTP/2 streams end individually, so they need no draining but a stall timeout each.
     let is_reusable = is_http_2 || rest.read().await;
     if is_http_2 {
-        response = response.map(|body| stall_timeout::track(body, connection));
+        response = stall_timeout::track(response, connection);
     } else if connection.closing.is_cancelled() || !is_reusable {
         // hyper writes the response before it learns that the connection is closing.
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use axum::body::Body;
+use http::Response;
 use hyper::body::Body as _;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use super::{ConnectionInfo, in_chunks, limits};
 
 /// Responses up to this size are not tracked: on all streams of a connection they total a megabyte.
-const SMALL_BYTES: usize = 4 * 1024;
+const SMALL_BYTES: u64 = 4 * 1024;
 
 /// Tracks when each large response of a connection last made progress.
 #[derive(Debug, Default)]
@@ -57,18 +58,21 @@ impl StallTimeout {
     }
 }
 
-/// Tracks a body if it is large and of known size. Streams, such as watches, have their own limits.
-pub(super) fn track(body: Body, connection: &Arc<ConnectionInfo>) -> Body {
-    let is_large = body
-        .size_hint()
-        .exact()
-        .is_some_and(|bytes| usize::try_from(bytes).is_ok_and(|bytes| bytes > SMALL_BYTES));
+/// Marks a response of unknown size that waits for nothing but its client, such as a large list.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LargeBody;
+
+/// Tracks a large body. Streams, such as watches, have their own limits.
+pub(super) fn track(response: Response<Body>, connection: &Arc<ConnectionInfo>) -> Response<Body> {
+    let bytes = response.body().size_hint().exact();
+    let is_large = bytes.is_some_and(|bytes| bytes > SMALL_BYTES)
+        || response.extensions().get::<LargeBody>().is_some();
     if !is_large {
-        return body;
+        return response;
     }
     let tracked =
         Tracked { number: connection.stall_timeout.begin(), connection: Arc::clone(connection) };
-    in_chunks(body, move || tracked.record_progress())
+    response.map(|body| in_chunks(body, move || tracked.record_progress()))
 }
 
 /// A response that is tracked until this is dropped.

@@ -26,7 +26,9 @@ use tokio::task::JoinHandle;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::{Arriving, Authorities, Connection, ConnectionInfo, Listener, Shutdown, Tls};
+use super::{
+    Arriving, Authorities, Connection, ConnectionInfo, LargeBody, Listener, Shutdown, Tls,
+};
 use crate::identity::pki::{Authority, Pair, PemFile, Subject};
 use crate::settings::config::Bounds;
 
@@ -91,6 +93,13 @@ impl Connection for Echo {
                     connection.patience.grant();
                 }
                 return Response::new(Body::from(vec![b'x'; LARGE_BYTES]));
+            }
+            "/list" => {
+                let chunks = std::iter::repeat_with(|| Ok::<_, std::io::Error>(vec![b'x'; 4096]));
+                let mut response =
+                    Response::new(Body::from_stream(futures_util::stream::iter(chunks)));
+                response.extensions_mut().insert(LargeBody);
+                return response;
             }
             "/watch" => {
                 let first = futures_util::stream::iter([Ok::<_, std::io::Error>("started")]);

@@ -2,7 +2,7 @@
 //!
 //! In a single multi-threaded runtime, one thread polls all sockets and wakes the others, and a
 //! connection's memory moves between CPUs: a sixth of the time of a small request. The cost is that
-//! a busy thread's tasks wait, unless it declares blocking work through [`registry::blocking`].
+//! a busy thread's tasks wait, so long work must leave it: see `serving::cpu`.
 
 use std::io;
 use std::sync::Arc;

@@ -1,5 +1,6 @@
 //! A request, from the filters to its response. Start reading at `filters`.
 
+pub(crate) mod cpu;
 pub mod draining;
 pub mod filters;
 pub mod flow_control;
@@ -12,4 +13,6 @@ pub mod response;
 pub(crate) mod server;
 pub(crate) mod skew;
 mod stream_limit;
+#[cfg(test)]
+mod testing;
 pub(crate) mod watch_lag;

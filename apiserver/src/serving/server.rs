@@ -10,6 +10,7 @@ use tokio_util::sync::CancellationToken;
 use validation::flowcontrol::{Context, Gates};
 
 use crate::identity::access::{Access, TokenKeys};
+use crate::serving::cpu::Cpu;
 use crate::serving::draining::Draining;
 use crate::serving::flow_control::FlowControl;
 use crate::serving::health::Health;
@@ -75,6 +76,8 @@ pub struct Server {
     pub goaway_chance: f64,
     /// Cancelled when the server stops.
     pub stop: CancellationToken,
+    /// Decides on which thread, and when, a request does its work.
+    pub(crate) cpu: Arc<Cpu>,
     /// The Faults, with `--enable-rehearsal`.
     pub(crate) rehearsal: Option<Arc<rehearsal::Rehearsal>>,
     /// The aggregated API servers.

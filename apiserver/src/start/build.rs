@@ -28,6 +28,7 @@ use crate::connections::{ConnectionInfo, Shutdown};
 use crate::data::{migration, store};
 use crate::identity::access::{Access, AccessFiles, TokenKeys};
 use crate::identity::pki::{self, Pki};
+use crate::serving::cpu::Cpu;
 use crate::serving::nonresource::{AboutServer, build_info};
 use crate::serving::relayed::Relays;
 use crate::serving::{draining::Draining, filters::Service, flow_control::FlowControl};
@@ -164,6 +165,7 @@ pub(super) async fn build(
         goaway_chance: config.goaway_chance,
         rules_observer: metrics.validation_observer(),
         relays: Relays::new(shutdown.refusing.child_token(), metrics.streams()),
+        cpu: Arc::new(Cpu::new(metrics.stalls())),
         metrics,
         stop: shutdown.refusing.child_token(),
         rehearsal,

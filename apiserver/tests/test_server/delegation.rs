@@ -361,6 +361,26 @@ async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
 }
 
 #[tokio::test]
+async fn a_request_to_an_aggregated_server_keeps_its_seat_while_the_response_is_sent() {
+    let mock = Mock::start(|seen| match seen.target().contains("stalled") {
+        true => "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{".to_owned(),
+        false => response("200 OK", "{}"),
+    })
+    .await;
+    let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
+    let mut admin = Client::connect(server.kubeconfig()).await;
+    wait_for_code(&mut admin, ROOT, 200).await;
+    let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
+    let _unfinished = user.send("GET", &format!("{ROOT}/as/stalled"), &Value::Null).await;
+
+    let metrics = admin.send("GET", "/metrics", &Value::Null).await;
+    let metrics = http_body_util::BodyExt::collect(metrics).await.unwrap().to_bytes();
+    let executing = "apiserver_flowcontrol_current_executing_requests\
+        {flow_schema=\"global-default\",priority_level=\"global-default\"} 1\n";
+    assert!(String::from_utf8_lossy(&metrics).contains(executing));
+}
+
+#[tokio::test]
 async fn the_checks_inside_a_write_ask_the_webhook() {
     const ROLES: &str = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles";
     const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/a";

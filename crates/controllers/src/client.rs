@@ -46,6 +46,7 @@ impl Client {
 
     /// Runs a task until the server stops.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        let work = registry::internal::work::run_controller(work);
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
     }
 }

@@ -1,10 +1,15 @@
-//! CPU-bound work that blocks a thread, such as re-encoding thousands of objects.
+//! CPU-bound work that blocks a thread, such as compiling expressions.
+//!
+//! The server itself decides in `work` what is long. The thresholds here and [`drive`] are kept for
+//! released programs.
 
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::Poll;
 
 use tokio::sync::Semaphore;
+
+use crate::work::{self, Cost};
 
 /// The JSON size from which work counts as long: a few milliseconds.
 pub const LONG_BYTES_MIN: usize = 256 * 1024;
@@ -17,9 +22,13 @@ pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
     storage::internal::run_blocking(is_long, work)
 }
 
-/// Evaluates admission expressions, at most two at a time: they may take seconds and much memory
-/// however small the object is.
+/// Evaluates admission expressions, which may take seconds and much memory however small the object
+/// is. A request does so in a turn, and other callers two at a time.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
+    work::announce(Cost::LONG).await;
+    if work::has_turn() {
+        return expressions();
+    }
     // Not shared with `drive`: a driven future holding a permit could deadlock on a second one.
     static PERMITS: Semaphore = Semaphore::const_new(2);
     let _permit = PERMITS.acquire().await;

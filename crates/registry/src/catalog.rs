@@ -61,7 +61,7 @@ pub struct Catalog {
     built_in: Resources,
     /// The stores of the built-in kinds, which never change.
     kept: Stores,
-    opener: StoreOpener,
+    pub(crate) opener: StoreOpener,
     about: Arc<AboutServer>,
     pub(crate) has_other_releases: bool,
     /// Whether `--simulate-nodes` is on.
@@ -170,12 +170,22 @@ impl Catalog {
     ///
     /// Backend errors, which leave the catalog unchanged.
     pub async fn serve(&self, custom: &[CustomResource]) -> Result<(), Error> {
+        self.serve_with(custom, &[]).await
+    }
+
+    /// Like [`Self::serve`], with stores that were opened ahead.
+    pub(crate) async fn serve_with(
+        &self,
+        custom: &[CustomResource],
+        opened: &[Arc<ObjectStore>],
+    ) -> Result<(), Error> {
         let before = self.now();
         let mut stores = self.kept.clone();
         for CustomResource { stored, .. } in custom {
-            let store = match before.stores.of(stored) {
-                Some(store) if Arc::ptr_eq(&store.resource, stored) => Arc::clone(store),
-                _ => self.opener.open(stored).await?,
+            let mut candidates = before.stores.of(stored).into_iter().chain(opened);
+            let store = match candidates.find(|store| Arc::ptr_eq(&store.resource, stored)) {
+                Some(store) => Arc::clone(store),
+                None => self.opener.open(stored).await?,
             };
             stores.add(store);
         }

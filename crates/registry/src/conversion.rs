@@ -1,7 +1,7 @@
 //! Conversion to and from the request's version through a CRD's conversion webhook, and from a
 //! former storage version. Other conversions happen when the object is read.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use api::status::Status;
 use serde_json::Value;
@@ -10,6 +10,13 @@ use storage::cache::{Entry, Event};
 use crate::Registry;
 use crate::objects::{Object, ObjectEntry};
 use crate::resources::Resource;
+use crate::work::{self, Cost};
+
+/// The stored size of the objects that are converted together. As values they take about twenty
+/// times as much memory.
+const BATCH_BYTES: usize = 256 * 1024;
+/// The same with a webhook. It is larger, because each batch waits for a call.
+const WEBHOOK_BATCH_BYTES: usize = 4 << 20;
 
 /// Whether [`as_served`] has anything to do.
 #[must_use]
@@ -57,6 +64,52 @@ pub async fn as_served(
     Ok(converted.collect())
 }
 
+/// Like [`as_served`], for objects that are only read. They are converted in batches, and those that
+/// an earlier read has found unchanged are left as they are.
+pub(crate) async fn as_read(
+    registry: &Registry,
+    resource: &Resource,
+    mut entries: Vec<ObjectEntry>,
+) -> Result<Vec<ObjectEntry>, Status> {
+    let Some(schema) = resource.crd_versions.schema(resource.api_version()) else {
+        return Ok(entries);
+    };
+    let needs_conversion = |entry: &ObjectEntry| {
+        let unchanged_in = entry.object.unchanged_in.get().map(Weak::as_ptr);
+        is_needed(resource, std::slice::from_ref(entry))
+            && unchanged_in != Some(Arc::as_ptr(schema))
+    };
+    let bytes_max = if resource.reviewed.is_some() { WEBHOOK_BATCH_BYTES } else { BATCH_BYTES };
+    let mut next = 0;
+    loop {
+        let mut batch = Vec::new();
+        let mut bytes = 0;
+        while next < entries.len() && bytes < bytes_max {
+            if needs_conversion(&entries[next]) {
+                bytes += entries[next].bytes;
+                batch.push(next);
+            }
+            next += 1;
+        }
+        if batch.is_empty() {
+            return Ok(entries);
+        }
+        work::announce(Cost::parsing(bytes)).await;
+        let stored = batch.iter().map(|index| Arc::clone(&entries[*index])).collect();
+        let converted = Box::pin(as_served(registry, resource, stored)).await?;
+        for (index, converted) in batch.into_iter().zip(converted) {
+            let entry = &mut entries[index];
+            // A webhook may respond differently the next time.
+            let may_use_webhook = resource.reviewed.is_some() && entry.object.is_of_former_version;
+            if !may_use_webhook && converted.object.has_text_of(&entry.object) {
+                entry.object.unchanged_in.get_or_init(|| Arc::downgrade(schema));
+            } else {
+                *entry = converted;
+            }
+        }
+    }
+}
+
 /// Converts one stored object to the version of `resource`.
 pub async fn one_as_served(
     registry: &Registry,
@@ -81,7 +134,7 @@ pub async fn event_as_served(
         return Ok(event);
     }
     let both = std::iter::once(&event.current).chain(&event.previous).map(Arc::clone).collect();
-    let mut both = as_served(registry, resource, both).await?.into_iter();
+    let mut both = as_read(registry, resource, both).await?.into_iter();
     let Some(current) = both.next() else { return Ok(event) };
     Ok(Arc::new(Event { kind: event.kind, current, previous: both.next() }))
 }
@@ -97,6 +150,43 @@ pub(crate) async fn as_stored(
         Some(reviewed) => {
             let stored = Box::pin(reviewed.to_stored(&*registry.catalog, object)).await;
             stored.map_err(|error| Status::other(error.to_string()))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use codec::raw::RawTexts;
+    use features::Release;
+    use serde_json::json;
+
+    use super::*;
+    use crate::resources::custom::{Compiled, testing::definition};
+    use crate::testing::TestCluster;
+
+    #[tokio::test]
+    async fn reading_in_batches_gives_what_converting_all_at_once_does() {
+        let TestCluster { registry, .. } = TestCluster::start().await;
+        let widgets = Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
+        let store = registry.catalog.opener.open(&widgets.stored).await.unwrap();
+        for number in 0..9 {
+            let version = if number % 3 == 0 { "example.com/v1" } else { "example.com/v1beta1" };
+            let metadata = json!({ "name": number.to_string(),
+                "annotations": { "text": "x".repeat(BATCH_BYTES / 2) } });
+            let widget = json!({ "apiVersion": version, "kind": "Widget", "metadata": metadata,
+                "spec": { "size": number, "old": "a" } });
+            let key = store.resource.key("n", &number.to_string());
+            store.create(&key, &widget, RawTexts::default()).await.unwrap();
+        }
+        // The second round finds what the first has noted of each object.
+        for resource in widgets.served.iter().chain(&widgets.served) {
+            let values = |entries: Result<Vec<ObjectEntry>, Status>| -> Vec<Value> {
+                entries.unwrap().iter().map(|entry| entry.object.value(resource)).collect()
+            };
+            let read = values(as_read(&registry, resource, store.peek_in("")).await);
+            let converted = values(as_served(&registry, resource, store.peek_in("")).await);
+            assert_eq!(read.len(), 9);
+            assert!(read == converted, "{resource:?}");
         }
     }
 }

@@ -1,8 +1,12 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+use std::sync::Arc;
+
 use serde_json::Value;
 
-use crate::objects::{Object, ObjectStore};
+use crate::catalog::{Catalog, CustomResource};
+use crate::objects::{Object, ObjectEntry, ObjectStore};
+use crate::resources::Resource;
 use crate::write::WriteContext;
 
 pub use crate::admission::chain::{TimedPlugin, timed_chain};
@@ -16,6 +20,59 @@ pub use custom::internal::{RuleWork, time_rules_with};
 #[must_use]
 pub fn is_damaged(object: &Object) -> bool {
     object.metadata.uid.is_empty()
+}
+
+/// The parts of an object that can be taken from its text.
+pub mod parts {
+    pub use crate::objects::parts::{
+        Row, is_written_as_its_value, metadata_len, metadata_message, push_metadata, row, row_cost,
+        row_fields,
+    };
+}
+
+/// Converts objects for a response. It is [`crate::conversion::as_served`] with bounded memory.
+///
+/// # Errors
+///
+/// If an object's version is gone, or the conversion webhook fails.
+pub async fn as_read(
+    registry: &crate::Registry,
+    resource: &Resource,
+    entries: Vec<ObjectEntry>,
+) -> Result<Vec<ObjectEntry>, api::status::Status> {
+    crate::conversion::as_read(registry, resource, entries).await
+}
+
+/// Opens and fills the store of a custom resource, for [`serve_with_stores`].
+///
+/// # Errors
+///
+/// The backend's.
+pub async fn open_store(
+    catalog: &Catalog,
+    resource: &Arc<Resource>,
+) -> Result<Arc<ObjectStore>, storage::Error> {
+    catalog.opener.open(resource).await
+}
+
+/// Like [`Catalog::serve`], with stores that were opened ahead.
+///
+/// # Errors
+///
+/// The backend's.
+pub async fn serve_with_stores(
+    catalog: &Catalog,
+    custom: &[CustomResource],
+    opened: &[Arc<ObjectStore>],
+) -> Result<(), storage::Error> {
+    catalog.serve_with(custom, opened).await
+}
+
+/// Keeps long work off the threads of connections.
+pub mod work {
+    pub use crate::work::{
+        Cost, Place, Step, announce, end_step, run_controller, run_step, without_turns,
+    };
 }
 
 /// Who serves a group version.
@@ -71,6 +128,6 @@ pub fn outage(message: String) -> api::status::Status {
 
 /// The backend of a store, for keys that are no objects.
 #[must_use]
-pub fn backend_of(store: &ObjectStore) -> std::sync::Arc<dyn storage::Backend> {
-    std::sync::Arc::clone(&store.backend)
+pub fn backend_of(store: &ObjectStore) -> Arc<dyn storage::Backend> {
+    Arc::clone(&store.backend)
 }

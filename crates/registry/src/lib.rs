@@ -25,6 +25,7 @@ mod serving;
 mod subresource;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
+mod work;
 pub mod write;
 
 use std::sync::Arc;

@@ -188,7 +188,7 @@ async fn a_client_that_reads_slowly_gets_all_of_it() {
 }
 
 /// An HTTP/2 client that reads only `bytes` of one response and all of another.
-async fn take_some(bytes: u32) -> (Duration, String) {
+async fn take_some(path: &str, bytes: u32) -> (Duration, String) {
     let made = make();
     let (stream, _shutdown, served) = serve_pipe(&made);
     let stream = shake_hands(&made.connector("h2", None), stream).await;
@@ -200,7 +200,7 @@ async fn take_some(bytes: u32) -> (Duration, String) {
     let (small, _) = client.send_request(h2_get("/"), true).unwrap();
     let small = read_body(small).await;
     let start = Instant::now();
-    let (large, _) = client.send_request(h2_get("/large"), true).unwrap();
+    let (large, _) = client.send_request(h2_get(path), true).unwrap();
     // Pings are still acknowledged, so the keep-alive timeout does not fire.
     let _large = large.await.unwrap();
     let took = seconds(start, served).await;
@@ -210,8 +210,8 @@ async fn take_some(bytes: u32) -> (Duration, String) {
 
 #[tokio::test(start_paused = true)]
 async fn stalled_stream_closes_the_connection() {
-    for bytes in [100, 100_000] {
-        assert_eq!(take_some(bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
+    for (path, bytes) in [("/large", 100), ("/large", 100_000), ("/list", 100_000)] {
+        assert_eq!(take_some(path, bytes).await, (ANSWER_STALL_MAX, "HTTP/2 anonymous".to_owned()));
     }
 }
 

@@ -1,5 +1,6 @@
 //! Completes a request once its response is built: seats, metrics and the audit log.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use axum::body::Body;
@@ -12,21 +13,25 @@ use tokio::time::Instant;
 use crate::connections::in_chunks;
 use crate::serving::request::Record;
 use crate::serving::request::seats::Seats;
-use crate::serving::response::{self, Failure};
+use crate::serving::response::{self, Failure, Unfinished};
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Next, Trail};
-use crate::telemetry::metrics::Answer;
+use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
 
 /// Responses up to this size fit in the connection's buffer, so their seats are released at once.
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
-/// Releases the seats now or, for a large response, when the client has read it or at `deadline`:
-/// the seats of a list account for its memory.
+/// Releases the seats now or, for a large or unfinished response, when the client has read it or at
+/// `deadline`: the seats of a list account for its memory and its encoding.
 pub(super) fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
-    if response.body().size_hint().lower() > BUFFERED_BYTES {
+    if is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
     }
+}
+
+pub(super) fn is_unfinished(response: &Response<Body>) -> bool {
+    response.extensions().get::<Unfinished>().is_some()
 }
 
 /// Records the response in the audit log; for a stream, also its end.
@@ -115,9 +120,38 @@ pub(super) fn record_metrics(
         body_bytes,
         bytes: response.body().size_hint().exact(),
     };
-    if record.is_authorized.load(Ordering::Relaxed) {
+    if is_unfinished(response) {
+        let metrics = Arc::clone(&server.metrics);
+        let mut sending = Sending { metrics, endpoint: Arc::clone(endpoint), answer, since };
+        let body = std::mem::take(response.body_mut()).map_frame(move |frame| {
+            sending.sent(frame.data_ref().map_or(0, Bytes::len));
+            frame
+        });
+        *response.body_mut() = Body::new(body);
+    } else if record.is_authorized.load(Ordering::Relaxed) {
         server.metrics.requests.answered(endpoint, &answer);
     } else {
         server.metrics.requests.turned_away(endpoint, &answer);
+    }
+}
+
+/// Records the metrics of an unfinished response when its body is dropped.
+struct Sending {
+    metrics: Arc<Metrics>,
+    endpoint: Arc<Endpoint>,
+    answer: Answer,
+    since: Instant,
+}
+
+impl Sending {
+    fn sent(&mut self, bytes: usize) {
+        *self.answer.bytes.get_or_insert(0) += bytes as u64;
+    }
+}
+
+impl Drop for Sending {
+    fn drop(&mut self) {
+        self.answer.took = self.since.elapsed();
+        self.metrics.requests.answered(&self.endpoint, &self.answer);
     }
 }

@@ -29,7 +29,7 @@ use validation::text::go_quote;
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{Unanswered, audit_response, record_metrics, release_seats};
+use self::completion::{Unanswered, audit_response, is_unfinished, record_metrics, release_seats};
 use crate::connections::{Abort, Arriving, Connection, ConnectionInfo};
 use crate::identity::access::{Access, PoolFull};
 use crate::serving::draining::Running;
@@ -46,8 +46,8 @@ use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
 use crate::telemetry::metrics::{Endpoint, Filter, Sent};
 use https::header_text;
-use registry::blocking;
 use registry::internal::in_context;
+use registry::internal::work::{self, Cost};
 
 /// The audit annotation for the authorizer's decision.
 const DECISION: &str = "authorization.k8s.io/decision";
@@ -83,27 +83,25 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     maybe_goaway(server, &received);
     let span = access_log::span(&received);
     let unanswered = Unanswered::new(server, &record, at);
-    let outcome = AssertUnwindSafe(pin!(process(server, received, &span)))
+    let mut running = None;
+    let outcome = AssertUnwindSafe(pin!(process(server, received, &span, &mut running)))
         .catch_unwind()
         .instrument(span.clone())
         .await;
     unanswered.end();
-    let ending = trail.is_some().then(|| match &outcome {
-        Ok(outcome) => Ending::of(outcome, &record.audit),
-        Err(panic) => Ending::of_panic(&**panic),
+    let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
+    let completing = pin!(async {
+        if is_long {
+            work::announce(Cost::LONG).await;
+        }
+        complete(server, &record, outcome, trail).await
     });
-    let is_terminated =
-        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
-    let begin = Instant::now();
-    let mut response = match outcome {
-        Ok(outcome) => response::write(&record, outcome),
-        Err(_panic) => response::write_panic(&record),
+    let mut response = match is_long {
+        true => server.cpu.run(&*record, completing).await,
+        false => completing.await,
     };
-    record.audit.took(Part::SerializeResponseObject, begin.elapsed());
-    release_seats(record.take_seats(), at + server.request_timeout, &mut response);
-    record_metrics(server, &record, at, is_terminated, &mut response);
-    if let Some((trail, ending)) = trail.zip(ending) {
-        Box::pin(audit_response(trail, ending, &record, &mut response)).await;
+    if is_unfinished(&response) {
+        response = response.map(|body| response::with_guard(body, running));
     }
     if let Some(log) = log {
         log.write(&record, &response);
@@ -116,6 +114,33 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     }
     if record.is_cut_off.load(Ordering::Relaxed) {
         response.extensions_mut().insert(Abort);
+    }
+    response
+}
+
+/// Encodes the handler's result, releases the seats, and records the metrics and the audit event.
+async fn complete(
+    server: &Server,
+    record: &Record,
+    outcome: std::thread::Result<Result<Reply, Failure>>,
+    trail: Option<Trail>,
+) -> Response<Body> {
+    let ending = trail.is_some().then(|| match &outcome {
+        Ok(outcome) => Ending::of(outcome, &record.audit),
+        Err(panic) => Ending::of_panic(&**panic),
+    });
+    let is_terminated =
+        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
+    let begin = Instant::now();
+    let mut response = match outcome {
+        Ok(outcome) => response::write(record, outcome),
+        Err(_panic) => response::write_panic(record),
+    };
+    record.audit.took(Part::SerializeResponseObject, begin.elapsed());
+    release_seats(record.take_seats(), record.received + server.request_timeout, &mut response);
+    record_metrics(server, record, record.received, is_terminated, &mut response);
+    if let Some((trail, ending)) = trail.zip(ending) {
+        Box::pin(audit_response(trail, ending, record, &mut response)).await;
     }
     response
 }
@@ -134,9 +159,15 @@ fn fraction() -> f64 {
     f64::from(u32::from_be_bytes([a, b, c, d])) / (f64::from(u32::MAX) + 1.0)
 }
 
-/// Runs the filters in order, then the handler.
-async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Result<Reply, Failure> {
-    let (request, _running) = set_deadline(server, received).map_err(Failure::truncated)?;
+/// Runs the filters in order, then the handler. A shutdown waits for as long as `running` is kept.
+async fn process(
+    server: &Arc<Server>,
+    received: Received,
+    span: &Span,
+    running: &mut Option<Running>,
+) -> Result<Reply, Failure> {
+    let (request, token) = set_deadline(server, received).map_err(Failure::truncated)?;
+    *running = token;
     span.record("verb", request.info.verb.as_str());
     let (deadline, record) = (request.deadline, Arc::clone(&request.received.record));
     let (route, endpoint) = destination(server, &request);
@@ -165,6 +196,7 @@ async fn process(server: &Arc<Server>, received: Received, span: &Span) -> Resul
         let serve = |request| dispatch(server, request, route, &endpoint);
         Box::pin(faults::around_handler(faults, authorized, serve)).await
     });
+    let rest = server.cpu.run(&*record, rest);
     match deadline {
         None => rest.await,
         Some(deadline) => tokio::select! {
@@ -290,7 +322,8 @@ fn set_deadline(
         });
         Some(received.at + allotted?)
     };
-    Ok((WithDeadline { received, info: Arc::new(info), deadline }, running))
+    let info = Arc::clone(received.record.info.get_or_init(|| Arc::new(info)));
+    Ok((WithDeadline { received, info, deadline }, running))
 }
 
 /// Counts the request as running, or rejects it during shutdown.
@@ -437,6 +470,9 @@ async fn dispatch(
     endpoint: &Arc<Endpoint>,
 ) -> Result<Reply, Failure> {
     set_endpoint(&request.record, endpoint);
+    let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
+    work::announce(cost).await;
+    server.cpu.defer_if_busy(&*request.record).await;
     match route {
         Route::Objects(place) => {
             if endpoint.is_watch() {
@@ -473,12 +509,10 @@ async fn serve_objects(
     request: Authorized,
     place: Place,
 ) -> Result<Reply, Failure> {
-    let is_long = place.may_block(request.body.announced_bytes());
     let is_write = !request.parts.method.is_safe() && !matches!(place, Place::Review(_));
     let context = request.record.audit.context();
     let serving = pin!(handlers::serve(server, request, place));
-    let serving = pin!(in_context(context, serving));
-    let reply = if is_long { blocking::drive(serving).await } else { serving.await }?;
+    let reply = in_context(context, serving).await?;
     // Operators' tests expect their informers to have a write by the time that the next request is
     // served, as they usually do with the slower kube-apiserver.
     if is_write && !server.settings.write_response_pause.is_zero() {

@@ -16,7 +16,8 @@ use validation::field::ErrorList;
 use validation::flowcontrol::Context;
 
 use super::options::ListOptions;
-use super::present::{ListMeta, Presenter};
+use super::present::{ListMeta, Presenter, respond_with_list};
+use super::read::{Entries, Page};
 use super::selection::{check_supported, selects};
 use super::{LIST_TYPES, OBJECT_TYPES, check_accept, note_deprecation};
 use crate::serving::request::Authorized;
@@ -32,7 +33,7 @@ const SINGULAR: &str = "componentstatus";
 /// kube-apiserver's name for its first etcd server.
 const STORE: &str = "etcd-0";
 
-static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {
+static RESOURCE: LazyLock<Option<Arc<Resource>>> = LazyLock::new(|| {
     let core = GroupVersion::new("", "v1");
     let mut recorded = recorded::group_versions().iter();
     let core = recorded.find(|recorded| *recorded.group_version() == core)?;
@@ -41,7 +42,7 @@ static RESOURCE: LazyLock<Option<Resource>> = LazyLock::new(|| {
         .into_iter()
         .find(|resource| resource.plural == PLURAL)?;
     let table = table::in_release("", PLURAL, Release::LATEST);
-    Some(Resource::built_in(core.group_version(), described, table, Box::new(Computed)))
+    Some(Arc::new(Resource::built_in(core.group_version(), described, table, Box::new(Computed))))
 });
 
 /// The strategy of a read-only kind, with nothing to validate.
@@ -66,7 +67,11 @@ pub(super) fn find(group: &str, version: &str, parts: &[&str]) -> Option<String>
     }
 }
 
-pub(super) fn serve(server: &Server, request: &Authorized, name: &str) -> Result<Reply, Status> {
+pub(super) async fn serve(
+    server: &Server,
+    request: &Authorized,
+    name: &str,
+) -> Result<Reply, Status> {
     let Some(resource) = &*RESOURCE else { return Err(Status::unknown_resource()) };
     if request.parts.method != Method::GET || request.info.verb == "watch" {
         return Err(Status::method_not_allowed());
@@ -84,7 +89,9 @@ pub(super) fn serve(server: &Server, request: &Authorized, name: &str) -> Result
             let (key, bytes) = (Key::new(STORE), store.item_len());
             let entry = Entry { key, modified: Revision(0), bytes, object: store };
             let selected = selects(&options, resource, &entry.object).then(|| Arc::new(entry));
-            presenter.list(selected.as_slice(), &ListMeta::default())
+            let entries = Entries::Picked(selected.into_iter().collect());
+            let page = Page { entries, meta: ListMeta::default() };
+            respond_with_list(&server.cpu, request, resource, presenter.form, page).await
         }
         STORE => presenter.object(200, &store),
         other => Err(Status::not_found(GroupResource { group: "", resource: SINGULAR }, other)),

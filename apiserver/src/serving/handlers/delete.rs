@@ -3,6 +3,7 @@
 use api::status::{Details, Status};
 use codec::{accept, body};
 use registry::conversion;
+use registry::internal::work::{self, Cost};
 use registry::options::DeleteOptions;
 use registry::resources::Resource;
 use registry::write::{Deleted, Deleter, Deletion};
@@ -89,6 +90,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
         }
         // An abandoned request ends here, between two deletions.
         tokio::task::yield_now().await;
+        work::announce(Cost::parsing(entry.bytes)).await;
         let deletion = call.deletion();
         let attempt = call.attempt(name, options.dry_run);
         match deletion.delete_for(entry.key.as_str(), name, &options, call.deleter(true)).await {
@@ -98,7 +100,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
             Err(status) => return Err(status),
         }
     }
-    call.presenter(accepted)?.list(&page.entries, &page.meta)
+    call.respond_with_list(call.presenter(accepted)?.form, page).await
 }
 
 /// The options for the audit log, in kube-apiserver's internal version.

@@ -1,5 +1,6 @@
 //! The framing of events in a watch response.
 
+use api::meta::GroupVersionKind;
 use bytes::Bytes;
 
 use codec::{MediaType, protobuf};
@@ -48,8 +49,28 @@ pub(super) fn push_line(out: &mut Vec<u8>, event_type: &str, object: impl FnOnce
     out.extend_from_slice(b"}\n");
 }
 
+/// Appends an event for an object's protobuf message.
+pub(super) fn push_message(
+    out: &mut Vec<u8>,
+    framing: Framing,
+    event_type: &str,
+    kind: &GroupVersionKind,
+    message: &[u8],
+) {
+    let start = out.len();
+    if framing == Framing::Stream {
+        out.extend([0; 4]);
+    }
+    codec::internal::push_watch_event(out, event_type, kind, message);
+    if framing == Framing::Stream {
+        // A stored object has far less than 4 GiB.
+        let length = (out.len() - start - 4) as u32;
+        out[start..start + 4].copy_from_slice(&length.to_be_bytes());
+    }
+}
+
 /// Encodes an event for an object that is already in its protobuf envelope.
-pub(super) fn write_protobuf(framing: Framing, event_type: &str, object: &[u8]) -> Option<Bytes> {
+fn write_protobuf(framing: Framing, event_type: &str, object: &[u8]) -> Option<Bytes> {
     let event = protobuf::watch_event(event_type, object);
     match framing {
         Framing::Messages => Some(event.into()),
@@ -84,6 +105,20 @@ mod tests {
         assert_eq!(event, frame[4..]);
         let line = write(MediaType::Json, Framing::Messages, "ERROR", b"{}").unwrap();
         assert!(line.ends_with(b"}\n"));
+    }
+
+    #[test]
+    fn a_message_is_framed_as_its_envelope_would_be() {
+        let kind = GroupVersionKind::new("apps", "v1", "Deployment");
+        for (framing, length) in
+            [(Framing::Stream, 0), (Framing::Stream, 20_000), (Framing::Messages, 100)]
+        {
+            let message = vec![7; length];
+            let mut out = b"before".to_vec();
+            push_message(&mut out, framing, "ADDED", &kind, &message);
+            let sealed = protobuf::seal(&kind, &message);
+            assert_eq!(out[6..], write_protobuf(framing, "ADDED", &sealed).unwrap());
+        }
     }
 
     #[test]

@@ -4,6 +4,7 @@ mod action;
 mod admission;
 mod attempt;
 mod components;
+mod cost;
 mod create;
 mod delete;
 mod frame;
@@ -38,6 +39,7 @@ use registry::objects::ObjectStore;
 use registry::resources::Resource;
 
 pub(crate) use action::rescale;
+pub(crate) use cost::expected_cost;
 pub(crate) use route::{Place, Route, route};
 
 /// A request for objects of one resource.
@@ -77,7 +79,7 @@ pub(crate) async fn serve(
         return Ok(Box::pin(review::serve(server, request, review)).await?);
     }
     if let Place::Components { name } = place {
-        return Ok(components::serve(server, &request, &name)?);
+        return Ok(Box::pin(components::serve(server, &request, &name)).await?);
     }
     let (resource, namespace, name, kind) = place.into_parts();
     let Some(store) = server.catalog.peek().stores.of(&resource).map(Arc::clone) else {

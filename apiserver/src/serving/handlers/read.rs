@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::ops::{Deref, Range};
+use std::sync::Arc;
 
 use api::status::Status;
 use features::Change;
@@ -16,7 +17,6 @@ use crate::serving::response::Reply;
 use api::strconv::parse_uint;
 use codec::accept::{self, Accepted};
 use codec::continue_token::ContinueToken;
-use registry::blocking;
 use registry::conversion;
 use registry::errors;
 use registry::objects::{Object, ObjectEntry};
@@ -69,10 +69,9 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = ListOptions::read(&call.request.query, false)?;
     call.check_fields(&options)?;
-    let presenter = call.presenter(accepted)?;
+    let form = call.presenter(accepted)?.form;
     let page = call.page(&options).await?;
-    let is_long = page.entries.len() >= blocking::LONG_OBJECTS_MIN;
-    blocking::run(is_long, || presenter.list(&page.entries, &page.meta))
+    Box::pin(call.respond_with_list(form, page)).await
 }
 
 /// One page of a list.
@@ -81,12 +80,13 @@ pub(super) struct Page {
     pub(super) meta: ListMeta,
 }
 
-/// The objects of a page.
+/// The objects of a page. Clones share them.
+#[derive(Clone)]
 pub(super) enum Entries {
     /// A range of a cached list, without copying.
     Stretch(List<Object>, Range<usize>),
     /// Objects that were filtered or converted.
-    Picked(Vec<ObjectEntry>),
+    Picked(Arc<[ObjectEntry]>),
 }
 
 impl Deref for Entries {
@@ -111,7 +111,7 @@ impl Call<'_> {
     }
 
     async fn as_served(&self, entries: Vec<ObjectEntry>) -> Result<Vec<ObjectEntry>, Status> {
-        conversion::as_served(&self.server.registry, &self.resource, entries).await
+        registry::internal::as_read(&self.server.registry, &self.resource, entries).await
     }
 
     pub(super) fn presenter(&self, accepted: Accepted) -> Result<Presenter<'_>, Status> {
@@ -178,11 +178,11 @@ impl Call<'_> {
         }
         let mut rest = candidates.iter();
         let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
-        let mut entries = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
+        let mut entries: Vec<_> = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
         if !by_fields {
             entries = self.as_served(entries).await?;
         }
-        Ok((Entries::Picked(entries), candidates.len() - rest.len()))
+        Ok((Entries::Picked(entries.into()), candidates.len() - rest.len()))
     }
 
     /// Whether the field selector narrows the list to one object by name.

@@ -88,23 +88,6 @@ impl Place {
     }
 }
 
-/// The groups whose objects hold patterns and expressions, which are slow to compile.
-const COMPILED_GROUPS: [&str; 2] = ["apiextensions.k8s.io", "admissionregistration.k8s.io"];
-
-impl Place {
-    /// Whether a request with a body of that size, if it is known, may block its thread for long.
-    pub(crate) fn may_block(&self, body_bytes: Option<usize>) -> bool {
-        match (body_bytes, self) {
-            (None | Some(registry::blocking::LONG_BYTES_MIN..), _) => true,
-            (Some(1..), Self::Stored { resource, .. }) => {
-                resource.strategy.has_expressions()
-                    || COMPILED_GROUPS.contains(&&*resource.kind.group)
-            }
-            _ => false,
-        }
-    }
-}
-
 /// Whether the group has resources that no CRD defines.
 fn is_built_in_group(resources: &Resources, group: &str) -> bool {
     Review::has_group(group) || resources.is_typed_group(group)

@@ -26,7 +26,7 @@ use tokio::time::Instant;
 use crate::serving::handlers::{Place, Route};
 use crate::serving::relayed::Upgrading;
 use crate::serving::request::{Authorized, read_body};
-use crate::serving::response::{Failure, Reply};
+use crate::serving::response::{Failure, Reply, Unfinished};
 use crate::serving::server::Server;
 use crate::telemetry::audit::Waiting;
 
@@ -140,7 +140,7 @@ fn owner(server: &Server, path: &str) -> Option<String> {
     serving::api_service_of(&server.catalog.peek(), group, version)
 }
 
-/// Passes a request on. It keeps its seats until the response begins.
+/// Passes a request on. It keeps its seats until the response has ended.
 pub(super) async fn forward(
     server: &Server,
     mut request: Authorized,
@@ -182,6 +182,9 @@ pub(super) async fn forward(
     };
     let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
     head.version = http::Version::default();
+    if deadline.is_some() {
+        head.extensions.insert(Unfinished);
+    }
     let body = BodyDataStream::new(body);
     let body = match deadline {
         None => Body::from_stream(body.take_until(server.stop.clone().cancelled_owned())),

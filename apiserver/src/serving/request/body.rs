@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use api::status::Status;
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
-use hyper::body::Body as _;
+use registry::internal::work::{self, Cost};
 
 use super::Record;
 use crate::connections::Arriving;
@@ -20,30 +20,57 @@ pub const BODY_BYTES_MAX: usize = 3 * 1024 * 1024;
 pub struct RequestBody {
     incoming: Arriving,
     record: Arc<Record>,
+    format: Format,
+}
+
+/// The formats in which a small body can stand for a large object.
+#[derive(Clone, Copy)]
+enum Format {
+    Yaml,
+    JsonPatch,
+    Other,
+}
+
+impl Format {
+    /// Whether the body may have YAML aliases or `copy` operations.
+    fn may_expand(self, body: &[u8]) -> bool {
+        match self {
+            Self::Yaml => body.contains(&b'&') && body.contains(&b'*'),
+            Self::JsonPatch => body.windows(4).any(|word| word == b"copy"),
+            Self::Other => false,
+        }
+    }
 }
 
 impl RequestBody {
-    pub(super) fn new(incoming: Arriving, record: Arc<Record>) -> Self {
-        Self { incoming, record }
+    pub(super) fn new(incoming: Arriving, content_type: &str, record: Arc<Record>) -> Self {
+        let format = match content_type {
+            name if name.contains("yaml") => Format::Yaml,
+            name if name.contains("json-patch") => Format::JsonPatch,
+            _ => Format::Other,
+        };
+        Self { incoming, record, format }
     }
 
     /// The body as a stream of any length, to be passed on.
     pub(crate) fn unread(self) -> Arriving {
         self.incoming
     }
-
-    /// The body size that the client declared.
-    pub(crate) fn announced_bytes(&self) -> Option<usize> {
-        self.incoming.size_hint().exact()?.try_into().ok()
-    }
 }
 
-/// Reads a whole body, and records its size.
+/// Reads a whole body, records its size, and announces the work of decoding it.
 ///
 /// # Errors
 ///
 /// 413 if it is too large, 400 if its chunks are malformed, 500 if its connection or stream broke.
 pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
+    let whole = work::without_turns(receive(body)).await?;
+    let cost = if body.format.may_expand(&whole) { Cost::LONG } else { Cost::parsing(whole.len()) };
+    work::announce(cost).await;
+    Ok(whole)
+}
+
+async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
     let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();
     while let Some(frame) = body.incoming.frame().await {

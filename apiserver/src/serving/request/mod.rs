@@ -58,7 +58,8 @@ impl Received {
         let raw = parts.uri.query().filter(|raw| !query::has_too_many_parameters(raw));
         let query = Query::parse(raw.unwrap_or_default());
         let record = Arc::new(Record::new(&parts, &query, at));
-        let body = RequestBody::new(body, Arc::clone(&record));
+        let content_type = header_text(&parts.headers, &header::CONTENT_TYPE);
+        let body = RequestBody::new(body, content_type, Arc::clone(&record));
         Self { record, connection, parts: Box::new(parts), query, body, at }
     }
 

@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use auth::User;
+use auth::request_info::RequestInfo;
 use http::request::Parts;
 use parking_lot::Mutex;
 use tokio::time::Instant;
@@ -44,6 +45,8 @@ pub struct Record {
     pub audit: Arc<Notes>,
     /// The audit context of an upgraded connection, which logs its end.
     pub trail: Mutex<Option<Trail>>,
+    /// The verb and the resource or path, once known.
+    pub(crate) info: OnceLock<Arc<RequestInfo>>,
     /// When the request arrived.
     pub(crate) received: Instant,
     warnings: Mutex<Vec<String>>,
@@ -90,6 +93,7 @@ impl Record {
             watching: Mutex::default(),
             audit: Arc::new(Notes::new(at)),
             trail: Mutex::default(),
+            info: OnceLock::new(),
             received: at,
             warnings: Mutex::default(),
             accept: accept_header(&parts.headers),

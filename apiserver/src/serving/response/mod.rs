@@ -1,7 +1,10 @@
 //! Turns a handler's result into an HTTP response.
 
 mod audited;
+pub(crate) mod buffers;
+mod gzip;
 mod headers;
+mod streamed;
 
 use std::io::Write as _;
 
@@ -22,7 +25,8 @@ use self::headers::{insert_audit_id, insert_classification, insert_usual};
 use crate::serving::request::Record;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
-use registry::blocking;
+use registry::internal::work::Cost;
+pub(crate) use streamed::{Chunked, Unfinished, in_chunks};
 
 /// The size limit on each string in a filter's rejection.
 const REJECTION_BYTES_MAX: usize = 4096;
@@ -185,6 +189,24 @@ impl From<Status> for Failure {
     }
 }
 
+/// The work of [`write`], and of the request's audit event.
+pub(crate) fn cost(record: &Record, outcome: &Result<Reply, Failure>) -> Cost {
+    let is_audited = record.audit.tells(audit::Level::Request);
+    let response = match outcome {
+        Ok(Reply::Json { text, accepted, .. }) => {
+            let is_converted =
+                accepted.media_type != MediaType::Json || accepted.pretty || record.pretty();
+            if is_converted { Cost::parsing(text.len()) } else { Cost::scanning(text.len()) }
+        }
+        Ok(Reply::Protobuf { body, .. }) => Cost::scanning(body.len()),
+        Ok(Reply::Text { text, .. }) => Cost::scanning(text.len()),
+        Err(Failure::Status(status)) => Cost::parsing(status.message.len()),
+        _ => Cost::NONE,
+    };
+    let audited_bytes = record.body_bytes.get().copied().filter(|_| is_audited);
+    response + Cost::scanning(audited_bytes.unwrap_or(0))
+}
+
 /// Builds the response to a request.
 #[must_use]
 pub fn write(record: &Record, outcome: Result<Reply, Failure>) -> Response<Body> {
@@ -244,15 +266,11 @@ pub fn write_panic(record: &Record) -> Response<Body> {
 fn render(record: &Record, reply: Reply) -> Response<Body> {
     match reply {
         Reply::Json { code, text, accepted } => {
-            blocking::run(text.len() >= blocking::LONG_BYTES_MIN, || {
-                let (content_type, body) = in_form(record, text, accepted);
-                compressed(record, code, content_type, body)
-            })
+            let (content_type, body) = in_form(record, text, accepted);
+            compressed(record, code, content_type, body)
         }
         Reply::Protobuf { code, body, .. } => {
-            blocking::run(body.len() >= blocking::LONG_BYTES_MIN, || {
-                compressed(record, code, MediaType::Protobuf.name(), body)
-            })
+            compressed(record, code, MediaType::Protobuf.name(), body)
         }
         Reply::Status(status, accepted) => {
             let text = json::to_vec(&status).into();
@@ -303,8 +321,7 @@ pub(crate) fn in_form(record: &Record, text: Bytes, accepted: Accepted) -> (&'st
             {
                 return (MediaType::Json.name(), json::to_vec_pretty(&value).into());
             }
-            // Lists are large and unshared, so the newline is appended in place. Stored objects are
-            // shared, and are copied once.
+            // Text that nothing shares gets its newline in place.
             let mut out = text.try_into_mut().unwrap_or_else(|shared| {
                 let mut copy = BytesMut::with_capacity(shared.len() + 1);
                 copy.extend_from_slice(&shared);
@@ -325,20 +342,26 @@ pub fn compressed(
     body: Bytes,
 ) -> Response<Body> {
     let compressed = (body.len() > GZIP_BYTES_MIN && record.accepts_gzip()).then(|| gzip(&body));
-    let mut response = Response::new(Body::empty());
+    match compressed.flatten() {
+        Some(compressed) => {
+            marked_as_gzip(with_body(record, code, content_type, compressed.into()))
+        }
+        None => with_body(record, code, content_type, body.into()),
+    }
+}
+
+fn with_body(record: &Record, code: u16, content_type: &'static str, body: Body) -> Response<Body> {
+    let mut response = Response::new(body);
     *response.status_mut() =
         StatusCode::from_u16(code).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    *response.headers_mut() = headers::first(record, content_type);
+    response
+}
+
+fn marked_as_gzip(mut response: Response<Body>) -> Response<Body> {
     let headers = response.headers_mut();
-    *headers = headers::first(record, content_type);
-    let body = match compressed.flatten() {
-        Some(compressed) => {
-            headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-            headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
-            compressed
-        }
-        None => body,
-    };
-    *response.body_mut() = Body::from(body);
+    headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    headers.insert(VARY, HeaderValue::from_static("Accept-Encoding"));
     response
 }
 

@@ -1,28 +1,23 @@
 //! Lagging watches on a whole server, without sockets and with paused time.
 
-use std::net::Ipv4Addr;
-use std::sync::Arc;
 use std::time::Duration;
 
-use api::time::SystemClock;
 use axum::body::Body;
-use http::Request;
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 use storage::cache::{HISTORY_BYTES_MAX, WATCHER_EVENTS_MAX};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
-use crate::serving::filters::Service;
-use crate::start::{self, Ready, Setup};
+use crate::connections::Shutdown;
+use crate::serving::testing;
+use crate::start::Ready;
 use crate::telemetry::write_record::fact::{Change, Fact};
 
 const CONFIG_MAPS: &str = "/api/v1/namespaces/lag/configmaps";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const WIDGETS: &str = "/apis/example.com/v1/widgets";
 const FAULTS: &str = "/apis/rehearsal.apiserver.test/v1alpha1/faults";
-const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
 
 struct Stage {
     ready: Ready,
@@ -41,16 +36,8 @@ struct Watched {
 
 impl Stage {
     async fn new(flags: &str) -> Self {
-        let tokens = tempfile::NamedTempFile::new().unwrap();
-        std::fs::write(&tokens, TOKENS).unwrap();
-        let mut flags: Vec<_> = flags.split(' ').map(Into::into).collect();
-        flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
-        flags.push(tokens.path().into());
-        let settings = crate::settings::flags::parse_temporary(flags).unwrap();
-        let setup =
-            Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
         let shutdown = Shutdown::default();
-        let ready = Box::pin(start::start_with(&settings, shutdown.clone(), setup)).await.unwrap();
+        let ready = testing::start(flags, shutdown.clone()).await;
         let mut stage = Self { ready, shutdown, start: Instant::now() };
         stage.create("/api/v1/namespaces", "lag").await;
         stage.start = Instant::now();
@@ -58,17 +45,7 @@ impl Stage {
     }
 
     async fn send(&self, user: &str, method: &str, path: &str, body: &Value) -> (u16, Body) {
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let media_type = match method {
-            "PATCH" => "application/apply-patch+yaml",
-            _ => "application/json",
-        };
-        let request = Request::builder().method(method).uri(path);
-        let request = request.header("authorization", format!("Bearer {user}"));
-        let request = request.header("content-type", media_type).body(Arriving::whole(body.into()));
-        let connection = Arc::new(ConnectionInfo::new((Ipv4Addr::LOCALHOST, 0).into(), None));
-        let service = Service(Arc::clone(&self.ready.server));
-        let response = Box::pin(service.serve(request.unwrap(), connection)).await;
+        let response = testing::send(&self.ready, testing::request(user, method, path, body)).await;
         (response.status().as_u16(), response.into_body())
     }
 

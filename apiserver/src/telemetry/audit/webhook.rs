@@ -6,6 +6,7 @@ use std::sync::Arc;
 use audit::line;
 use bytes::Bytes;
 use delegation::AuditWebhook;
+use registry::blocking;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -66,11 +67,16 @@ impl Sender {
     /// Sends a batch, in as many calls as its size limit needs.
     async fn send_all(&self, events: Vec<Waiting>) {
         let limits = self.flags.truncation;
+        let event_bytes_max = limits.map(|limits| limits.event_bytes_max);
+        let encode = |waiting: &Waiting| {
+            truncated(&waiting.event, event_bytes_max, &self.metrics)
+                .map(|event| line::json(&event))
+        };
+        // Events can hold whole objects, and this thread may also serve connections.
+        let lines: Vec<_> = blocking::run(true, || events.iter().map(encode).collect());
         let (mut call, mut bytes) = (Vec::new(), 0);
-        for waiting in events {
-            let event =
-                truncated(&waiting.event, limits.map(|it| it.event_bytes_max), &self.metrics);
-            let Some(line) = event.map(|event| line::json(&event)) else {
+        for (waiting, line) in events.into_iter().zip(lines) {
+            let Some(line) = line else {
                 waiting.settle(true);
                 continue;
             };

@@ -44,6 +44,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
         .chain(SERVER)
         .chain(super::admission::METRICS)
         .chain(super::pod_security::METRICS)
+        .chain(super::stalls::METRICS)
         .chain(super::streams::METRICS)
         .chain(super::tokens::METRICS)
 }

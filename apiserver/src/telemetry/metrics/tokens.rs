@@ -25,8 +25,11 @@ const fn beta(name: &'static str, meaning: &'static str) -> Metric {
     Metric::new(name, Kind::Counter, Stability::Beta, &[], meaning)
 }
 
+/// Not `METRICS.len()`: an optimised build can report that as a cycle when a type depends on it.
+const COUNT: usize = 6;
+
 /// Indexed by [`TokenKind`].
-pub(super) const METRICS: &[Metric; 6] = &[
+pub(super) const METRICS: &[Metric; COUNT] = &[
     beta("serviceaccount_legacy_tokens_total", "Cumulative legacy service account tokens used"),
     counter(
         "serviceaccount_legacy_auto_token_uses_total",
@@ -52,7 +55,7 @@ pub(super) const METRICS: &[Metric; 6] = &[
 
 /// The counters. The default ones are not exposed.
 #[derive(Debug, Default)]
-pub(crate) struct TokenMetrics([Counter; METRICS.len()]);
+pub(crate) struct TokenMetrics([Counter; COUNT]);
 
 impl TokenMetrics {
     pub(crate) fn count(&self, kind: TokenKind) {

@@ -9,7 +9,6 @@ use kinds::admission::pod_security::{
     first_of_each,
 };
 use registry::admission::{Admitting, Attributes, Operation, Phase, Plugin, Recorder};
-use registry::blocking::{self, LONG_OBJECTS_MIN};
 use registry::errors;
 use registry::objects::ObjectEntry;
 use serde_json::{Value, json};
@@ -115,16 +114,14 @@ impl Enforcer {
         let Some(store) = served.stores.find("", "pods") else { return Vec::new() };
         let pods = first_of_each(store.peek_in(namespace), controller);
         let deadline = Instant::now() + EXISTING_PODS_TIME_MAX;
-        blocking::run(pods.len() >= LONG_OBJECTS_MIN, || {
-            let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
-            self.config.existing_in(
-                request.registry.features().release(),
-                namespace,
-                standard,
-                pods,
-                || Instant::now() >= deadline,
-            )
-        })
+        let pods = pods.iter().map(|pod| pod.object.value(&store.resource));
+        self.config.existing_in(
+            request.registry.features().release(),
+            namespace,
+            standard,
+            pods,
+            || Instant::now() >= deadline,
+        )
     }
 }
 

@@ -10,8 +10,9 @@ use openapi::digest::sha512_hex;
 use serde_json::{Value, json};
 use storage::Revision;
 
+use super::fills::Wanted;
 use super::names::NameIndex;
-use registry::catalog::{Catalog, CustomResource};
+use registry::catalog::Catalog;
 use registry::objects::{ObjectEntry, metadata};
 use registry::resources::Resource;
 use registry::resources::custom::Compiled;
@@ -23,7 +24,7 @@ pub(super) struct CachedCrd {
     modified: Revision,
     /// `None` inside if it cannot be served.
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
-    served: Option<Serving>,
+    served: Option<Wanted>,
     /// Whether its objects are deleted and no new ones can be created.
     pub(super) is_empty: bool,
 }
@@ -38,11 +39,6 @@ impl Basis {
         let inputs = (metadata::text(crd, "uid"), &crd["spec"], names, awaits_ca_bundle(crd));
         Self(sha512_hex(&serde_json::to_vec(&inputs).unwrap_or_default()))
     }
-}
-
-struct Serving {
-    terminating: bool,
-    resource: CustomResource,
 }
 
 /// The fields that decide a CRD's names and conditions.
@@ -258,9 +254,9 @@ impl CrdCache {
             }
             let terminating = definition::is_terminating(&known.summary);
             let Some(compiled) = known.compiled() else { continue };
-            if known.served.as_ref().is_none_or(|served| served.terminating != terminating) {
+            if known.served.as_ref().is_none_or(|served| served.is_terminating != terminating) {
                 let resource = compiled.serve(terminating);
-                known.served = Some(Serving { terminating, resource });
+                known.served = Some(Wanted { resource, is_terminating: terminating });
                 changed = true;
             }
         }
@@ -268,9 +264,9 @@ impl CrdCache {
     }
 
     /// The resources to serve.
-    pub(super) fn served(&self) -> Vec<CustomResource> {
+    pub(super) fn served(&self) -> Vec<Wanted> {
         let served = self.all.values().filter_map(|known| known.served.as_ref());
-        served.map(|served| served.resource.clone()).collect()
+        served.cloned().collect()
     }
 
     /// Makes the next pass retry after serving failed.
@@ -350,13 +346,13 @@ mod tests {
         terminating["status"]["conditions"].as_array_mut().unwrap().push(condition);
         known.observe(NAME, terminating, Revision(11), &catalog).await;
         assert!(known.update_served());
-        assert!(Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
+        assert!(Arc::ptr_eq(&known.served()[0].resource.stored, &first[0].resource.stored));
 
         let mut other = definition();
         other["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = json!("New.");
         known.observe(NAME, other, Revision(12), &catalog).await;
         assert!(known.update_served());
-        assert!(!Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
+        assert!(!Arc::ptr_eq(&known.served()[0].resource.stored, &first[0].resource.stored));
     }
 
     #[tokio::test]

@@ -2,6 +2,7 @@
 
 pub(crate) mod api_services;
 mod cleanup;
+mod fills;
 mod known;
 mod names;
 
@@ -21,6 +22,7 @@ use tokio::sync::Notify;
 use crate::Client;
 use crate::client::ResourceClient;
 use crate::isolation::unless_rejected;
+use fills::Fills;
 use known::{CachedCrd, CrdCache};
 use registry::Subresource;
 use registry::objects::{Object, metadata};
@@ -54,6 +56,7 @@ pub async fn start(client: &Client) -> Result<(), String> {
 struct Controller {
     crds: Arc<ResourceClient>,
     known: CrdCache,
+    fills: Fills,
     /// The running cleanups; each returns its CRD's uid.
     cleanups: FuturesUnordered<BoxFuture<'static, String>>,
     cleaning: BTreeSet<String>,
@@ -69,6 +72,7 @@ impl Controller {
         Self {
             crds: Arc::new(crds),
             known: CrdCache::default(),
+            fills: Fills::default(),
             cleanups: FuturesUnordered::new(),
             cleaning: BTreeSet::new(),
             resets: 0,
@@ -77,7 +81,7 @@ impl Controller {
         }
     }
 
-    /// Waits for a CRD event, a finished cleanup or a retry.
+    /// Waits for a CRD event, a finished cleanup or fill, or a retry.
     async fn next(&mut self, watch: &mut Subscription<Object>) {
         self.forget_cleanups_after_reset();
         let again = async {
@@ -97,6 +101,7 @@ impl Controller {
                     self.known.set_empty(&name);
                 }
             }
+            () = self.fills.one_ends() => {}
             () = again => {}
         }
     }
@@ -157,9 +162,8 @@ impl Controller {
 
     async fn serve(&mut self) -> Result<(), String> {
         let catalog = &self.crds.client.catalog;
-        if self.known.update_served() {
-            let served = self.known.served();
-            let swapped = catalog.serve(&served).await;
+        if self.known.update_served() || self.fills.has_one_ended() {
+            let swapped = self.fills.serve(catalog, self.known.served()).await;
             if swapped.is_err() {
                 self.known.forget_served();
             }

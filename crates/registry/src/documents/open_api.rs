@@ -1,5 +1,5 @@
 //! OpenAPI v2 and v3. The documents are large and seldom requested, so each is rendered on first
-//! use, on a blocking thread.
+//! use, off the threads of connections.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -17,6 +17,7 @@ use tokio::sync::OnceCell;
 
 use super::groups::Groups;
 use super::releases::in_release;
+use crate::{blocking, work};
 
 /// How a document is encoded.
 #[derive(Debug, Clone, Copy)]
@@ -57,7 +58,7 @@ impl V3Document {
 /// The v3 documents by their keys.
 type V3Documents = Arc<BTreeMap<String, Arc<V3Document>>>;
 
-/// The OpenAPI documents of the served groups. Rendering fails only if its thread panics.
+/// The OpenAPI documents of the served groups.
 #[derive(Debug)]
 pub struct OpenApi {
     groups: Arc<Groups>,
@@ -94,13 +95,17 @@ impl OpenApi {
                 Encoding::Protobuf => v2::encode(&document),
             }
         };
-        self.v2[encoding as usize].get_or_try_init(|| self.render(write, now)).await
+        Ok(self.v2[encoding as usize].get_or_init(async || self.render(write, now)).await)
     }
 
     /// `/openapi/v3`: the documents with their hashes.
     pub async fn v3_index(&self, now: Timestamp) -> Result<serde_json::Value, Status> {
         let mut hashes = Vec::new();
         for document in self.v3_documents().values() {
+            if !document.hash.initialized() {
+                // Each document is rendered in a turn of its own.
+                work::end_step().await;
+            }
             hashes.push((&document.key, self.v3_hash(document, now).await?));
         }
         Ok(v3::index(hashes))
@@ -119,8 +124,8 @@ impl OpenApi {
         encoding: Encoding,
         now: Timestamp,
     ) -> Result<&'a Rendered, Status> {
-        let render = || self.render_v3(&document.key, encoding, now);
-        document.encoded[encoding as usize].get_or_try_init(render).await
+        let render = async || self.render_v3(&document.key, encoding, now);
+        Ok(document.encoded[encoding as usize].get_or_init(render).await)
     }
 
     /// The hash of a v3 document's JSON.
@@ -129,38 +134,27 @@ impl OpenApi {
         document: &'a V3Document,
         now: Timestamp,
     ) -> Result<&'a str, Status> {
-        let hash = || async { Ok(self.render_v3(&document.key, Encoding::Json, now).await?.hash) };
-        document.hash.get_or_try_init(hash).await.map(String::as_str)
+        let hash = async || self.render_v3(&document.key, Encoding::Json, now).hash;
+        Ok(document.hash.get_or_init(hash).await)
     }
 
-    async fn render_v3(
-        &self,
-        key: &v3::Key,
-        encoding: Encoding,
-        now: Timestamp,
-    ) -> Result<Rendered, Status> {
-        let (key, release) = (key.clone(), self.groups.release());
-        let write = move |groups: &[Group]| {
-            let document = in_release(v3::document(groups, &key).unwrap_or_default(), release);
+    fn render_v3(&self, key: &v3::Key, encoding: Encoding, now: Timestamp) -> Rendered {
+        let release = self.groups.release();
+        let write = |groups: &[Group]| {
+            let document = in_release(v3::document(groups, key).unwrap_or_default(), release);
             match encoding {
                 Encoding::Json => json::to_vec(&document),
                 Encoding::Protobuf => v3::encode(&document),
             }
         };
-        self.render(write, now).await
+        self.render(write, now)
     }
 
-    async fn render(
-        &self,
-        write: impl FnOnce(&[Group]) -> Vec<u8> + Send + 'static,
-        modified: Timestamp,
-    ) -> Result<Rendered, Status> {
-        let groups = Arc::clone(&self.groups);
-        let rendered = tokio::task::spawn_blocking(move || {
-            let bytes = write(groups.get());
+    fn render(&self, write: impl FnOnce(&[Group]) -> Vec<u8>, modified: Timestamp) -> Rendered {
+        blocking::run(true, || {
+            let bytes = write(self.groups.get());
             Rendered { hash: sha512_hex(&bytes), bytes: bytes.into(), modified }
-        });
-        rendered.await.map_err(|error| Status::internal_error(&error.to_string()))
+        })
     }
 }
 

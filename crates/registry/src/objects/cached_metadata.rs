@@ -94,6 +94,11 @@ impl CachedMetadata {
         }
     }
 
+    /// A copy with another resourceVersion. `json` stays as it is.
+    pub(super) fn at(&self, resource_version: String) -> Self {
+        Self { resource_version, whole: OnceLock::new(), ..self.copy() }
+    }
+
     fn parse(&self) -> Box<ObjectMeta> {
         let stored = serde_json::from_slice(&self.json).unwrap_or_default();
         Box::new(ObjectMeta { resource_version: self.resource_version.clone(), ..stored })

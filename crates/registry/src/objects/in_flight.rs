@@ -1,4 +1,4 @@
-//! The writes that the watch cache has yet to see. Each leaves its object's [`Summary`] here, so
+//! The writes that the watch cache has yet to see. Each leaves something [`Prepared`] here, so
 //! that the one task which feeds all caches need not parse what this process has just encoded.
 
 use std::collections::BTreeMap;
@@ -7,38 +7,60 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use storage::KeyValue;
 
+use super::Object;
 use super::summary::Summary;
 
-/// By key. Concurrent writes to one key displace each other's summaries, and the cache then parses.
-#[derive(Debug, Default)]
-pub(super) struct InFlight(Mutex<BTreeMap<String, (Bytes, Box<Summary>)>>);
+/// What a write leaves for the cache.
+#[derive(Debug)]
+pub(super) enum Prepared {
+    /// Of an object that is served as it is stored.
+    Summary(Box<Summary>),
+    /// Any other large object, decoded at revision 0.
+    Decoded(Box<Object>),
+}
 
-/// Withdraws a summary that was not taken, as after a failed or cancelled write.
+/// By key. Several writes can compete for a key, and only one of them is committed.
+#[derive(Debug, Default)]
+pub(super) struct InFlight(Mutex<BTreeMap<String, Vec<Write>>>);
+
+#[derive(Debug)]
+struct Write {
+    value: Bytes,
+    prepared: Prepared,
+}
+
+/// Withdraws what was not taken, as after a failed or cancelled write.
 pub(super) struct Offer<'a> {
     writes: &'a InFlight,
     key: &'a str,
+    value: Bytes,
 }
 
 impl InFlight {
-    pub(super) fn offer<'a>(
-        &'a self,
-        key: &'a str,
-        value: Bytes,
-        summary: Box<Summary>,
-    ) -> Offer<'a> {
-        self.0.lock().insert(key.to_owned(), (value, summary));
-        Offer { writes: self, key }
+    pub(super) fn offer<'a>(&'a self, key: &'a str, value: Bytes, prepared: Prepared) -> Offer<'a> {
+        let write = Write { value: value.clone(), prepared };
+        self.0.lock().entry(key.to_owned()).or_default().push(write);
+        Offer { writes: self, key, value }
     }
 
-    /// The summary of exactly these bytes.
-    pub(super) fn take(&self, stored: &KeyValue) -> Option<Box<Summary>> {
-        let (value, summary) = self.0.lock().remove(stored.key.as_str())?;
-        (value == stored.value).then_some(summary)
+    /// What was prepared for exactly these bytes.
+    pub(super) fn take(&self, stored: &KeyValue) -> Option<Prepared> {
+        self.remove(stored.key.as_str(), |value| *value == stored.value)
+    }
+
+    fn remove(&self, key: &str, is_wanted: impl Fn(&Bytes) -> bool) -> Option<Prepared> {
+        let mut all = self.0.lock();
+        let writes = all.get_mut(key)?;
+        let write = writes.swap_remove(writes.iter().position(|write| is_wanted(&write.value))?);
+        if writes.is_empty() {
+            all.remove(key);
+        }
+        Some(write.prepared)
     }
 }
 
 impl Drop for Offer<'_> {
     fn drop(&mut self) {
-        self.writes.0.lock().remove(self.key);
+        self.writes.remove(self.key, |value| value.as_ptr() == self.value.as_ptr());
     }
 }

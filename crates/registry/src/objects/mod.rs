@@ -5,25 +5,29 @@ mod cached_metadata;
 mod field_values;
 mod in_flight;
 pub mod metadata;
+pub(crate) mod parts;
 mod shapes;
 mod store;
 mod stored;
 mod summary;
 
 use std::borrow::Cow;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use bytes::Bytes;
 use codec::internal::message_of_text;
 use codec::json::{self, Members};
 use codec::protobuf;
 use codec::raw::RawTexts;
+use custom::schema::Schema;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use storage::cache::{Attribute, Attributes};
 
 use self::field_values::FieldValues;
+use self::parts::KeptRow;
 use crate::resources::{Layout, Resource};
+use crate::work;
 
 pub use cached_metadata::CachedMetadata;
 pub(crate) use shapes::{FieldsText, Shapes};
@@ -54,6 +58,10 @@ pub struct Object {
     message: OnceLock<Option<Box<[u8]>>>,
     /// See [`Self::item_json`].
     item: OnceLock<Bytes>,
+    /// The fields of its Table row, kept from the first Table if they are a small part of it.
+    row: OnceLock<Box<KeptRow>>,
+    /// The schema of a CRD version to which converting it has been found to change nothing.
+    pub(crate) unchanged_in: OnceLock<Weak<Schema>>,
     /// The stored text of a custom resource that was pruned, defaulted or converted when it was read.
     outdated: Option<Box<Bytes>>,
 }
@@ -67,6 +75,8 @@ impl Clone for Object {
             raw: self.raw.clone(),
             message: self.message.clone(),
             item: self.item.clone(),
+            row: self.row.clone(),
+            unchanged_in: self.unchanged_in.clone(),
             outdated: self.outdated.clone(),
             ..*self
         }
@@ -135,14 +145,15 @@ impl Object {
             raw: None,
             message: OnceLock::new(),
             item: OnceLock::new(),
+            row: OnceLock::new(),
+            unchanged_in: OnceLock::new(),
             outdated: None,
         }
     }
 
     /// A custom resource as it is stored, with its resourceVersion.
     pub(crate) fn as_stored(&self) -> Value {
-        let Some(mut stored) = self.outdated.as_ref().and_then(|text| api::json::parse(text))
-        else {
+        let Some(mut stored) = self.outdated.as_ref().and_then(|text| parse(text)) else {
             return self.item_value();
         };
         metadata::set(
@@ -182,7 +193,39 @@ impl Object {
     /// The object at another revision.
     #[must_use]
     pub fn at(&self, revision: u64, resource: &Resource) -> Self {
-        Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
+        let shared = resource.is_stored_as_served().then(|| self.shared_at(revision)).flatten();
+        shared.unwrap_or_else(|| {
+            Self::with_raw(self.value(resource), Some(revision), self.layout, self.raw())
+        })
+    }
+
+    /// The object at another revision, without parsing more than its metadata.
+    fn shared_at(&self, revision: u64) -> Option<Self> {
+        let mut metadata = self.metadata.at(revision.to_string());
+        let mut json = self.json.clone();
+        if self.version_at.is_none() {
+            let offset = |part: &[u8]| part.as_ptr().addr() - self.json.as_ptr().addr();
+            let members = Members::parse(str::from_utf8(&self.metadata.json).ok()?)?;
+            let old = members.get("resourceVersion")?.as_bytes();
+            let new = format!("\"{revision}\"");
+            let (before, rest) = self.json.split_at(offset(old));
+            json = [before, new.as_bytes(), &rest[old.len()..]].concat().into();
+            let start = offset(&self.metadata.json);
+            metadata.json = json.slice(start..start + metadata.json.len() + new.len() - old.len());
+        }
+        Some(Self {
+            is_of_former_version: self.is_of_former_version,
+            version_at: self.version_at,
+            fields: self.fields.clone(),
+            raw: self.raw.clone(),
+            outdated: self.outdated.clone(),
+            ..Self::of(metadata, self.layout, json)
+        })
+    }
+
+    /// Whether both have the same JSON.
+    pub(crate) fn has_text_of(&self, other: &Self) -> bool {
+        self.item_len() == other.item_len() && self.with_head("{") == other.with_head("{")
     }
 
     /// Its protobuf, with raw JSON as sent; `None` if the kind has no protobuf encoding.
@@ -223,7 +266,7 @@ impl Object {
 
     /// The value of [`Self::item_json`].
     pub(crate) fn item_value(&self) -> Value {
-        api::json::parse(&self.with_head("{")).unwrap_or_default()
+        parse(&self.with_head("{")).unwrap_or_default()
     }
 
     /// Decodes [`Self::item_json`] into a struct. For a [`Value`] use [`Self::value`]: `serde_json`
@@ -233,14 +276,14 @@ impl Object {
     ///
     /// If it is not a `T`.
     pub fn parse<T: DeserializeOwned>(&self) -> serde_json::Result<T> {
-        serde_json::from_slice(&self.with_head("{"))
+        work::parse_stored(self.json.len(), || serde_json::from_slice(&self.with_head("{")))
     }
 
     /// Appends its JSON as a list item in the version of `resource`.
     pub fn push_item_json(&self, resource: &Resource, out: &mut Vec<u8>) {
         if resource.is_stored_as_served() {
             self.push("{", out);
-        } else {
+        } else if self.push_in_other_version(resource, out).is_none() {
             Self::unstored(self.value(resource), self.layout).push("{", out);
         }
     }
@@ -259,6 +302,9 @@ impl Object {
         if resource.is_stored_as_served() {
             return self.push(self.head(resource), out);
         }
+        if self.push_in_other_version(resource, out).is_some() {
+            return;
+        }
         let mut value = self.value(resource);
         if self.layout == Layout::Sorted {
             value.sort_all_objects();
@@ -270,7 +316,7 @@ impl Object {
     #[must_use]
     pub fn value(&self, resource: &Resource) -> Value {
         let stored = self.with_head(self.head(resource));
-        resource.to_served(api::json::parse(&stored).unwrap_or_default())
+        resource.to_served(parse(&stored).unwrap_or_default())
     }
 
     /// Like [`Self::value`], but fields other than `metadata` may be missing.
@@ -279,7 +325,7 @@ impl Object {
         if self.version_at.is_none() || !resource.is_stored_as_served() {
             return self.value(resource);
         }
-        let fields = api::json::parse(&self.metadata.json).unwrap_or_default();
+        let fields = parse(&self.metadata.json).unwrap_or_default();
         let mut value = Value::from_iter([("metadata", fields)]);
         metadata::set(&mut value, "resourceVersion", self.metadata.resource_version.clone().into());
         value
@@ -300,12 +346,21 @@ impl Object {
     fn push(&self, head: &str, out: &mut Vec<u8>) {
         let is_empty = self.json == "{}";
         out.extend_from_slice(if is_empty { head.trim_end_matches(',') } else { head }.as_bytes());
-        let Some(at) = self.version_at else { return out.extend_from_slice(&self.json[1..]) };
+        self.push_from(1, out);
+    }
+
+    /// Appends the JSON from an offset that precedes the metadata.
+    fn push_from(&self, start: usize, out: &mut Vec<u8>) {
+        let Some(at) = self.version_at else { return out.extend_from_slice(&self.json[start..]) };
         let version = self.metadata.resource_version.as_bytes();
-        for part in [&self.json[1..at], VERSION_START, version, b"\"", &self.json[at..]] {
+        for part in [&self.json[start..at], VERSION_START, version, b"\"", &self.json[at..]] {
             out.extend_from_slice(part);
         }
     }
+}
+
+fn parse(json: &[u8]) -> Option<Value> {
+    work::parse_stored(json.len(), || api::json::parse(json))
 }
 
 impl Attributes for Object {

@@ -9,10 +9,11 @@ use serde_json::Value;
 use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
-use super::in_flight::InFlight;
+use super::in_flight::{InFlight, Prepared};
 use super::{Object, ObjectDecoder, Shapes, stored};
 use crate::context::{Dependency, Wait};
 use crate::resources::{Resource, Resources, key_prefix};
+use crate::work::Cost;
 use codec::raw::RawTexts;
 
 /// An object and its revision.
@@ -82,7 +83,14 @@ impl ObjectStore {
         conditions: Conditions,
     ) -> Result<ObjectEntry, Error> {
         let (value, summary) = stored::encode_and_summarize(object, &self.resource, raw, fields);
-        let _offer = summary.map(|summary| self.in_flight.offer(key, value.clone(), summary));
+        let prepared = match summary {
+            Some(summary) => Some(Prepared::Summary(summary)),
+            None if Cost::parsing(value.len()).is_long() => {
+                Some(Prepared::Decoded(Box::new(self.decode_uncommitted(&Key::new(key), &value))))
+            }
+            None => None,
+        };
+        let _offer = prepared.map(|prepared| self.in_flight.offer(key, value.clone(), prepared));
         self.put(key, value, expected, conditions).await
     }
 
@@ -157,10 +165,13 @@ impl ObjectStore {
     }
 
     fn is_being_deleted(&self, key: &Key, value: &Bytes) -> bool {
+        self.decode_uncommitted(key, value).metadata.deletion_timestamp.is_some()
+    }
+
+    fn decode_uncommitted(&self, key: &Key, value: &Bytes) -> Object {
         let (created, modified) = Default::default();
         let stored = KeyValue { key: key.clone(), value: value.clone(), created, modified };
-        let object = ObjectDecoder::new(&self.resource).decode(&stored);
-        object.metadata.deletion_timestamp.is_some()
+        ObjectDecoder::new(&self.resource).decode(&stored)
     }
 
     async fn commit_guarded(

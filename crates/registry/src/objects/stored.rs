@@ -12,10 +12,11 @@ use serde_json::Value;
 use storage::KeyValue;
 use storage::cache::Decoder;
 
-use super::in_flight::InFlight;
+use super::in_flight::{InFlight, Prepared};
 use super::summary::{Offsets, Summary, precedes_version};
 use super::{Object, metadata};
 use crate::resources::{Layout, Resource};
+use crate::work;
 
 /// Encodes an object for storage, without its resourceVersion, which is the revision.
 pub(super) fn encode(object: &Value, layout: Layout, raw: &RawTexts) -> Bytes {
@@ -95,10 +96,21 @@ impl Decoder for ObjectDecoder {
     type Object = Object;
 
     fn decode(&self, stored: &KeyValue) -> Object {
+        let prepared = self.in_flight.take(stored).and_then(|prepared| match prepared {
+            Prepared::Summary(summary) => Some(summary.into_object(stored, &self.resource)),
+            Prepared::Decoded(object) => object.shared_at(stored.modified.0),
+        });
+        prepared.unwrap_or_else(|| work::parse_stored(stored.value.len(), || self.parse(stored)))
+    }
+
+    fn decode_deleted(&self, stored: &KeyValue, last: &Object) -> Object {
+        last.shared_at(stored.modified.0).unwrap_or_else(|| self.decode(stored))
+    }
+}
+
+impl ObjectDecoder {
+    fn parse(&self, stored: &KeyValue) -> Object {
         let resource = &*self.resource;
-        if let Some(summary) = self.in_flight.take(stored) {
-            return summary.into_object(stored, resource);
-        }
         let sharing =
             || Some(Summary::read(&stored.value, resource)?.into_object(stored, resource));
         let raw = RawTexts::of_json(resource.raw, &stored.value);

@@ -26,6 +26,7 @@ use openapi::resource::{GroupVersion, Resource as Described};
 use serde_json::Value;
 
 use codec::body::set_type_meta;
+use codec::internal::Projection;
 use known_strategy::KnownStrategy;
 
 pub use api::meta::GroupVersionKind;
@@ -77,6 +78,14 @@ pub struct Resource {
     pub(crate) crd_versions: custom::CrdVersions,
     /// Its CRD is not established for want of a valid `caBundle`, so discovery leaves it out.
     pub(crate) awaits_ca_bundle: bool,
+    /// The fields that its Table reads; `None` if a row needs the whole object.
+    pub(crate) row_fields: Option<Arc<Projection>>,
+    /// The printer of a custom resource.
+    pub(crate) columns: Option<Arc<custom::printer::Columns>>,
+    /// Whether its Tables and metadata-only responses have an object's metadata as it is stored.
+    pub(crate) shows_stored_metadata: bool,
+    /// Whether it is a version of a CRD with the same schema as the storage version.
+    pub(crate) has_storage_schema: bool,
     api_version: String,
     key_prefix: String,
 }
@@ -113,13 +122,12 @@ impl Resource {
         let GroupVersion { group, version } = group_version;
         let kind = GroupVersionKind::new(group, version, &described.kind);
         let conversion = kinds::convert::of(group, version, &described.kind);
+        let derived_annotation = kinds::convert::derived_annotation(group, &described.kind);
+        let is_shown_as_stored = conversion.is_none() && derived_annotation.is_none();
+        let row_fields = is_shown_as_stored.then(|| printer::row_fields(group, &described));
         let parts = Parts {
             layout: Layout::Typed,
-            printer: Box::new(printer::BuiltIn {
-                table,
-                conversion,
-                derived_annotation: kinds::convert::derived_annotation(group, &described.kind),
-            }),
+            printer: Box::new(printer::BuiltIn { table, conversion, derived_annotation }),
             fields: SelectableFields::of(group, &described.plural),
             strategy,
             deprecation: deprecation(group, version, &described.kind),
@@ -130,7 +138,11 @@ impl Resource {
                 Box::new(convert::BuiltIn { conversion, kind, type_def }) as _
             }),
         };
-        Self::new(group_version, described, parts)
+        Self {
+            row_fields: row_fields.map(Arc::new),
+            shows_stored_metadata: is_shown_as_stored,
+            ..Self::new(group_version, described, parts)
+        }
     }
 
     /// Builds a resource.
@@ -151,6 +163,10 @@ impl Resource {
             crd_versions: custom::CrdVersions::default(),
             known_strategy: None,
             awaits_ca_bundle: false,
+            row_fields: None,
+            columns: None,
+            shows_stored_metadata: false,
+            has_storage_schema: false,
             has_status: described.subresources.iter().any(|sub| sub.name == "status"),
             key_prefix: key_prefix(&stored_group, &described.plural),
             layout,

@@ -3,8 +3,10 @@
 use std::borrow::Cow;
 
 use api::time::Timestamp;
+use codec::internal::Projection;
 use kinds::convert::Conversion;
 use kinds::table::Table;
+use openapi::resource::Resource as Described;
 use serde_json::Value;
 
 /// Shows objects of a kind in Tables.
@@ -34,6 +36,19 @@ pub trait Printer: Send + Sync {
     fn sort_key(&self) -> Option<fn(&Value) -> i64> {
         None
     }
+}
+
+/// The fields that the Table of a built-in kind reads.
+pub(super) fn row_fields(group: &str, described: &Described) -> Projection {
+    let fields = kinds::internal::row_fields(group, &described.plural);
+    let mut projection = Projection::default();
+    fields.read.iter().for_each(|path| projection.keep(path.split('.')));
+    fields.counted.iter().for_each(|path| projection.count(path.split('.')));
+    if fields.reads_content {
+        let names = described.type_def.fields.iter().map(|field| &*field.name);
+        names.filter(|name| *name != "metadata").for_each(|name| projection.keep([name]));
+    }
+    projection
 }
 
 /// The Table of a built-in kind, which is the same in every version.

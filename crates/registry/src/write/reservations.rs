@@ -40,6 +40,8 @@ impl<'c> WriteContext<'c> {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
+        // The hook takes a lock, with which the request must not wait for a turn.
+        let _committing = self.options.recorder.clone().map(Committing::begin);
         let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
         self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
     }
@@ -67,8 +69,8 @@ impl<'c> WriteContext<'c> {
         object: &mut Value,
     ) -> Result<Reserved<'c>, Status> {
         let (registry, mut held) = (self.registry, Vec::new());
-        let recorder = self.options.recorder.clone().filter(|_| !self.options.dry_run);
-        let committing = recorder.map(Committing::begin);
+        // Also in a dry run, which must not wait for a turn while it holds a lock.
+        let committing = self.options.recorder.clone().map(Committing::begin);
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);

@@ -19,7 +19,7 @@ use super::{StoreError, UpdatedObject, WriteContext, Written, raw, store_error};
 use crate::admission::{Mutated, Phase};
 use crate::internal::CONFLICT_TRIES;
 use crate::objects::{Object, ObjectEntry, metadata};
-use crate::{conversion, errors};
+use crate::{conversion, errors, work};
 
 /// The new object on its way through the steps of an update.
 struct Draft {
@@ -63,7 +63,7 @@ impl<'c> WriteContext<'c> {
             match self.storing(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
                 // If the client set a resourceVersion, the retry rejects it.
-                Err(StoreError::Conflict) => {}
+                Err(StoreError::Conflict) => work::give_up_turn().await,
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
         }

@@ -14,6 +14,9 @@ use crate::error::Error;
 use crate::server::{Backend, Launch};
 use crate::target::Target;
 
+/// The one metric that this server has on purpose and kube-apiserver lacks.
+const STALLS: &str = "apiserver_connection_thread_stalls_total";
+
 /// The flags of both servers.
 pub const FLAGS: [&str; 1] = ["--disable-admission-plugins=ServiceAccount"];
 
@@ -127,7 +130,7 @@ impl Observed {
                 result.differences.push(format!("{name} is {stability} and missing"));
             }
         }
-        for name in found.keys().filter(|name| !expected.contains_key(*name)) {
+        for name in found.keys().filter(|name| !expected.contains_key(*name) && **name != STALLS) {
             result.differences.push(format!("{name} is not in kube-apiserver"));
         }
         let properties = self.properties.iter().filter_map(|(key, expected)| {

@@ -6,13 +6,13 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
-use codec::MediaType;
-use codec::accept::Transform;
+use codec::accept::{Accepted, Transform};
 use registry::objects::Object;
 use registry::resources::Resource;
 use storage::cache::Entry;
 
 use super::{Framing, Pending, Watcher};
+use crate::serving::response::buffers;
 
 /// Events that are ready go out together, up to this size: a write to the socket costs far more
 /// than the bytes in it.
@@ -30,7 +30,7 @@ thread_local! {
 /// reused, but not its object alive.
 struct Batch {
     resource: Weak<Resource>,
-    media_type: MediaType,
+    accepted: Accepted,
     events: Vec<Encoded>,
     bytes: Bytes,
 }
@@ -48,21 +48,22 @@ impl Batch {
                 if own.entry.as_ptr() == Arc::as_ptr(entry) && own.event_type == *event_type)
         };
         self.resource.as_ptr() == Arc::as_ptr(&watcher.resource)
-            && self.media_type == watcher.form.accepted.media_type
+            && self.accepted == watcher.form.accepted
             && self.events.len() == events.len()
             && self.events.iter().zip(events).all(is_same)
     }
 }
 
 /// Encodes events and counts them as sent. The result is empty if none of them can be encoded.
-pub(super) fn encode(watcher: &mut Watcher, events: &[Pending]) -> Bytes {
+pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: usize) -> Bytes {
     let form = watcher.form;
     // A Table depends on the time and on the events before it.
-    let is_shared = form.accepted.transform == Transform::None && form.framing == Framing::Stream;
+    let is_shared =
+        !matches!(form.accepted.transform, Transform::Table(_)) && form.framing == Framing::Stream;
     if is_shared && let Some(bytes) = reuse(watcher, events) {
         return bytes;
     }
-    let mut out = Vec::with_capacity(events.iter().map(Pending::size).sum());
+    let mut out = buffers::take(expected_bytes);
     let mut encoded = Vec::with_capacity(events.len());
     for event in events {
         let before = out.len();
@@ -76,14 +77,14 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending]) -> Bytes {
             encoded.push(Encoded { event_type, entry: Arc::downgrade(entry), length });
         }
     }
-    let bytes = Bytes::from(out);
+    let bytes = buffers::lend(out);
     if is_shared && encoded.len() == events.len() && bytes.len() <= BATCH_BYTES {
-        let (resource, media_type) = (Arc::downgrade(&watcher.resource), form.accepted.media_type);
+        let resource = Arc::downgrade(&watcher.resource);
         RECENT.with_borrow_mut(|recent| {
             recent.truncate(RECENT_MAX - 1);
             recent.push_front(Batch {
                 resource,
-                media_type,
+                accepted: form.accepted,
                 events: encoded,
                 bytes: bytes.clone(),
             });

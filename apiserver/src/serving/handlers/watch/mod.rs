@@ -5,6 +5,7 @@ mod changes;
 mod stream;
 
 use std::collections::VecDeque;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,11 +27,12 @@ use self::changes::Changes;
 use self::stream::{Live, Stream};
 use super::frame::Framing;
 use super::options::ListOptions;
-use super::present::{IncludeObject, Presenter};
+use super::present::{self, IncludeObject, Presenter};
 use super::read::wrong_version;
 use super::selection::selects;
 use super::{Call, frame, web_socket};
 use crate::connections::Abort;
+use crate::serving::cpu::StreamJob;
 use crate::serving::draining::Running;
 use crate::serving::request::seats::Seats;
 use crate::serving::request::{FAULT_ANNOTATION, caller};
@@ -42,6 +44,7 @@ use codec::accept::{self, Accepted, Transform};
 use codec::{MediaType, json};
 use registry::conversion;
 use registry::errors;
+use registry::internal::work::Cost;
 use registry::objects::{Object, ObjectEntry, ObjectStore};
 use registry::resources::Resource;
 
@@ -74,7 +77,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     }
     call.check_fields(&options)?;
     let presenter = call.presenter(accepted)?;
-    let include_object = presenter.include_object;
+    let include_object = presenter.form.include_object;
     let start = match options.resource_version.as_str() {
         "" => Start::Latest,
         "0" => Start::Any,
@@ -97,7 +100,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let filter = call.watch_filter(&options);
     let watcher = Watcher::new(&call, options, form);
     let faults = meet_faults(&call).await;
-    let events = watcher.start(filter, start, seats, faults).await?;
+    let events = watcher.start(filter, start, seats, faults, StreamJob::of(&call.request)).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
         Framing::Stream => Reply::Raw(Box::new(streamed(events, media_type))),
@@ -155,12 +158,21 @@ enum Pending {
 }
 
 impl Pending {
-    /// The approximate encoded size.
-    fn size(&self) -> usize {
+    fn object(&self) -> Option<&Object> {
         match self {
-            Self::Object(_, entry) | Self::Unselected(entry, _) => entry.bytes + EVENT_BYTES,
-            Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => EVENT_BYTES,
+            Self::Object(_, entry) | Self::Unselected(entry, _) => Some(&entry.object),
+            Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => None,
         }
+    }
+
+    /// The approximate encoded size.
+    fn size(&self, presenter: &Presenter<'_>) -> usize {
+        self.object().map_or(0, |object| presenter.size(object)) + EVENT_BYTES
+    }
+
+    /// The work of encoding it.
+    fn cost(&self, presenter: &Presenter<'_>) -> Cost {
+        self.object().map_or(Cost::NONE, |object| presenter.cost(object))
     }
 }
 
@@ -225,6 +237,7 @@ impl Watcher {
         start: Start,
         seats: Seats,
         faults: Option<Box<OpenWatch>>,
+        job: StreamJob,
     ) -> Result<impl futures_util::Stream<Item = Result<Bytes, Abort>> + use<>, Status> {
         let cache = Arc::clone(&self.store.cache);
         let wants_state = self.options.wants_state();
@@ -255,10 +268,13 @@ impl Watcher {
                 None
             }
         };
+        let cpu = Arc::clone(&self.server.cpu);
         // Boxed, because it is moved for every chunk.
-        let stream = Box::new(Stream::new(self, pending, seats, live, faults));
-        Ok(futures_util::stream::unfold(stream, |mut stream| async move {
-            stream.next().await.map(|bytes| (bytes, stream))
+        let state = Box::new((Stream::new(self, pending, seats, live, faults), cpu, job));
+        Ok(futures_util::stream::unfold(state, |mut state| async move {
+            let (stream, cpu, job) = &mut *state;
+            let chunk = cpu.run(job, pin!(stream.next())).await?;
+            Some((chunk, state))
         }))
     }
 
@@ -298,7 +314,7 @@ impl Watcher {
         if let (true, Some(list)) = (wants_state, initial) {
             let entries = list.entries.to_vec();
             for entry in
-                conversion::as_served(&self.server.registry, &self.resource, entries).await?
+                registry::internal::as_read(&self.server.registry, &self.resource, entries).await?
             {
                 if self.takes(&entry.object) {
                     pending.push_back(Pending::Object("ADDED", entry));
@@ -365,10 +381,12 @@ impl Watcher {
                 let object = |out: &mut Vec<u8>| entry.object.push_full_json(&self.resource, out);
                 return frame::push_line(out, event_type, object);
             }
-            Pending::Object(event_type, entry) => self.event(event_type, &entry.object),
+            Pending::Object(event_type, entry) => {
+                return self.push_event(event_type, &entry.object, out);
+            }
             Pending::Unselected(entry, revision) => {
                 let object = entry.object.at(revision.0, &self.store.resource);
-                self.event("DELETED", &object)
+                return self.push_event("DELETED", &object, out);
             }
             Pending::Bookmark(revision) => self.bookmark(*revision, false),
             Pending::InitialEventsEnd(revision) => self.bookmark(*revision, true),
@@ -378,24 +396,26 @@ impl Watcher {
     }
 
     fn presenter(&self) -> Presenter<'_> {
-        Presenter {
-            resource: &self.resource,
+        let form = present::Form {
             accepted: self.form.accepted,
             include_object: self.form.include_object,
             now: self.server.clock.timestamp(),
             is_audited: false,
-        }
+        };
+        Presenter { resource: &self.resource, form }
     }
 
-    /// Encodes an event; `None` if the requested format cannot represent the object.
-    fn event(&mut self, event_type: &str, object: &Object) -> Option<Bytes> {
+    /// Appends an object's event, unless the requested format cannot represent the object.
+    fn push_event(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
         let presenter = self.presenter();
-        if let Some(sealed) = presenter.object_protobuf(object) {
-            return frame::write_protobuf(self.form.framing, event_type, &sealed);
+        if let Some(kind) = presenter.protobuf_kind()
+            && let Some(message) = presenter.message(object)
+        {
+            return frame::push_message(out, self.form.framing, event_type, &kind, &message);
         }
-        let text = presenter.object_text(object, self.columns).ok()?;
+        let Ok(text) = presenter.object_text(object, self.columns) else { return };
         self.columns &= self.form.accepted.transform == Transform::None;
-        self.form.write(event_type, &text)
+        out.extend_from_slice(&self.form.write(event_type, &text).unwrap_or_default());
     }
 
     fn bookmark(&self, revision: Revision, ends_initial_events: bool) -> Option<Bytes> {

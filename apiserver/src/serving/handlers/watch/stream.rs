@@ -15,8 +15,9 @@ use tokio::time::Instant;
 use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
 use super::{Framing, Pending, Watcher, refusal};
-use crate::connections::{Abort, when_woken};
+use crate::connections::{Abort, BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{Seats, Sending};
+use registry::internal::work::{self, Cost};
 use registry::objects::Object;
 
 /// The delay before retrying a bookmark that was skipped because events were waiting.
@@ -78,6 +79,14 @@ impl Alarm {
     }
 }
 
+/// The size of a batch of events.
+#[derive(Default)]
+struct Plan {
+    count: usize,
+    bytes: usize,
+    cost: Cost,
+}
+
 /// The state of a running watch.
 pub(super) struct Stream {
     watcher: Watcher,
@@ -90,6 +99,8 @@ pub(super) struct Stream {
     faults: Option<Box<OpenWatch>>,
     /// Kept between changes, because setting it takes locks that all watches share.
     alarm: Option<BoxFuture<'static, Alarm>>,
+    /// What was sent since the watch last yielded its thread on purpose.
+    bytes_in_a_row: usize,
 }
 
 impl Stream {
@@ -104,7 +115,7 @@ impl Stream {
         let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
         let left = pending.len();
         let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
-        Self { watcher, pending, initial, live, faults, alarm: None }
+        Self { watcher, pending, initial, live, faults, alarm: None, bytes_in_a_row: 0 }
     }
 
     /// Ends the watch with an error event.
@@ -113,18 +124,35 @@ impl Stream {
         self.live = None;
     }
 
-    /// Encodes the next batch of pending events; empty if none of them can be encoded.
-    fn batch(&mut self, order: Order) -> Bytes {
+    /// The pending events that go out together.
+    fn plan_batch(&self, order: Order) -> Plan {
         let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
         let room = if is_single { 0 } else { BATCH_BYTES };
-        let (mut count, mut bytes) = (0, 0);
+        let presenter = self.watcher.presenter();
+        let mut plan = Plan::default();
         for pending in &self.pending {
-            if count > 0 && bytes + pending.size() > room {
+            let bytes = plan.bytes + pending.size(&presenter);
+            if plan.count > 0 && (bytes > room || plan.cost.is_long()) {
                 break;
             }
-            (count, bytes) = (count + 1, bytes + pending.size());
+            plan =
+                Plan { count: plan.count + 1, bytes, cost: plan.cost + pending.cost(&presenter) };
         }
-        let out = batches::encode(&mut self.watcher, &self.pending.make_contiguous()[..count]);
+        plan
+    }
+
+    /// Encodes the next batch of pending events; empty if none of them can be encoded.
+    async fn batch(&mut self, order: Order) -> Bytes {
+        let Plan { count, bytes, cost } = self.plan_batch(order);
+        // A client that reads quickly would keep the thread until it has all initial events.
+        if self.bytes_in_a_row > BYTES_IN_A_ROW_MAX {
+            self.bytes_in_a_row = 0;
+            work::end_step().await;
+        }
+        self.bytes_in_a_row += bytes;
+        work::announce(cost).await;
+        let events = &self.pending.make_contiguous()[..count];
+        let out = batches::encode(&mut self.watcher, events, bytes);
         for pending in self.pending.drain(..count) {
             if let (Some(faults), Order::Count, Pending::Object(..) | Pending::Unselected(..)) =
                 (&self.faults, order, &pending)
@@ -199,7 +227,7 @@ impl Stream {
                 Order::None | Order::Count => {}
             }
             if !self.pending.is_empty() {
-                let batch = self.batch(order);
+                let batch = self.batch(order).await;
                 if batch.is_empty() {
                     continue;
                 }

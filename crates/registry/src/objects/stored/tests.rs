@@ -173,7 +173,7 @@ fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
     let (pods, in_flight) = (built_in("pods"), InFlight::default());
     let offer = || {
         let (bytes, summary) = encode_and_summarize(pod(), &pods, &RawTexts::default(), None);
-        in_flight.offer("/k", bytes, summary.unwrap())
+        in_flight.offer("/k", bytes, Prepared::Summary(summary.unwrap()))
     };
     let is_taken = |value: &Value| in_flight.take(&key_value(&stored(&pods, value))).is_some();
     let mut other = pod();
@@ -184,4 +184,22 @@ fn a_summary_is_taken_only_for_its_bytes_and_during_its_write() {
     }
     drop(offer());
     assert!(!is_taken(&pod()));
+}
+
+#[test]
+fn an_object_at_another_revision_equals_the_one_decoded_at_it() {
+    let outdated = json!({ "apiVersion": "example.com/v1beta1", "kind": "Widget",
+        "metadata": { "name": "w", "uid": "u" }, "spec": { "old": "pruned", "size": 1 } });
+    for (resource, value) in [(built_in("pods"), pod()), (widgets(), outdated)] {
+        let decoder = ObjectDecoder::new(&resource);
+        let last = key_value(&stored(&resource, &value));
+        let deletion = KeyValue { modified: Revision(123_456), ..last.clone() };
+        let moved = decoder.decode(&last).shared_at(123_456).unwrap();
+        let decoded = decoder.decode(&deletion);
+        assert_eq!(moved.full_json(&resource), decoded.full_json(&resource));
+        assert_eq!(moved.metadata.json, decoded.metadata.json);
+        assert_eq!(moved.metadata, decoded.metadata);
+        assert_eq!(moved.as_stored(), decoded.as_stored());
+        assert_eq!(moved.is_of_former_version, decoded.is_of_former_version);
+    }
 }

@@ -3,7 +3,7 @@
 pub(crate) mod ca_bundle;
 mod convert;
 mod decode;
-mod printer;
+pub(crate) mod printer;
 mod published;
 mod review;
 mod strategy;
@@ -14,7 +14,9 @@ mod versions;
 use std::sync::Arc;
 
 use api::schema::TypeDef;
+use codec::internal::Projection;
 use custom::definition::{Conversion, Definition, DefinitionError, Version};
+use custom::internal::is_same_schema;
 use features::Release;
 use kinds::definition;
 use kinds::deprecation::Deprecation;
@@ -55,6 +57,7 @@ pub struct Compiled {
     names: Names,
     webhook: Option<ConversionWebhook>,
     awaits_ca_bundle: bool,
+    row_fields: Arc<Projection>,
     stored: Arc<Resource>,
 }
 
@@ -102,7 +105,9 @@ impl Compiled {
             Conversion::None => None,
             Conversion::Webhook(config) => Some(review::webhook(config)),
         };
+        let row_fields = Arc::new(printer::row_fields(&crd.versions));
         let builder = ResourceBuilder {
+            row_fields: &row_fields,
             crd: &crd,
             names: &names,
             storage,
@@ -111,17 +116,24 @@ impl Compiled {
             terminating: false,
         };
         let stored = Arc::new(builder.resource(storage));
-        Ok(Self { crd, names, webhook, awaits_ca_bundle, stored })
+        Ok(Self { crd, names, webhook, awaits_ca_bundle, row_fields, stored })
     }
 
     /// The resources to serve. They reject creates while the CRD is `terminating`.
     #[must_use]
     pub fn serve(&self, terminating: bool) -> CustomResource {
-        let Self { crd, names, stored, .. } = self;
+        let Self { crd, names, row_fields, stored, .. } = self;
         let (webhook, awaits_ca_bundle) = (self.webhook.as_ref(), self.awaits_ca_bundle);
         let served = crd.storage_version().into_iter().flat_map(|storage| {
-            let builder =
-                ResourceBuilder { crd, names, storage, webhook, awaits_ca_bundle, terminating };
+            let builder = ResourceBuilder {
+                crd,
+                names,
+                row_fields,
+                storage,
+                webhook,
+                awaits_ca_bundle,
+                terminating,
+            };
             let versions = crd.versions.iter().filter(|version| version.served);
             versions.map(move |version| Arc::new(builder.resource(version)))
         });
@@ -140,6 +152,7 @@ impl Compiled {
 struct ResourceBuilder<'a> {
     crd: &'a Definition,
     names: &'a Names,
+    row_fields: &'a Arc<Projection>,
     storage: &'a Version,
     webhook: Option<&'a ConversionWebhook>,
     awaits_ca_bundle: bool,
@@ -159,9 +172,10 @@ impl ResourceBuilder<'_> {
             terminating: self.terminating,
             reviewed: self.crd.conversion != Conversion::None,
         });
+        let columns = Arc::new(Columns(version.columns.clone()));
         let parts = Parts {
             layout: Layout::Sorted,
-            printer: Box::new(Columns(version.columns.clone())),
+            printer: Box::new(Arc::clone(&columns)),
             fields: SelectableFields::custom(fields, *namespaced)
                 .caching(of_any_version.map(|field| field.selector())),
             strategy: strategy.clone(),
@@ -178,6 +192,10 @@ impl ResourceBuilder<'_> {
         resource.known_strategy = Some(KnownStrategy::Custom(strategy));
         resource.crd_versions = self.versions();
         resource.awaits_ca_bundle = self.awaits_ca_bundle;
+        resource.row_fields = Some(Arc::clone(self.row_fields));
+        resource.columns = Some(columns);
+        resource.shows_stored_metadata = true;
+        resource.has_storage_schema = is_same_schema(&version.schema, &self.storage.schema);
         resource
     }
 

@@ -1,16 +1,47 @@
 //! Tables of custom resources.
 
+use std::sync::Arc;
+
 use api::time::Timestamp;
-use custom::definition::{Cell, Column};
+use codec::internal::Projection;
+use custom::definition::{Cell, Column, Version};
 use kinds::table::{self, age};
 use serde_json::{Value, json};
 
 use crate::resources::Printer;
 
-/// The name column and the CRD's `additionalPrinterColumns`.
-pub(super) struct Columns(pub(super) Vec<Column>);
+/// The fields that the columns of any version read, so that all versions can share an object's row.
+pub(super) fn row_fields(versions: &[Version]) -> Projection {
+    let mut projection = Projection::default();
+    projection.keep(["metadata", "name"]);
+    for column in versions.iter().flat_map(|version| &version.columns) {
+        projection.keep(custom::internal::field_of_column(column));
+    }
+    projection
+}
 
-impl Printer for Columns {
+/// The name column and the CRD's `additionalPrinterColumns`.
+#[derive(Debug)]
+pub(crate) struct Columns(pub(super) Vec<Column>);
+
+impl Columns {
+    /// An object's name, and what each column finds in it.
+    pub(crate) fn evaluate(&self, object: &Value) -> Vec<Cell> {
+        let name = Cell::Value(object["metadata"]["name"].clone());
+        std::iter::once(name).chain(self.0.iter().map(|column| column.cell(object))).collect()
+    }
+
+    /// The cells with their times as ages.
+    pub(crate) fn shown(cells: &[Cell], now: Timestamp) -> Vec<Value> {
+        let show = |cell: &Cell| match cell {
+            Cell::Value(value) => value.clone(),
+            Cell::Since(then) => age(now.unix_seconds() - then.unix_seconds()).into(),
+        };
+        cells.iter().map(show).collect()
+    }
+}
+
+impl Printer for Arc<Columns> {
     fn column_definitions(&self) -> Value {
         let name = table::Column::NAME;
         let name = json!({
@@ -33,11 +64,6 @@ impl Printer for Columns {
     }
 
     fn cells(&self, object: &Value, now: Timestamp) -> Vec<Value> {
-        let name = object["metadata"]["name"].clone();
-        let declared = self.0.iter().map(|column| match column.cell(object) {
-            Cell::Value(value) => value,
-            Cell::Since(then) => age(now.unix_seconds() - then.unix_seconds()).into(),
-        });
-        std::iter::once(name).chain(declared).collect()
+        Columns::shown(&self.evaluate(object), now)
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api::schema::TypeDef;
 use custom::definition::Scale;
+use custom::schema::Schema;
 use serde_json::Value;
 
 use super::convert::set_api_version;
@@ -33,6 +34,10 @@ impl CrdVersions {
 
     pub(super) fn find(&self, api_version: &str) -> Option<&VersionSchema> {
         self.0.iter().find(|version| version.api_version == api_version)
+    }
+
+    pub(crate) fn schema(&self, api_version: &str) -> Option<&Arc<Schema>> {
+        self.find(api_version).map(|version| &version.schema)
     }
 
     pub(crate) fn type_def(&self, api_version: &str) -> Result<&TypeDef, RemovedVersion> {

@@ -1,0 +1,76 @@
+//! On whose behalf work is done.
+
+use std::sync::Arc;
+
+use auth::User;
+use auth::request_info::RequestInfo;
+
+use super::Lane;
+use crate::serving::request::{Authorized, Record};
+
+/// The client chooses the path, so a log line shows only this much of it.
+const PATH_BYTES_MAX: usize = 256;
+
+/// A request, or its response body.
+pub(crate) trait Job {
+    /// Its priority level and user; `None` until it is authenticated.
+    fn lane(&self) -> Option<Lane>;
+
+    /// Whether it is a write that holds reservations.
+    fn is_committing(&self) -> bool;
+
+    /// Names the request for the log.
+    fn describe(&self) -> String;
+}
+
+impl Job for Record {
+    fn lane(&self) -> Option<Lane> {
+        let level = self.turn.get().map(|turn| turn.classification.priority_level_name());
+        Some(Lane::of(level.unwrap_or_default(), &self.user.get()?.name))
+    }
+
+    fn is_committing(&self) -> bool {
+        self.is_committing()
+    }
+
+    fn describe(&self) -> String {
+        let user = self.user.get().map_or("an unknown user", |user| &user.name);
+        self.info.get().map(|info| describe(info, user)).unwrap_or_default()
+    }
+}
+
+/// A response body that is encoded while it is sent. It keeps little, because a watch lasts long.
+pub(crate) struct StreamJob {
+    lane: Option<Lane>,
+    info: Arc<RequestInfo>,
+    user: Arc<User>,
+}
+
+impl StreamJob {
+    pub(crate) fn of(request: &Authorized) -> Self {
+        Self {
+            lane: request.record.lane(),
+            info: Arc::clone(&request.info),
+            user: Arc::clone(&request.user),
+        }
+    }
+}
+
+impl Job for StreamJob {
+    fn lane(&self) -> Option<Lane> {
+        self.lane
+    }
+
+    fn is_committing(&self) -> bool {
+        false
+    }
+
+    fn describe(&self) -> String {
+        describe(&self.info, &self.user.name)
+    }
+}
+
+fn describe(info: &RequestInfo, user: &str) -> String {
+    let path = &info.path[..info.path.floor_char_boundary(PATH_BYTES_MAX)];
+    format!("{} {path} by {user}", info.verb)
+}

@@ -1,0 +1,125 @@
+//! Shares the CPU between requests. API Priority and Fairness gives a request seats; this gives it
+//! a thread. [`registry::internal::work`] explains steps and turns.
+
+mod busy_users;
+mod jobs;
+#[cfg(test)]
+mod tests;
+mod turns;
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+use https::internal::LogLimit;
+use registry::internal::work::{self, Place};
+
+use self::busy_users::{BusyUsers, StepClock};
+pub(crate) use self::jobs::{Job, StreamJob};
+use self::turns::{Lane, Turns};
+use crate::telemetry::metrics::StallCounter;
+
+/// More turns at once would mostly add to the memory that large writes take.
+const CORES_MAX: usize = 8;
+/// A step that keeps a connection's thread for this long is a stall.
+const STALL_MIN: Duration = Duration::from_millis(100);
+
+/// The CPU of one server.
+pub(crate) struct Cpu {
+    turns: Turns,
+    busy_users: BusyUsers,
+    stalls: StallCounter,
+    stall_log: LogLimit,
+}
+
+impl Cpu {
+    pub(crate) fn new(stalls: StallCounter) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        Self {
+            turns: Turns::new(cores.min(CORES_MAX)),
+            busy_users: BusyUsers::default(),
+            stalls,
+            stall_log: LogLimit::new(),
+        }
+    }
+
+    /// Runs a part of a request. It starts on the connection's thread, and takes turns once it has
+    /// announced long work. Dropping this future stops the work before its next step.
+    pub(crate) async fn run<F: Future>(
+        &self,
+        job: &impl Job,
+        mut future: Pin<&mut F>,
+    ) -> F::Output {
+        let mut needs_turns = false;
+        loop {
+            let is_long = needs_turns || self.is_busy(job);
+            // A write that holds reservations makes others wait, so it must not wait itself.
+            let must_queue = is_long && !job.is_committing();
+            let turn = match must_queue {
+                true => Some(Box::pin(self.turns.take(job.lane().unwrap_or_default())).await),
+                false => None,
+            };
+            let place = if is_long { Place::Turn } else { Place::Connection };
+            let mut unused_turn = Some(turn);
+            let step = poll_fn(|context| match unused_turn.take() {
+                Some(_turn) => {
+                    self.step(job, place, &mut needs_turns, future.as_mut(), context).map(Some)
+                }
+                // The future has been woken for its next step.
+                None => Poll::Ready(None),
+            });
+            if let Some(output) = step.await {
+                return output;
+            }
+        }
+    }
+
+    /// Ends the step in which a busy user became known, so that the rest takes turns.
+    pub(crate) async fn defer_if_busy(&self, job: &impl Job) {
+        if self.is_busy(job) {
+            work::end_step().await;
+        }
+    }
+
+    /// Whether the user's short requests have lately taken so long that they need turns too.
+    fn is_busy(&self, job: &impl Job) -> bool {
+        self.busy_users.are_any() && job.lane().is_some_and(|lane| self.busy_users.contains(lane))
+    }
+
+    /// Polls the future once, and checks that a step which was thought short has been short.
+    fn step<F: Future>(
+        &self,
+        job: &impl Job,
+        place: Place,
+        needs_turns: &mut bool,
+        future: Pin<&mut F>,
+        context: &mut Context<'_>,
+    ) -> Poll<F::Output> {
+        let clock = (!*needs_turns).then(StepClock::start);
+        let (polled, step) = work::run_step(place, *needs_turns, || future.poll(context));
+        *needs_turns = step.needs_turns;
+        if let Some(slow) = clock.and_then(StepClock::stop) {
+            if let Some(lane) = job.lane() {
+                self.busy_users.charge(lane, slow.cpu_time);
+            }
+            if slow.elapsed >= STALL_MIN && !step.has_left_thread {
+                self.report_stall(job, slow.elapsed, slow.cpu_time);
+            }
+        }
+        polled
+    }
+
+    fn report_stall(&self, job: &impl Job, elapsed: Duration, cpu_time: Duration) {
+        self.stalls.count();
+        // Otherwise the request is not the cause: the machine gave the thread no CPU.
+        let is_own_work = cpu_time >= STALL_MIN;
+        if is_own_work && self.stall_log.admit("stall").is_some() {
+            let milliseconds = elapsed.as_millis();
+            tracing::warn!(
+                request = job.describe(),
+                "a request stalled a connection thread for {milliseconds} ms"
+            );
+        }
+    }
+}

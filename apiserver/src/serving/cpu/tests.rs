@@ -1,0 +1,213 @@
+//! Isolation without a clock: while all turns are taken, long work must wait and short work must not.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use codec::raw::RawTexts;
+use http::Request;
+use http_body_util::BodyExt as _;
+use registry::resources::Resource;
+use serde_json::{Value, json};
+use tokio::time::{sleep, timeout};
+
+use super::{Lane, STALL_MIN};
+use crate::connections::{Arriving, Shutdown};
+use crate::serving::testing::{request, send, start, succeed};
+use crate::start::Ready;
+
+const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases/l?fieldManager=m";
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+const METHODS: [&str; 5] = ["GET", "POST", "PUT", "PATCH", "DELETE"];
+const MEDIA_TYPES: [&str; 3] =
+    ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];
+
+fn large(mut object: Value) -> Value {
+    object["metadata"] = json!({ "name": "large", "uid": "1", "namespace": "default",
+        "annotations": { "text": "x".repeat(250_000) } });
+    object
+}
+
+/// Stores a large object without validation, and returns the path of its collection.
+async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
+    let served = ready.server.served();
+    let store = served.stores.of(resource).unwrap();
+    let mut object = large(store.resource.zero());
+    let scope = if resource.described.namespaced { "/namespaces/default" } else { "" };
+    if scope.is_empty() {
+        object["metadata"]["namespace"] = json!("");
+    }
+    let key = resource.key("default", "large");
+    if store.cache.peek(&key).is_none() {
+        store.create(&key, &object, RawTexts::default()).await.unwrap();
+    }
+    let root = if resource.kind.group.is_empty() { "api" } else { "apis" };
+    format!("/{root}/{}{scope}/{}", resource.api_version(), resource.described.plural)
+}
+
+/// Whether a request gets the first part of its body. Time is paused, so the timeout passes only
+/// when no task can go on.
+async fn is_served(ready: &Ready, request: Request<Arriving>) -> bool {
+    let first_part = async { send(ready, request).await.into_body().frame().await };
+    timeout(Duration::from_secs(1), first_part).await.is_ok()
+}
+
+async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
+    let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+        "metadata": { "name": "l" }, "spec": { "holderIdentity": holder } });
+    succeed(ready, request("user", "PATCH", LEASE, &lease)).await;
+    let held = succeed(ready, request("user", "GET", LEASE, &Value::Null)).await;
+    let mut held: Value = serde_json::from_slice(&held).unwrap();
+    assert_eq!(held["spec"]["holderIdentity"], holder);
+    held["spec"]["leaseDurationSeconds"] = json!(15);
+    succeed(ready, request("user", "PUT", LEASE, &held)).await;
+    assert_eq!(succeed(ready, request("user", "GET", "/livez", &Value::Null)).await, "ok");
+}
+
+/// Every verb, format and transform for the large object of a collection.
+fn requests_for(collection: &str) -> Vec<Request<Arriving>> {
+    let object = format!("{collection}/large");
+    let mut requests = vec![
+        request("user", "POST", collection, &large(json!({}))),
+        request("user", "DELETE", collection, &Value::Null),
+    ];
+    requests.extend(METHODS.map(|method| request("user", method, &object, &Value::Null)));
+    for (path, metadata) in [
+        (object, "PartialObjectMetadata"),
+        (collection.to_owned(), "PartialObjectMetadataList"),
+        (format!("{collection}?watch=1"), "PartialObjectMetadata"),
+    ] {
+        let transforms = ["Table", metadata].map(|kind| format!(";as={kind};v=v1;g=meta.k8s.io"));
+        let is_watch = path.contains("watch");
+        for media_type in MEDIA_TYPES.iter().filter(|name| !(is_watch && name.contains("yaml"))) {
+            for transform in transforms.iter().map(String::as_str).chain([""]) {
+                // JSON is the fallback where a format is not offered.
+                let accept = format!("{media_type}{transform},application/json");
+                let mut get = request("user", "GET", &path, &Value::Null);
+                get.headers_mut().insert("accept", accept.parse().unwrap());
+                requests.push(get);
+            }
+        }
+    }
+    requests
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
+    let ready = start("", Shutdown::default()).await;
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    let mut crd = registry::resources::custom::testing::definition();
+    crd["metadata"] = json!({ "name": "widgets.example.com" });
+    succeed(&ready, request("admin", "POST", crds, &crd)).await;
+    sleep(Duration::from_secs(5)).await;
+
+    // The subresources come from the catalog, so that a new one is tested too.
+    let served = ready.server.served();
+    let find = |group, version, plural| served.resources.find(group, version, plural).unwrap();
+    let pods = find("", "v1", "pods");
+    let mut by_subresource: BTreeMap<&str, &Arc<Resource>> = BTreeMap::new();
+    for resource in std::iter::once(pods).chain(served.stores.iter().map(|store| &store.resource)) {
+        for subresource in &resource.described.subresources {
+            by_subresource.entry(&subresource.name).or_insert(resource);
+        }
+    }
+    assert!(["status", "scale", "token", "exec"].iter().all(|it| by_subresource.contains_key(it)));
+    let mut requests = Vec::new();
+    for (subresource, resource) in by_subresource {
+        let path = format!("{}/large/{subresource}", store_large_object(&ready, resource).await);
+        requests.extend(METHODS.map(|method| request("user", method, &path, &Value::Null)));
+    }
+    let widgets = ["v1", "v1beta1"].map(|version| find("example.com", version, "widgets"));
+    for resource in widgets.into_iter().chain([pods]) {
+        requests.extend(requests_for(&store_large_object(&ready, resource).await));
+    }
+    let review = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+    requests.push(request("user", "POST", review, &large(json!({}))));
+    let root = succeed(&ready, request("admin", "GET", "/", &Value::Null)).await;
+    let root: Value = serde_json::from_slice(&root).unwrap();
+    for path in root["paths"].as_array().unwrap().iter().filter_map(Value::as_str) {
+        if !["/healthz", "/livez", "/readyz", "/version"].iter().any(|it| path.starts_with(it)) {
+            requests.push(request("user", "GET", path, &Value::Null));
+        }
+    }
+
+    let all_turns = ready.server.cpu.turns.take_all();
+    for request in requests {
+        let sent = format!("{} {} {:?}", request.method(), request.uri(), request.headers());
+        assert!(!is_served(&ready, request).await, "{sent} needed no turn");
+    }
+    assert_short_requests_pass(&ready, "a").await;
+
+    // The clients of the requests above have left, so nothing was deleted.
+    let get = request("user", "GET", "/api/v1/namespaces/default/pods/large", &Value::Null);
+    let mut waiting = pin!(succeed(&ready, get));
+    assert!(timeout(Duration::from_secs(1), &mut waiting).await.is_err());
+    assert_short_requests_pass(&ready, "b").await;
+    drop(all_turns);
+    assert!(waiting.await.len() > 250_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn small_bodies_that_can_expand_wait_for_a_turn() {
+    let ready = start("", Shutdown::default()).await;
+    let _all_turns = ready.server.cpu.turns.take_all();
+    let path = format!("{CONFIG_MAPS}/a?fieldManager=m");
+    for (media_type, body, needs_turn) in [
+        ("application/apply-patch+yaml", "a: &a [1]\nb: [*a, *a]", true),
+        ("application/apply-patch+yaml", "a: [1]", false),
+        ("application/json-patch+json", r#"[{"op":"copy","from":"/a","path":"/a/b"}]"#, true),
+        ("application/json-patch+json", r#"[{"op":"remove","path":"/a"}]"#, false),
+    ] {
+        let patch = request("user", "PATCH", &path, &Value::Null);
+        let mut patch = patch.map(|_| Arriving::whole(body.into()));
+        patch.headers_mut().insert("content-type", media_type.parse().unwrap());
+        assert_eq!(is_served(&ready, patch).await, !needs_turn, "{body}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_busy_users_small_requests_take_turns_for_a_while() {
+    let ready = start("", Shutdown::default()).await;
+    let cpu = &ready.server.cpu;
+    let _all_turns = cpu.turns.take_all();
+    let list = |user| request(user, "GET", CONFIG_MAPS, &Value::Null);
+    cpu.busy_users.charge(Lane::of("exempt", "admin"), Duration::from_secs(1));
+    assert!(is_served(&ready, list("user")).await);
+    assert!(!is_served(&ready, list("admin")).await);
+    sleep(Duration::from_secs(2)).await;
+    assert!(is_served(&ready, list("admin")).await);
+}
+
+/// A job that is not a request.
+struct Named;
+
+impl super::Job for Named {
+    fn lane(&self) -> Option<Lane> {
+        None
+    }
+
+    fn is_committing(&self) -> bool {
+        false
+    }
+
+    fn describe(&self) -> String {
+        "a test".to_owned()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_a_long_step_on_the_connections_thread_counts_as_a_stall() {
+    let ready = start("", Shutdown::default()).await;
+    let (cpu, metrics) = (&ready.server.cpu, &ready.server.metrics);
+    // `advance` moves the paused clock within the step, before it yields.
+    let in_turn = async {
+        registry::internal::work::announce(registry::internal::work::Cost::LONG).await;
+        tokio::time::advance(STALL_MIN).await;
+    };
+    cpu.run(&Named, pin!(in_turn)).await;
+    cpu.run(&Named, pin!(tokio::time::advance(STALL_MIN / 2))).await;
+    assert!(!metrics.text().contains("apiserver_connection_thread_stalls_total 1"));
+    cpu.run(&Named, pin!(tokio::time::advance(STALL_MIN))).await;
+    assert!(metrics.text().contains("\napiserver_connection_thread_stalls_total 1\n"));
+}

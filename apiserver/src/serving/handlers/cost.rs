@@ -1,0 +1,81 @@
+//! Decides which requests may run on a connection's thread. Those that are not known here to be
+//! short take turns off that thread, so a new route is safe without saying anything.
+
+use http::Method;
+use registry::catalog::Served;
+use registry::internal::work::Cost;
+use registry::objects::ObjectStore;
+use registry::resources::Resource;
+
+use super::action::Action;
+use super::review::Review;
+use super::route::{Kind, Place, Route};
+use crate::serving::request::Authorized;
+
+/// Paths whose responses are small and need no stored object.
+const SHORT_PATHS: [&str; 4] = ["healthz", "livez", "readyz", "version"];
+
+/// Groups whose writes can be slow however small the object is. They compile patterns and
+/// expressions, or compare a role with all permissions of its author.
+const SLOW_GROUPS: [&str; 3] =
+    ["apiextensions.k8s.io", "admissionregistration.k8s.io", "rbac.authorization.k8s.io"];
+
+/// The work of a request on stored objects. Its body is added when it has been read, and the
+/// objects of a list or a watch as they are encoded.
+pub(crate) fn expected_cost(served: &Served, request: &Authorized, route: &Route) -> Cost {
+    match route {
+        Route::Objects(Place::Stored { resource, namespace, name, kind }) => {
+            let Some(store) = served.stores.of(resource) else { return Cost::NONE };
+            let object_bytes = || {
+                let entry = store.cache.peek(&resource.key(namespace, name));
+                entry.map_or(0, |entry| entry.bytes)
+            };
+            match (kind, &request.parts.method) {
+                (Kind::Collection | Kind::Everywhere | Kind::Watch, &Method::GET)
+                | (Kind::Collection, &Method::DELETE) => selection_cost(store, request),
+                (Kind::Object | Kind::Subresource(_), &Method::GET) => {
+                    Cost::scanning(object_bytes())
+                }
+                _ if has_slow_writes(resource, *kind) => Cost::LONG,
+                (Kind::Collection, _) => Cost::NONE,
+                (
+                    Kind::Object
+                    | Kind::Subresource(_)
+                    | Kind::Action(Action::Scale | Action::Token | Action::Bind),
+                    _,
+                ) => Cost::parsing(object_bytes()),
+                _ => Cost::LONG,
+            }
+        }
+        Route::Objects(Place::Review(
+            Review::Token
+            | Review::SelfSubject
+            | Review::SelfSubjectAccess
+            | Review::SubjectAccess
+            | Review::LocalSubjectAccess(_),
+        )) => Cost::NONE,
+        Route::Other if is_short_path(&request.info.path) => Cost::NONE,
+        _ => Cost::LONG,
+    }
+}
+
+fn is_short_path(path: &str) -> bool {
+    path.split('/').nth(1).is_some_and(|first| SHORT_PATHS.contains(&first))
+}
+
+/// In the worst case, each term of the selectors is tried on each object of the resource.
+fn selection_cost(store: &ObjectStore, request: &Authorized) -> Cost {
+    let (objects, _) = store.cache.size();
+    let selectors = ["labelSelector", "fieldSelector"].map(|name| request.query.text(name).len());
+    let bytes_per_object = 16 + selectors.iter().sum::<usize>();
+    Cost::copying(objects.saturating_mul(bytes_per_object))
+}
+
+fn has_slow_writes(resource: &Resource, kind: Kind) -> bool {
+    // A changed Pod Security level is checked against all pods of the namespace.
+    let updates_namespace =
+        kind == Kind::Object && resource.key_prefix() == "/registry/namespaces/";
+    updates_namespace
+        || resource.strategy.has_expressions()
+        || SLOW_GROUPS.contains(&&*resource.kind.group)
+}

@@ -1,0 +1,297 @@
+//! Encodes a list one item at a time.
+
+use std::borrow::Cow;
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use api::status::Status;
+use codec::accept::{Accepted, Transform};
+use codec::internal::{ListEnvelope, wire_type};
+use codec::{MediaType, json as text, yaml};
+use registry::internal::work::{self, Cost};
+use registry::objects::{Object, ObjectEntry};
+use registry::resources::{GroupVersionKind, Resource};
+use serde_json::{Value, json};
+
+use super::super::read::{Entries, Page};
+use super::{Form, ListMeta, Presenter, meta_kind, not_acceptable};
+use crate::serving::cpu::Cpu;
+use crate::serving::request::Authorized;
+use crate::serving::response::{self, Chunked, Reply};
+
+/// Stands for the items while the text around them is encoded. Only the list's kind and metadata
+/// can follow it, and neither has a dot.
+const PLACEHOLDER: &str = "items.go.here";
+/// What follows a line break within the items of indented JSON.
+const ITEM_INDENT: &str = "\n    ";
+/// A protobuf list starts with its length, so its items are encoded before the first one is sent.
+/// This much of them is kept, and the rest is encoded again.
+const KEPT_MESSAGE_BYTES_MAX: usize = 6 << 20;
+
+/// How the items are written.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Syntax {
+    Json,
+    IndentedJson,
+    Yaml,
+    Protobuf,
+}
+
+/// The response for a list.
+pub(in super::super) async fn respond_with_list(
+    cpu: &Arc<Cpu>,
+    request: &Authorized,
+    resource: &Arc<Resource>,
+    form: Form,
+    Page { entries, meta }: Page,
+) -> Result<Reply, Status> {
+    let presenter = Presenter { resource, form };
+    if let Transform::PartialObjectMetadata(_) = form.accepted.transform {
+        return Err(not_acceptable(format!(
+            "you requested PartialObjectMetadata, but the requested object is a list ({})",
+            resource.program_type(true)
+        )));
+    }
+    let entries = presenter.in_row_order(entries).await;
+    let syntax = presenter.syntax(request.record.pretty());
+    let encoder = |syntax| ListEncoder::new(resource, form, entries.clone(), &meta, syntax);
+    if !form.is_audited {
+        let content_type = match syntax {
+            Syntax::Json | Syntax::IndentedJson => MediaType::Json.name(),
+            Syntax::Yaml => MediaType::Yaml.name(),
+            Syntax::Protobuf => MediaType::Protobuf.name(),
+        };
+        return Ok(response::in_chunks(cpu, request, content_type, encoder(syntax).await).await);
+    }
+    // The audit log needs the whole list, as JSON without the final newline.
+    let mut json = encoder(Syntax::Json).await.whole().await;
+    json.pop();
+    if syntax == Syntax::Protobuf {
+        let body = encoder(syntax).await.whole().await.into();
+        return Ok(Reply::Protobuf { code: 200, body, audited: Some(json.into()) });
+    }
+    Ok(Reply::Json { code: 200, text: json.into(), accepted: form.accepted })
+}
+
+struct ListEncoder {
+    resource: Arc<Resource>,
+    form: Form,
+    syntax: Syntax,
+    entries: Entries,
+    /// How many entries have been written.
+    written: usize,
+    /// What precedes the items; empty once it is written.
+    head: Vec<u8>,
+    /// What follows the items; `None` once it is written.
+    tail: Option<Vec<u8>>,
+    /// The messages of the next entries, unless their objects keep them.
+    kept_messages: VecDeque<Option<Vec<u8>>>,
+}
+
+impl ListEncoder {
+    async fn new(
+        resource: &Arc<Resource>,
+        form: Form,
+        entries: Entries,
+        meta: &ListMeta,
+        syntax: Syntax,
+    ) -> Self {
+        let presenter = Presenter { resource, form };
+        let mut kept_messages = VecDeque::new();
+        let (head, tail) = if syntax == Syntax::Protobuf {
+            let items_bytes = presenter.measure_messages(&entries, &mut kept_messages).await;
+            let envelope = ListEnvelope::new(&presenter.list_kind(), &meta.value(), items_bytes);
+            (envelope.head, envelope.tail)
+        } else {
+            presenter.text_around_items(meta, entries.is_empty(), syntax)
+        };
+        let resource = Arc::clone(resource);
+        Self { resource, form, syntax, entries, written: 0, head, tail: Some(tail), kept_messages }
+    }
+
+    async fn whole(mut self) -> Vec<u8> {
+        let mut out = Vec::new();
+        self.fill(&mut out, usize::MAX).await;
+        out
+    }
+}
+
+impl Chunked for ListEncoder {
+    async fn fill(&mut self, out: &mut Vec<u8>, bytes: usize) {
+        let presenter = Presenter { resource: &self.resource, form: self.form };
+        out.append(&mut self.head);
+        while out.len() <= bytes {
+            let Some(entry) = self.entries.get(self.written) else {
+                return out.extend(self.tail.take().unwrap_or_default());
+            };
+            let object = &entry.object;
+            let is_first = self.written == 0;
+            self.written += 1;
+            if let Some(message) = self.kept_messages.pop_front().flatten() {
+                ListEnvelope::push_item(out, &message);
+                continue;
+            }
+            let cost = match self.syntax {
+                Syntax::Json | Syntax::Protobuf => presenter.cost(object),
+                Syntax::IndentedJson | Syntax::Yaml => {
+                    presenter.cost(object) + Cost::parsing(presenter.size(object))
+                }
+            };
+            work::announce(cost).await;
+            presenter.push_item(object, self.syntax, is_first, out);
+        }
+    }
+
+    fn expected_bytes(&self) -> usize {
+        let presenter = Presenter { resource: &self.resource, form: self.form };
+        let first_item = self.entries.first().map_or(0, |entry| presenter.size(&entry.object));
+        self.head.len() + first_item.saturating_mul(self.entries.len())
+    }
+
+    fn has_ended(&self) -> bool {
+        self.tail.is_none()
+    }
+}
+
+impl Presenter<'_> {
+    fn syntax(&self, is_client_pretty: bool) -> Syntax {
+        let Accepted { media_type, transform, pretty } = self.form.accepted;
+        let has_protobuf = || match transform {
+            Transform::None => wire_type(&self.resource.kind).is_some(),
+            Transform::Table(_) => false,
+            Transform::PartialObjectMetadata(_) | Transform::PartialObjectMetadataList(_) => true,
+        };
+        match media_type {
+            MediaType::Yaml => Syntax::Yaml,
+            MediaType::Protobuf if has_protobuf() => Syntax::Protobuf,
+            _ if pretty || is_client_pretty => Syntax::IndentedJson,
+            _ => Syntax::Json,
+        }
+    }
+
+    /// Sorts the entries of a Table that has an order of its own. Ties stay in name order.
+    async fn in_row_order(&self, entries: Entries) -> Entries {
+        let is_table = matches!(self.form.accepted.transform, Transform::Table(_));
+        let Some(sort_key) = self.resource.printer.sort_key().filter(|_| is_table) else {
+            return entries;
+        };
+        let mut keyed = Vec::with_capacity(entries.len());
+        for entry in entries.iter() {
+            work::announce(self.cost(&entry.object)).await;
+            keyed.push((sort_key(&self.row_fields(&entry.object)), Arc::clone(entry)));
+        }
+        keyed.sort_by_key(|(key, _)| *key);
+        Entries::Picked(keyed.into_iter().map(|(_, entry)| entry).collect())
+    }
+
+    fn list_kind(&self) -> GroupVersionKind {
+        if let Transform::PartialObjectMetadataList(version) = self.form.accepted.transform {
+            return meta_kind(version, "PartialObjectMetadataList");
+        }
+        let GroupVersionKind { group, version, .. } = &self.resource.kind;
+        GroupVersionKind::new(group, version, &self.resource.described.list_kind)
+    }
+
+    /// The length of all items in protobuf. The first messages are put into `kept`.
+    async fn measure_messages(
+        &self,
+        entries: &[ObjectEntry],
+        kept: &mut VecDeque<Option<Vec<u8>>>,
+    ) -> usize {
+        let mut bytes = 0;
+        for entry in entries {
+            work::announce(self.cost(&entry.object)).await;
+            let message = self.message(&entry.object).unwrap_or_default();
+            bytes += ListEnvelope::item_len(&message);
+            if bytes <= KEPT_MESSAGE_BYTES_MAX {
+                kept.push_back(if let Cow::Owned(message) = message {
+                    Some(message)
+                } else {
+                    None
+                });
+            }
+        }
+        bytes
+    }
+
+    /// The list with the given items.
+    fn envelope(&self, meta: &ListMeta, items: Vec<Value>) -> Value {
+        let (kind, api_version) = (&self.resource.described.list_kind, self.resource.api_version());
+        match self.form.accepted.transform {
+            Transform::Table(version) => self.table(version, &meta.value(), &items, true),
+            Transform::PartialObjectMetadata(version)
+            | Transform::PartialObjectMetadataList(version) => {
+                // Only for this kind, kube-apiserver writes empty `items` as null in JSON and YAML.
+                let is_protobuf = self.form.accepted.media_type == MediaType::Protobuf;
+                json!({
+                    "kind": "PartialObjectMetadataList",
+                    "apiVersion": version.group_version(),
+                    "metadata": meta.value(),
+                    "items": if items.is_empty() && !is_protobuf { Value::Null } else { items.into() },
+                })
+            }
+            Transform::None if self.resource.is_typed() => json!({
+                "kind": kind,
+                "apiVersion": api_version,
+                "metadata": meta.value(),
+                "items": items,
+            }),
+            Transform::None => json!({
+                "apiVersion": api_version,
+                "items": items,
+                "kind": kind,
+                "metadata": meta.sorted(),
+            }),
+        }
+    }
+
+    /// The text before the first item, and the text after the last.
+    fn text_around_items(
+        &self,
+        meta: &ListMeta,
+        is_empty: bool,
+        syntax: Syntax,
+    ) -> (Vec<u8>, Vec<u8>) {
+        let items = if is_empty { Vec::new() } else { vec![PLACEHOLDER.into()] };
+        let envelope = self.envelope(meta, items);
+        let (whole, placeholder) = match syntax {
+            Syntax::Yaml => (yaml::to_vec(&envelope), format!("- {PLACEHOLDER}\n")),
+            Syntax::IndentedJson => (text::to_vec_pretty(&envelope), format!("\"{PLACEHOLDER}\"")),
+            // Only compact JSON ends with a newline.
+            _ => ([text::to_vec(&envelope), vec![b'\n']].concat(), format!("\"{PLACEHOLDER}\"")),
+        };
+        let whole = String::from_utf8_lossy(&whole);
+        let parts = if is_empty { None } else { whole.rsplit_once(&placeholder) };
+        let (head, tail) = parts.unwrap_or((&whole, ""));
+        (head.into(), tail.into())
+    }
+
+    fn push_item(&self, object: &Object, syntax: Syntax, is_first: bool, out: &mut Vec<u8>) {
+        let value = || {
+            let mut json = Vec::new();
+            self.push_item_json(object, &mut json);
+            api::json::parse(&json).unwrap_or_default()
+        };
+        match syntax {
+            Syntax::Json => {
+                if !is_first {
+                    out.push(b',');
+                }
+                self.push_item_json(object, out);
+            }
+            Syntax::IndentedJson => {
+                if !is_first {
+                    out.push(b',');
+                    out.extend_from_slice(ITEM_INDENT.as_bytes());
+                }
+                let item = text::to_vec_pretty(&value());
+                out.extend(String::from_utf8_lossy(&item).replace('\n', ITEM_INDENT).into_bytes());
+            }
+            // The items of a top-level key are not indented, so each is written as a list of one.
+            Syntax::Yaml => out.extend(yaml::to_vec(&Value::Array(vec![value()]))),
+            Syntax::Protobuf => {
+                ListEnvelope::push_item(out, &self.message(object).unwrap_or_default());
+            }
+        }
+    }
+}

@@ -1,0 +1,396 @@
+//! Renders objects and lists for responses: in full, as Tables, or as metadata only.
+
+mod list;
+#[cfg(test)]
+mod tests;
+
+use std::borrow::Cow;
+
+use api::meta::ObjectMeta;
+use api::schema::Described as _;
+use api::status::{Reason, Status};
+use api::time::Timestamp;
+use codec::accept::{Accepted, MetaVersion, Offer, Transform, negotiate_untyped};
+use codec::{MediaType, json as text, protobuf};
+use registry::internal::parts;
+use registry::internal::work::Cost;
+use registry::objects::Object;
+use registry::resources::{GroupVersionKind, Resource};
+use serde_json::{Value, json};
+
+pub(super) use self::list::respond_with_list;
+use super::read::Page;
+use crate::serving::request::Authorized;
+use crate::serving::response::Reply;
+
+/// About what a row or a metadata-only object adds to the metadata.
+const ROW_BYTES: usize = 256;
+
+/// The `includeObject` parameter: how much of each object a Table row includes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum IncludeObject {
+    None,
+    Metadata,
+    Object,
+}
+
+impl IncludeObject {
+    pub(super) fn parse(text: &str) -> Result<Self, Status> {
+        match text {
+            "None" => Ok(Self::None),
+            "" | "Metadata" => Ok(Self::Metadata),
+            "Object" => Ok(Self::Object),
+            other => Err(Status::bad_request(format!(
+                "Unable to convert to Table as requested: includeObject: Invalid value: {}: must \
+                 be 'Metadata', 'Object', 'None', or empty",
+                validation::text::go_quote(other)
+            ))),
+        }
+    }
+}
+
+/// The representation that a client asked for.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Form {
+    pub(super) accepted: Accepted,
+    pub(super) include_object: IncludeObject,
+    /// Ages in a Table are relative to this.
+    pub(super) now: Timestamp,
+    /// Whether the audit log records the response, which it always does in JSON.
+    pub(super) is_audited: bool,
+}
+
+/// Renders the objects of a resource.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Presenter<'a> {
+    pub(super) resource: &'a Resource,
+    pub(super) form: Form,
+}
+
+/// The metadata of a list.
+#[derive(Debug, Default)]
+pub(super) struct ListMeta {
+    /// 0 for resources without resource versions.
+    pub(super) resource_version: u64,
+    pub(super) continue_token: String,
+    pub(super) remaining_items: Option<usize>,
+}
+
+impl ListMeta {
+    /// The list metadata of a built-in resource.
+    fn value(&self) -> Value {
+        let mut value = json!({});
+        if self.resource_version != 0 {
+            value["resourceVersion"] = json!(self.resource_version.to_string());
+        }
+        if !self.continue_token.is_empty() {
+            value["continue"] = json!(self.continue_token);
+        }
+        if let Some(remaining) = self.remaining_items {
+            value["remainingItemCount"] = json!(remaining);
+        }
+        value
+    }
+
+    /// The list metadata of a custom resource: `continue` is always present, and keys are sorted.
+    fn sorted(&self) -> Value {
+        let mut value = self.value();
+        value["continue"] = json!(self.continue_token);
+        value.sort_all_objects();
+        value
+    }
+}
+
+impl<'a> Presenter<'a> {
+    /// The presenter for a request.
+    pub(super) fn of(
+        request: &Authorized,
+        resource: &'a Resource,
+        accepted: Accepted,
+        now: Timestamp,
+    ) -> Result<Self, Status> {
+        let include_object = match accepted.transform {
+            Transform::Table(_) => IncludeObject::parse(request.query.text("includeObject"))?,
+            _ => IncludeObject::Metadata,
+        };
+        let is_audited = request.record.audit.tells(audit::Level::RequestResponse);
+        Ok(Self { resource, form: Form { accepted, include_object, now, is_audited } })
+    }
+
+    /// The approximate length of an object in this form.
+    pub(super) fn size(&self, object: &Object) -> usize {
+        match (self.form.accepted.transform, self.form.include_object) {
+            (Transform::None, _) | (Transform::Table(_), IncludeObject::Object) => {
+                object.item_len()
+            }
+            (Transform::Table(_), IncludeObject::None) => ROW_BYTES,
+            _ => ROW_BYTES + parts::metadata_len(object),
+        }
+    }
+
+    /// The work of rendering an object.
+    pub(super) fn cost(&self, object: &Object) -> Cost {
+        let Accepted { media_type, transform, .. } = self.form.accepted;
+        let size = self.size(object);
+        if self.resource.is_typed() && !self.resource.is_stored_as_served() {
+            return Cost::parsing(object.item_len());
+        }
+        let is_copied = media_type != MediaType::Protobuf && self.resource.is_stored_as_served();
+        let text = if is_copied { Cost::copying(size) } else { Cost::scanning(size) };
+        match transform {
+            Transform::Table(_) => text + parts::row_cost(object, self.resource),
+            _ => text,
+        }
+    }
+
+    /// The response for one object.
+    pub(super) fn object(&self, code: u16, object: &Object) -> Result<Reply, Status> {
+        if let Some(body) = self.object_protobuf(object) {
+            let audited =
+                self.form.is_audited.then(|| self.object_text(object, true)).transpose()?;
+            return Ok(Reply::Protobuf {
+                code,
+                body: body.into(),
+                audited: audited.map(Into::into),
+            });
+        }
+        let text = self.object_text(object, true)?.into();
+        Ok(Reply::Json { code, text, accepted: self.form.accepted })
+    }
+
+    /// Renders one object as JSON. `columns` is whether a Table includes its column definitions.
+    pub(super) fn object_text(&self, object: &Object, columns: bool) -> Result<Vec<u8>, Status> {
+        let mut out = Vec::new();
+        match self.form.accepted.transform {
+            Transform::None => return Ok(object.full_json(self.resource)),
+            Transform::Table(version) => {
+                let resource_version = &object.metadata.resource_version;
+                let metadata = if resource_version.is_empty() {
+                    json!({})
+                } else {
+                    json!({ "resourceVersion": resource_version })
+                };
+                // The row takes the place of the last value in the Table.
+                out = text::to_vec(&self.table(version, &metadata, &[Value::Null], columns));
+                out.truncate(out.len() - "null]}".len());
+                self.push_item_json(object, &mut out);
+                out.extend_from_slice(b"]}");
+            }
+            Transform::PartialObjectMetadata(_) => self.push_item_json(object, &mut out),
+            Transform::PartialObjectMetadataList(_) => {
+                return Err(not_acceptable(format!(
+                    "you requested PartialObjectMetadataList, but the requested object is not a \
+                     list ({})",
+                    self.resource.program_type(false)
+                )));
+            }
+        }
+        Ok(out)
+    }
+
+    /// One object in its protobuf envelope; `None` unless the client asked for protobuf and this
+    /// form of the object has one.
+    fn object_protobuf(&self, object: &Object) -> Option<Vec<u8>> {
+        Some(protobuf::seal(&*self.protobuf_kind()?, &self.message(object)?))
+    }
+
+    /// The kind of a single object's envelope, if the client asked for protobuf and this form has one.
+    pub(super) fn protobuf_kind(&self) -> Option<Cow<'a, GroupVersionKind>> {
+        let kind = match (self.form.accepted.media_type, self.form.accepted.transform) {
+            (MediaType::Protobuf, Transform::None) => Cow::Borrowed(&self.resource.kind),
+            (MediaType::Protobuf, Transform::PartialObjectMetadata(version)) => {
+                Cow::Owned(meta_kind(version, "PartialObjectMetadata"))
+            }
+            _ => return None,
+        };
+        Some(kind)
+    }
+
+    /// The protobuf message of the object or of its metadata.
+    pub(super) fn message<'o>(&self, object: &'o Object) -> Option<Cow<'o, [u8]>> {
+        if self.form.accepted.transform == Transform::None {
+            return object.message(self.resource);
+        }
+        let from_value = || {
+            let partial = self.partial(&object.value_of_metadata(self.resource), MetaVersion::V1);
+            protobuf::message(protobuf::partial_object_metadata(), &partial, None)
+        };
+        let message =
+            parts::metadata_message(object, self.resource).unwrap_or_else(|| from_value().into());
+        debug_assert_eq!(*message, *from_value());
+        Some(message)
+    }
+
+    /// Appends what a list has for an object: the object itself, its row, or its metadata.
+    fn push_item_json(&self, object: &Object, out: &mut Vec<u8>) {
+        let start = out.len();
+        let from_text = match self.form.accepted.transform {
+            Transform::None => return object.push_item_json(self.resource, out),
+            Transform::Table(version) => self.push_row(object, version, out),
+            Transform::PartialObjectMetadata(version)
+            | Transform::PartialObjectMetadataList(version) => {
+                self.push_partial(object, version, out)
+            }
+        };
+        if from_text.is_none() {
+            out.truncate(start);
+            return out.extend(self.item_from_value(object));
+        }
+        debug_assert_eq!(
+            String::from_utf8_lossy(&out[start..]),
+            String::from_utf8_lossy(&self.item_from_value(object))
+        );
+    }
+
+    /// The plain way to a row or to the metadata: from the whole object.
+    fn item_from_value(&self, object: &Object) -> Vec<u8> {
+        let value = object.value(self.resource);
+        text::to_vec(&match self.form.accepted.transform {
+            Transform::None => value,
+            Transform::Table(version) => self.row(&value, version),
+            Transform::PartialObjectMetadata(version)
+            | Transform::PartialObjectMetadataList(version) => self.partial(&value, version),
+        })
+    }
+
+    /// An object with at least the fields that its row reads.
+    fn row_fields(&self, object: &Object) -> Value {
+        parts::row_fields(object, self.resource).unwrap_or_else(|| object.value(self.resource))
+    }
+
+    /// Appends the same as [`Self::row`], without parsing the whole object; `None` if it cannot.
+    fn push_row(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
+        let parts::Row { cells, conditions } = parts::row(object, self.resource, self.form.now)?;
+        out.extend_from_slice(br#"{"cells":"#);
+        out.extend(text::to_vec(&cells));
+        if let Some(conditions) = conditions {
+            out.extend_from_slice(br#","conditions":"#);
+            out.extend(text::to_vec(&conditions));
+        }
+        out.extend_from_slice(br#","object":"#);
+        match self.form.include_object {
+            IncludeObject::None => out.extend_from_slice(b"null"),
+            IncludeObject::Metadata => self.push_partial(object, version, out)?,
+            IncludeObject::Object if parts::is_written_as_its_value(object, self.resource) => {
+                object.push_full_json(self.resource, out);
+            }
+            IncludeObject::Object => return None,
+        }
+        out.push(b'}');
+        Some(())
+    }
+
+    /// Appends the same as [`Self::partial`], without parsing the object; `None` if it cannot.
+    fn push_partial(&self, object: &Object, version: MetaVersion, out: &mut Vec<u8>) -> Option<()> {
+        out.extend_from_slice(br#"{"kind":"PartialObjectMetadata","apiVersion":""#);
+        out.extend_from_slice(version.group_version().as_bytes());
+        out.extend_from_slice(br#"","metadata":"#);
+        parts::push_metadata(object, self.resource, out)?;
+        out.push(b'}');
+        Some(())
+    }
+
+    fn table(
+        &self,
+        version: MetaVersion,
+        metadata: &Value,
+        rows: &[Value],
+        columns: bool,
+    ) -> Value {
+        let definitions =
+            if columns { self.resource.printer.column_definitions() } else { Value::Null };
+        let says_null = rows.is_empty() && self.resource.printer.says_null_of_none();
+        json!({
+            "kind": "Table",
+            "apiVersion": version.group_version(),
+            "metadata": metadata,
+            "columnDefinitions": definitions,
+            "rows": if says_null { Value::Null } else { rows.into() },
+        })
+    }
+
+    fn row(&self, value: &Value, version: MetaVersion) -> Value {
+        let object = match self.form.include_object {
+            IncludeObject::None => Value::Null,
+            IncludeObject::Metadata => self.partial(value, version),
+            IncludeObject::Object => value.clone(),
+        };
+        let conditions =
+            self.resource.printer.row_conditions(value).map(|list| ("conditions", list));
+        [("cells", self.cells(value).into())]
+            .into_iter()
+            .chain(conditions)
+            .chain([("object", object)])
+            .collect()
+    }
+
+    fn cells(&self, value: &Value) -> Vec<Value> {
+        self.resource.printer.cells(value, self.form.now)
+    }
+
+    fn partial(&self, value: &Value, version: MetaVersion) -> Value {
+        let mut metadata = self.resource.printer.metadata(value);
+        if let Some(type_def) = ObjectMeta::type_def() {
+            type_def.put_in_order(&mut metadata);
+        }
+        json!({
+            "kind": "PartialObjectMetadata",
+            "apiVersion": version.group_version(),
+            "metadata": metadata,
+        })
+    }
+
+    /// A bookmark: an object of nothing but a resource version.
+    pub(super) fn bookmark(&self, revision: u64, ends_initial_events: bool) -> Vec<u8> {
+        let mut value = self.resource.zero();
+        let mut metadata = json!({ "resourceVersion": revision.to_string() });
+        if ends_initial_events {
+            metadata["annotations"] = json!({ "k8s.io/initial-events-end": "true" });
+        }
+        value["metadata"] = metadata;
+        if !self.resource.is_typed() {
+            value.sort_all_objects();
+        }
+        match self.form.accepted.transform {
+            Transform::None => text::to_vec(&value),
+            Transform::Table(version) => {
+                let metadata = json!({ "resourceVersion": revision.to_string() });
+                // Clients look for the annotation, whatever they asked to be included.
+                let object = self.partial(&value, version);
+                let row = json!({
+                    "cells": self.cells(&value),
+                    "object": object,
+                });
+                text::to_vec(&self.table(version, &metadata, &[row], false))
+            }
+            Transform::PartialObjectMetadata(version)
+            | Transform::PartialObjectMetadataList(version) => {
+                text::to_vec(&self.partial(&value, version))
+            }
+        }
+    }
+}
+
+impl super::Call<'_> {
+    /// The response with a page of the resource's objects.
+    pub(super) async fn respond_with_list(&self, form: Form, page: Page) -> Result<Reply, Status> {
+        respond_with_list(&self.server.cpu, &self.request, &self.resource, form, page).await
+    }
+
+    /// The representation of the response, chosen before anything is changed.
+    pub(super) fn negotiate(&self, offer: &Offer) -> Result<Accepted, Status> {
+        if self.resource.is_typed() {
+            return self.request.negotiate(offer);
+        }
+        negotiate_untyped(&self.request.record.accept, offer).map_err(not_acceptable)
+    }
+}
+
+fn meta_kind(version: MetaVersion, kind: &str) -> GroupVersionKind {
+    let (group, version) = version.group_version().split_once('/').unwrap_or_default();
+    GroupVersionKind::new(group, version, kind)
+}
+
+fn not_acceptable(message: String) -> Status {
+    Status::media_type(406, Reason::NotAcceptable, message)
+}

@@ -1,0 +1,266 @@
+//! The fast ways to render objects must give the same bytes as the plain ones.
+
+use std::io::Read as _;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::schema::{Shape, TypeDef};
+use codec::raw::RawTexts;
+use features::Release;
+use http_body_util::BodyExt as _;
+use proptest::prelude::RngExt as _;
+use proptest::test_runner::{RngAlgorithm, TestRng};
+use registry::RuntimeConfig;
+use registry::objects::{ObjectStore, Stores};
+use registry::resources::Resources;
+use registry::resources::custom::{Compiled, testing::definition};
+use storage::Backend;
+use storage::memory::Memory;
+use tokio::time::timeout;
+
+use super::*;
+use crate::connections::{LargeBody, Shutdown};
+use crate::serving::testing::{request, send, start, succeed};
+
+/// Words that Tables look for, and one that needs escapes.
+const WORDS: &str = "a b True False Ready Initialized PodScheduled SchedulingGated Always Running \
+    Succeeded Failed Completed Complete Established InternalIP <&\"\u{2028}>";
+const TIMES: [&str; 2] = ["2026-01-02T03:04:05Z", "2025-06-07T08:09:10Z"];
+
+/// Makes values of a type from a fixed seed.
+struct Generator(TestRng);
+
+impl Generator {
+    fn new() -> Self {
+        Self(TestRng::deterministic_rng(RngAlgorithm::ChaCha))
+    }
+
+    fn below(&mut self, end: usize) -> usize {
+        self.0.random_range(0..end)
+    }
+
+    fn word(&mut self) -> &'static str {
+        let words: Vec<_> = WORDS.split(' ').collect();
+        words[self.below(words.len())]
+    }
+
+    fn object(&mut self, type_def: &TypeDef, depth: usize) -> Value {
+        let fields = type_def.fields.iter().filter_map(|field| {
+            // Deep fields are rarer, because some types are recursive.
+            let is_present = self.below(8) > depth;
+            is_present.then(|| (field.name.to_string(), self.value(&field.shape, depth + 1)))
+        });
+        Value::Object(fields.collect())
+    }
+
+    fn value(&mut self, shape: &Shape, depth: usize) -> Value {
+        match shape {
+            Shape::String(_) => self.word().into(),
+            Shape::Bool => (self.below(2) == 0).into(),
+            Shape::Int32 | Shape::Int64 | Shape::Double | Shape::IntOrString => {
+                self.below(3).into()
+            }
+            Shape::Bytes => "YQ==".into(),
+            Shape::Time => TIMES[self.below(2)].into(),
+            Shape::MicroTime => "2026-01-02T03:04:05.000006Z".into(),
+            Shape::Quantity => "100m".into(),
+            Shape::Struct(type_def) => self.object(type_def, depth),
+            Shape::List(list) => {
+                (0..=self.below(2)).map(|_| self.value(&list.item, depth)).collect()
+            }
+            Shape::Map(shape) => {
+                json!({ "a": self.value(shape, depth), "b": self.value(shape, depth) })
+            }
+            Shape::Json(_) => json!({ "f:a": { self.word(): {} } }),
+        }
+    }
+
+    /// An object with metadata that can be stored.
+    fn stored(&mut self, resource: &Resource, name: &str) -> Value {
+        let mut object = self.object(resource.type_def(), 0);
+        object["metadata"] = self.object(ObjectMeta::type_def().unwrap(), 1);
+        registry::objects::metadata::set(&mut object, "name", name.into());
+        resource.set_type_meta(&mut object);
+        object
+    }
+}
+
+fn presenter(
+    resource: &Resource,
+    transform: Transform,
+    include_object: IncludeObject,
+) -> Presenter<'_> {
+    let accepted = Accepted { transform, ..Accepted::JSON };
+    let now = "2026-02-03T04:05:06Z".parse().unwrap();
+    Presenter { resource, form: Form { accepted, include_object, now, is_audited: false } }
+}
+
+fn assert_forms_agree(resource: &Resource, object: &Object) {
+    let table = Transform::Table(MetaVersion::V1);
+    let metadata = Transform::PartialObjectMetadata(MetaVersion::V1);
+    // All Tables but the first can use the row's kept fields.
+    for (transform, include_object) in [
+        (table, IncludeObject::Metadata),
+        (table, IncludeObject::None),
+        (table, IncludeObject::Object),
+        (metadata, IncludeObject::Metadata),
+    ] {
+        let presenter = presenter(resource, transform, include_object);
+        let mut fast = Vec::new();
+        presenter.push_item_json(object, &mut fast);
+        let plain = presenter.item_from_value(object);
+        assert_eq!(String::from_utf8(fast), String::from_utf8(plain), "{resource:?}");
+    }
+    let presenter = presenter(resource, metadata, IncludeObject::Metadata);
+    // The second time, the metadata is taken from the object's own message.
+    let from_text = presenter.message(object).unwrap().into_owned();
+    drop(object.message(resource));
+    assert_eq!(*presenter.message(object).unwrap(), from_text);
+    let plain = protobuf::known::write_text(&presenter.item_from_value(object));
+    let message = presenter.message(object).unwrap();
+    let kind = meta_kind(MetaVersion::V1, "PartialObjectMetadata");
+    assert_eq!(Some(protobuf::seal(&kind, &message)), plain, "{resource:?}");
+}
+
+/// Stores generated objects, and renders each in all given versions.
+async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count: usize) {
+    let mut generator = Generator::new();
+    for name in (0..count).map(|number| format!("o{number}")) {
+        let object = generator.stored(&store.resource, &name);
+        let key = store.resource.key("n", &name);
+        let entry = store.create(&key, &object, RawTexts::default()).await.unwrap();
+        let unstored = Object::unstored(object, store.resource.layout);
+        for resource in versions {
+            assert_forms_agree(resource, &entry.object);
+            assert_forms_agree(resource, &unstored);
+        }
+    }
+}
+
+#[tokio::test]
+async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
+    let backend: Arc<dyn Backend> = Arc::new(Memory::new());
+    #[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+    let resources = Resources::built_in(&RuntimeConfig::default());
+    let (stores, opener) = Stores::open(&backend, &resources).await.unwrap();
+    for store in stores.iter() {
+        let count = if store.resource.described.plural == "pods" { 60 } else { 10 };
+        check_generated(store, std::slice::from_ref(&store.resource), count).await;
+    }
+
+    let mut crd = definition();
+    let paths = [".spec.color", ".metadata.resourceVersion", ".metadata.labels.*", ".apiVersion"];
+    let columns = paths.map(|path| json!({ "name": path, "type": "string", "jsonPath": path }));
+    let versions = crd["spec"]["versions"].as_array_mut().unwrap();
+    let mut same_schema = versions[0].clone();
+    same_schema["name"] = json!("v2");
+    same_schema["storage"] = json!(false);
+    same_schema["additionalPrinterColumns"] = json!(columns);
+    versions[1]["additionalPrinterColumns"] = json!(columns);
+    versions.push(same_schema);
+    let widgets = Compiled::in_release(&crd, Release::LATEST).unwrap().serve(false);
+    let store = opener.open(&widgets.stored).await.unwrap();
+    check_generated(&store, &widgets.served, 40).await;
+
+    // The columns search most of this object, so it keeps its cells instead of those fields.
+    let labels = json!({ "a": "first", "b": "x".repeat(50_000) });
+    let large = json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+        "metadata": { "name": "large", "labels": labels }, "spec": { "size": 3 } });
+    let key = store.resource.key("n", "large");
+    let entry = store.create(&key, &large, RawTexts::default()).await.unwrap();
+    for resource in &widgets.served {
+        let before = parts::row_cost(&entry.object, resource);
+        assert_forms_agree(resource, &entry.object);
+        assert!(parts::row_cost(&entry.object, resource) < before);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_in_chunks_equals_the_list_encoded_as_a_whole() {
+    const MAPS: &str = "/api/v1/namespaces/default/configmaps";
+    let ready = start("", Shutdown::default()).await;
+    for number in 0..12 {
+        let lines = "a line <of> text that is long enough to be folded\n".repeat(600);
+        let map = json!({ "metadata": { "name": format!("m{number}"), "annotations": { "a": lines } },
+            "data": { "blank": "x\n\n", "word": "items.go.here" } });
+        succeed(&ready, request("admin", "POST", MAPS, &map)).await;
+    }
+    let get = |query: &str, accept: String, encoding: &str| {
+        let mut get = request("admin", "GET", &format!("{MAPS}?{query}"), &Value::Null);
+        get.headers_mut().insert("accept", accept.parse().unwrap());
+        get.headers_mut().insert("accept-encoding", encoding.parse().unwrap());
+        get
+    };
+    let metadata = ";as=PartialObjectMetadataList;v=v1;g=meta.k8s.io";
+    for (limit, count) in [("limit=1", 1), ("limit=11", 11), ("", 12)] {
+        for transform in ["", metadata, ";as=Table;v=v1;g=meta.k8s.io"] {
+            let as_type = |media_type: MediaType| format!("{}{transform}", media_type.name());
+            let json = succeed(&ready, get(limit, as_type(MediaType::Json), "")).await;
+            let mut list = api::json::parse(&json).unwrap();
+            assert_eq!(json, [text::to_vec(&list), b"\n".into()].concat());
+            let is_table = list["kind"] == "Table";
+            assert_eq!(
+                list[if is_table { "rows" } else { "items" }].as_array().unwrap().len(),
+                count
+            );
+
+            // Ages follow the wall clock, so a Table is compared with its own content.
+            let query = format!("{limit}&pretty=true");
+            let pretty = succeed(&ready, get(&query, as_type(MediaType::Json), "")).await;
+            if is_table {
+                list = api::json::parse(&pretty).unwrap();
+            }
+            assert_eq!(pretty, text::to_vec_pretty(&list));
+            let yaml = succeed(&ready, get(limit, as_type(MediaType::Yaml), "")).await;
+            if is_table {
+                list = codec::yaml::read(&yaml).unwrap().tree.into_value();
+                assert_eq!(list["rows"].as_array().unwrap().len(), count);
+            }
+            assert_eq!(yaml, codec::yaml::to_vec(&list));
+            if !is_table {
+                let bytes = succeed(&ready, get(limit, as_type(MediaType::Protobuf), "")).await;
+                assert_eq!(bytes, protobuf::known::write(&list).unwrap());
+            }
+        }
+    }
+
+    let plain = succeed(&ready, get("", "application/json".to_owned(), "")).await;
+    let response = send(&ready, get("", "application/json".to_owned(), "gzip")).await;
+    assert_eq!(response.headers()["content-encoding"], "gzip");
+    let compressed = response.into_body().collect().await.unwrap().to_bytes();
+    let mut decompressed = Vec::new();
+    flate2::read::GzDecoder::new(&compressed[..]).read_to_end(&mut decompressed).unwrap();
+    assert_eq!(decompressed, plain);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_keeps_its_seats_and_is_counted_when_its_last_chunk_is_sent() {
+    const SECRETS: &str = "/api/v1/namespaces/default/secrets";
+    let ready = start("", Shutdown::default()).await;
+    for name in ["a", "b", "c"] {
+        let secret =
+            json!({ "metadata": { "name": name }, "stringData": { "a": "x".repeat(100_000) } });
+        succeed(&ready, request("admin", "POST", SECRETS, &secret)).await;
+    }
+    let sum = |name: &str, label: &str| -> f64 {
+        let text = ready.server.metrics.text();
+        let lines = text.lines().filter(|line| line.starts_with(name) && line.contains(label));
+        lines.map(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
+    };
+    let executing = || sum("apiserver_flowcontrol_current_executing_requests", "global-default");
+    let sent = || sum("apiserver_response_sizes_sum", r#"verb="LIST""#);
+
+    let response = send(&ready, request("user", "GET", SECRETS, &Value::Null)).await;
+    assert_eq!((executing(), sent()), (1.0, 0.0));
+    let body = response.into_body().collect().await.unwrap().to_bytes();
+    assert_eq!((executing(), sent()), (0.0, body.len() as f64));
+
+    // A shutdown waits for a list, and its deadline ends it with an error.
+    let path = format!("{SECRETS}?timeout=10s");
+    let unread = send(&ready, request("user", "GET", &path, &Value::Null)).await;
+    assert!(unread.extensions().get::<LargeBody>().is_some());
+    let drained = || timeout(Duration::from_secs(10), ready.server.draining.drained());
+    assert!(drained().await.is_err());
+    assert!(unread.into_body().collect().await.is_err());
+    assert!(drained().await.is_ok());
+}

@@ -1,0 +1,103 @@
+//! A large response that is sent as it is encoded, so that it is never in memory as a whole.
+
+use std::io;
+use std::pin::pin;
+use std::sync::Arc;
+
+use axum::body::Body;
+use bytes::Bytes;
+use registry::internal::work::{self, Cost};
+use tokio::time::Instant;
+
+use super::gzip::Gzip;
+use super::{GZIP_BYTES_MIN, Reply, buffers, marked_as_gzip, with_body};
+use crate::connections::LargeBody;
+use crate::serving::cpu::{Cpu, StreamJob};
+use crate::serving::request::Authorized;
+
+/// A chunk ends with the object that takes it beyond this size. A response that is longer than its
+/// first chunk is thus large enough to be compressed.
+const CHUNK_BYTES: usize = GZIP_BYTES_MIN;
+/// So that the last object of a chunk seldom makes its buffer grow.
+const SPARE_BYTES: usize = 32 * 1024;
+
+/// Marks a response whose body is still being made. Its request keeps its seats until the body ends.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Unfinished;
+
+/// The source of a response body.
+pub(crate) trait Chunked: Send + 'static {
+    /// Appends the next part, until `out` is longer than `bytes` or the body has ended.
+    fn fill(&mut self, out: &mut Vec<u8>, bytes: usize) -> impl Future<Output = ()> + Send;
+
+    /// About how long the first chunk is, or more.
+    fn expected_bytes(&self) -> usize;
+
+    /// Whether the whole body has been written.
+    fn has_ended(&self) -> bool;
+}
+
+/// A 200 response with the body from `source`. A small body is sent whole, with its length.
+pub(crate) async fn in_chunks(
+    cpu: &Arc<Cpu>,
+    request: &Authorized,
+    content_type: &'static str,
+    mut source: impl Chunked,
+) -> Reply {
+    let record = &request.record;
+    let mut first = buffers::take(source.expected_bytes().min(CHUNK_BYTES + SPARE_BYTES));
+    source.fill(&mut first, CHUNK_BYTES).await;
+    if first.len() <= CHUNK_BYTES {
+        return Reply::Raw(Box::new(with_body(
+            record,
+            200,
+            content_type,
+            buffers::lend(first).into(),
+        )));
+    }
+    let gzip = record.accepts_gzip().then(Gzip::default);
+    let sender = Box::new(Sender { source, chunk: first, gzip, deadline: request.deadline });
+    let state = (sender, Arc::clone(cpu), StreamJob::of(request));
+    // After an error or a panic the body gets no end mark, so the client sees that it is incomplete.
+    let chunks = futures_util::stream::try_unfold(state, |(mut sender, cpu, job)| async move {
+        let chunk = cpu.run(&job, pin!(sender.next())).await?;
+        io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))
+    });
+    let mut response = with_body(record, 200, content_type, Body::from_stream(chunks));
+    response.extensions_mut().insert(Unfinished);
+    response.extensions_mut().insert(LargeBody);
+    Reply::Raw(Box::new(if record.accepts_gzip() { marked_as_gzip(response) } else { response }))
+}
+
+struct Sender<S> {
+    source: S,
+    /// What is encoded and not sent yet.
+    chunk: Vec<u8>,
+    gzip: Option<Gzip>,
+    /// The request loses its seats then, so its work must end too.
+    deadline: Option<Instant>,
+}
+
+impl<S: Chunked> Sender<S> {
+    async fn next(&mut self) -> io::Result<Option<Bytes>> {
+        if self.chunk.is_empty() {
+            if self.source.has_ended() {
+                return Ok(None);
+            }
+            if self.deadline.is_some_and(|deadline| deadline <= Instant::now()) {
+                return Err(io::ErrorKind::TimedOut.into());
+            }
+            self.chunk = buffers::take(CHUNK_BYTES + SPARE_BYTES);
+            self.source.fill(&mut self.chunk, CHUNK_BYTES).await;
+        }
+        let chunk = buffers::lend(std::mem::take(&mut self.chunk));
+        let Some(gzip) = &mut self.gzip else { return Ok(Some(chunk)) };
+        work::announce(Cost::scanning(chunk.len())).await;
+        let mut compressed = buffers::take(chunk.len());
+        gzip.push(&chunk, &mut compressed)?;
+        if self.source.has_ended() {
+            gzip.finish(&mut compressed);
+        }
+        Ok(Some(buffers::lend(compressed)))
+    }
+}

@@ -1,0 +1,56 @@
+//! A whole server without sockets, for tests that pause time.
+
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use api::time::SystemClock;
+use axum::body::Body;
+use bytes::Bytes;
+use http::{Request, Response};
+use http_body_util::BodyExt as _;
+use serde_json::Value;
+
+use crate::connections::{Arriving, Connection as _, ConnectionInfo, Shutdown, Workers};
+use crate::serving::filters::Service;
+use crate::start::{self, Ready, Setup};
+
+const TOKENS: &str = "admin,admin,1,system:masters\nuser,user,2,apiserver:administrators\n";
+
+/// Starts a server with the users `admin` and `user`, whose tokens are their names.
+pub(crate) async fn start(flags: &str, shutdown: Shutdown) -> Ready {
+    let tokens = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&tokens, TOKENS).unwrap();
+    let mut flags: Vec<_> = flags.split_whitespace().map(Into::into).collect();
+    flags.extend(["--controllers=namespace".into(), "--token-auth-file".into()]);
+    flags.push(tokens.path().into());
+    let settings = crate::settings::flags::parse_temporary(flags).unwrap();
+    let setup = Setup { clock: Arc::new(SystemClock), workers: Workers::default(), tokens: None };
+    Box::pin(start::start_with(&settings, shutdown, setup)).await.unwrap()
+}
+
+/// A request with a JSON body, or none for `null`. A PATCH is an apply.
+pub(crate) fn request(user: &str, method: &str, path: &str, body: &Value) -> Request<Arriving> {
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let media_type = match method {
+        "PATCH" => "application/apply-patch+yaml",
+        _ => "application/json",
+    };
+    let request = Request::builder().method(method).uri(path);
+    let request = request.header("authorization", format!("Bearer {user}"));
+    request.header("content-type", media_type).body(Arriving::whole(body.into())).unwrap()
+}
+
+/// The response, as soon as it has begun.
+pub(crate) async fn send(ready: &Ready, request: Request<Arriving>) -> Response<Body> {
+    let connection = Arc::new(ConnectionInfo::new((Ipv4Addr::LOCALHOST, 0).into(), None));
+    Box::pin(Service(Arc::clone(&ready.server)).serve(request, connection)).await
+}
+
+/// The whole body of a response, which must be a success.
+pub(crate) async fn succeed(ready: &Ready, request: Request<Arriving>) -> Bytes {
+    let sent = format!("{} {}", request.method(), request.uri());
+    let (head, body) = send(ready, request).await.into_parts();
+    let body = body.collect().await.unwrap().to_bytes();
+    assert!(head.status.is_success(), "{sent}: {}", String::from_utf8_lossy(&body));
+    body
+}

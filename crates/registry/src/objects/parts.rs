@@ -1,0 +1,273 @@
+//! The parts of an object that Tables, metadata-only responses and other versions need, taken from
+//! its text. Each function returns `None` if the object must be parsed whole instead.
+
+use std::borrow::Cow;
+use std::sync::{Arc, Weak};
+
+use api::internal::{Order, push_object, push_value};
+use api::meta::ObjectMeta;
+use api::schema::{Described as _, Shape, TypeDef};
+use api::time::Timestamp;
+use codec::internal::{Projection, leading_metadata, message_of_text};
+use codec::json::Members;
+use codec::protobuf::partial_object_metadata;
+use custom::definition::Cell;
+use parking_lot::Mutex;
+use serde_json::Value;
+
+use super::{Object, VERSION_START};
+use crate::resources::custom::printer::Columns;
+use crate::resources::{Layout, Resource};
+use crate::work::{self, Cost};
+
+/// The fields of a row are kept with an object whose text is at least this many times as long.
+const KEPT_ROW_RATIO: usize = 7;
+/// The work of making a row from its fields.
+const ROW_COST: Cost = Cost::parsing(100);
+
+/// What an object keeps of its row. Neither form has ages, since they change.
+#[derive(Debug, Clone)]
+pub(super) enum KeptRow {
+    /// The fields that the row reads, as JSON.
+    Fields { projection: Arc<Projection>, json: Box<str> },
+    /// The cells in each version of a large custom resource whose columns search much of it.
+    Cells(Arc<Mutex<Vec<VersionCells>>>),
+}
+
+#[derive(Debug)]
+pub(super) struct VersionCells {
+    columns: Weak<Columns>,
+    cells: Vec<Cell>,
+}
+
+/// An object's row in a Table.
+#[derive(Debug)]
+pub struct Row {
+    /// One for each column.
+    pub cells: Vec<Value>,
+    /// The row's conditions, if it has any.
+    pub conditions: Option<Value>,
+}
+
+/// The object's row in the version of `resource`, with ages relative to `now`.
+#[must_use]
+pub fn row(object: &Object, resource: &Resource, now: Timestamp) -> Option<Row> {
+    let shown = |cells: &[Cell]| Row { cells: Columns::shown(cells, now), conditions: None };
+    if let Some(row) = object.with_kept_cells(resource, shown) {
+        return Some(row);
+    }
+    let fields = row_fields(object, resource)?;
+    if let Some(columns) = &resource.columns
+        && Cost::parsing(object.json.len()).is_long()
+        && let KeptRow::Cells(kept) =
+            &**object.row.get_or_init(|| Box::new(KeptRow::Cells(Arc::default())))
+    {
+        let cells = columns.evaluate(&fields);
+        let row = shown(&cells);
+        let bytes: usize = row.cells.iter().map(api::json::min_size).sum();
+        let mut kept = kept.lock();
+        kept.retain(|it| {
+            it.columns.strong_count() > 0 && it.columns.as_ptr() != Arc::as_ptr(columns)
+        });
+        if bytes * KEPT_ROW_RATIO <= object.json.len() {
+            kept.push(VersionCells { columns: Arc::downgrade(columns), cells });
+        }
+        return Some(row);
+    }
+    let printer = &resource.printer;
+    Some(Row { cells: printer.cells(&fields, now), conditions: printer.row_conditions(&fields) })
+}
+
+/// The object with only the fields that its Table row reads, in the version of `resource`.
+#[must_use]
+pub fn row_fields(object: &Object, resource: &Resource) -> Option<Value> {
+    let projection = resource.row_fields.as_ref()?;
+    let parse = |json: &str| Some(resource.to_served(api::json::parse(json.as_bytes())?));
+    if let Some(kept) = object.kept_fields(resource) {
+        return parse(kept);
+    }
+    let json = projection.apply(&object.with_head("{"))?;
+    let fields = work::parse_stored(json.len(), || parse(&json));
+    if json.len() * KEPT_ROW_RATIO <= object.json.len() {
+        let kept = KeptRow::Fields { projection: Arc::clone(projection), json: json.into() };
+        object.row.get_or_init(|| Box::new(kept));
+    }
+    fields
+}
+
+/// The work of [`row`], or of parsing the object instead.
+#[must_use]
+pub fn row_cost(object: &Object, resource: &Resource) -> Cost {
+    let kept_bytes = object.kept_fields(resource).map(str::len);
+    let kept_bytes = kept_bytes.or_else(|| object.with_kept_cells(resource, |_| 0));
+    ROW_COST + Cost::scanning(kept_bytes.unwrap_or(object.json.len()))
+}
+
+/// The length of the object's metadata as JSON.
+#[must_use]
+pub fn metadata_len(object: &Object) -> usize {
+    object.metadata.json.len()
+}
+
+/// Appends the metadata as JSON, with its fields in the order of ObjectMeta. On failure `out` may
+/// have gained a part of it.
+pub fn push_metadata(object: &Object, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
+    if !object.has_served_metadata(resource) {
+        return None;
+    }
+    if object.layout == Layout::Typed {
+        object.push_stored_metadata(out);
+        return Some(());
+    }
+    let sorted = object.stored_metadata()?;
+    push_in_order(ObjectMeta::type_def()?, &Members::parse(&sorted)?, out)
+}
+
+/// The object as the protobuf message PartialObjectMetadata.
+#[must_use]
+pub fn metadata_message<'o>(object: &'o Object, resource: &Resource) -> Option<Cow<'o, [u8]>> {
+    if !object.has_served_metadata(resource) {
+        return None;
+    }
+    // Each built-in message starts with its metadata.
+    let whole = object.message.get().and_then(Option::as_deref);
+    if let Some(metadata) = whole.and_then(leading_metadata) {
+        return Some(metadata.into());
+    }
+    let mut json = Vec::with_capacity(object.metadata.json.len() + 64);
+    json.extend_from_slice(br#"{"metadata":"#);
+    object.push_stored_metadata(&mut json);
+    json.push(b'}');
+    message_of_text(partial_object_metadata(), &json).map(Cow::Owned)
+}
+
+/// Whether [`Object::push_full_json`] writes the same as encoding [`Object::value`] would.
+#[must_use]
+pub fn is_written_as_its_value(object: &Object, resource: &Resource) -> bool {
+    // Pruning by another schema leaves embedded metadata in an order of its own.
+    object.raw.is_none() && (resource.is_stored_as_served() || resource.has_storage_schema)
+}
+
+/// Appends a struct with its fields in the order of its type.
+fn push_in_order(type_def: &TypeDef, members: &Members<'_>, out: &mut Vec<u8>) -> Option<()> {
+    let mut written = 0;
+    out.push(b'{');
+    for field in &type_def.fields {
+        let Some(text) = members.get(&field.name) else { continue };
+        let start = if written == 0 { "\"" } else { ",\"" };
+        [start, &field.name, "\":"].iter().for_each(|part| out.extend_from_slice(part.as_bytes()));
+        written += 1;
+        let Some(item_type) = struct_in_list(&field.shape) else {
+            out.extend_from_slice(text.as_bytes());
+            continue;
+        };
+        let items: Vec<Members<'_>> = serde_json::from_str(text).ok()?;
+        out.push(b'[');
+        for (index, item) in items.iter().enumerate() {
+            if index > 0 {
+                out.push(b',');
+            }
+            push_in_order(item_type, item, out)?;
+        }
+        out.push(b']');
+    }
+    out.push(b'}');
+    (written == members.iter().count()).then_some(())
+}
+
+fn struct_in_list(shape: &Shape) -> Option<&TypeDef> {
+    let Shape::List(list) = shape else { return None };
+    let Shape::Struct(type_def) = &list.item else { return None };
+    Some(type_def)
+}
+
+impl Object {
+    fn kept_fields(&self, resource: &Resource) -> Option<&str> {
+        let KeptRow::Fields { projection, json } = &**self.row.get()? else { return None };
+        (Some(projection) == resource.row_fields.as_ref()).then_some(json)
+    }
+
+    fn with_kept_cells<T>(
+        &self,
+        resource: &Resource,
+        read: impl FnOnce(&[Cell]) -> T,
+    ) -> Option<T> {
+        let KeptRow::Cells(kept) = &**self.row.get()? else { return None };
+        let columns = Arc::as_ptr(resource.columns.as_ref()?);
+        kept.lock().iter().find(|kept| kept.columns.as_ptr() == columns).map(|it| read(&it.cells))
+    }
+
+    /// Whether `resource` shows the metadata as it is stored. A built-in conversion may change it.
+    fn has_served_metadata(&self, resource: &Resource) -> bool {
+        resource.shows_stored_metadata && !self.metadata.json.is_empty()
+    }
+
+    /// Where the metadata starts in `self.json`, of which it is a slice.
+    fn metadata_start(&self) -> usize {
+        self.metadata.json.as_ptr().addr() - self.json.as_ptr().addr()
+    }
+
+    /// Appends the metadata's text, with the resourceVersion.
+    fn push_stored_metadata(&self, out: &mut Vec<u8>) {
+        let json = &self.metadata.json;
+        let Some(at) = self.version_at else { return out.extend_from_slice(json) };
+        let (before, after) = json.split_at(at - self.metadata_start());
+        let version = self.metadata.resource_version.as_bytes();
+        for part in [before, VERSION_START, version, b"\"", after] {
+            out.extend_from_slice(part);
+        }
+    }
+
+    fn stored_metadata(&self) -> Option<String> {
+        let mut json = Vec::with_capacity(self.metadata.json.len() + 64);
+        self.push_stored_metadata(&mut json);
+        String::from_utf8(json).ok()
+    }
+
+    /// Appends a custom resource in a version that its CRD converts to without a webhook.
+    pub(super) fn push_in_other_version(
+        &self,
+        resource: &Resource,
+        out: &mut Vec<u8>,
+    ) -> Option<()> {
+        if self.layout != Layout::Sorted || self.metadata.json.is_empty() {
+            return None;
+        }
+        let start = out.len();
+        self.push_renamed(resource, out).or_else(|| self.push_pruned(resource, out))?;
+        debug_assert_eq!(String::from_utf8_lossy(&out[start..]), {
+            let mut json = String::new();
+            push_value(&mut json, &self.value(resource), Order::Sorted);
+            json
+        });
+        Some(())
+    }
+
+    /// If both versions have the same schema, only `apiVersion` changes.
+    fn push_renamed(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
+        const HEAD: &[u8] = br#"{"apiVersion":""#;
+        let rest = self.json.strip_prefix(HEAD).filter(|_| resource.has_storage_schema)?;
+        let stored_end = HEAD.len() + rest.iter().position(|byte| *byte == b'"')?;
+        out.extend_from_slice(HEAD);
+        out.extend_from_slice(resource.api_version().as_bytes());
+        self.push_from(stored_end, out);
+        Some(())
+    }
+
+    /// Converts all but the metadata, which conversion does not change and is often the larger part.
+    fn push_pruned(&self, resource: &Resource, out: &mut Vec<u8>) -> Option<()> {
+        let (before, rest) = self.json.split_at(self.metadata_start());
+        let content = [before, b"{}", &rest[self.metadata.json.len()..]].concat();
+        let content = work::parse_stored(content.len(), || api::json::parse(&content))?;
+        let content = resource.to_served(content);
+        let metadata = self.stored_metadata()?;
+        let mut json = String::with_capacity(self.item_len());
+        let push_field = |json: &mut String, name: &str, field: &Value| match name {
+            "metadata" => json.push_str(&metadata),
+            _ => push_value(json, field, Order::Sorted),
+        };
+        push_object(&mut json, content.as_object()?.iter(), Order::Sorted, push_field);
+        out.extend_from_slice(json.as_bytes());
+        Some(())
+    }
+}

@@ -1,0 +1,267 @@
+//! Keeps CPU-bound work off the threads that serve connections and feed the watch caches.
+//!
+//! tokio cannot preempt a task, so a request runs in *steps*: one step is one poll of its future. A
+//! short step runs on the connection's thread. A long one first waits for a *turn*, and runs after
+//! the thread's other tasks have moved to another thread. The server hands out the turns. This module
+//! is how code inside a step says what it is about to do.
+
+use std::cell::Cell;
+use std::future::poll_fn;
+use std::ops::Add;
+
+use storage::internal::run_blocking;
+
+/// The most work that a step may plan on a connection's thread: about 2 ms.
+const SHORT_MAX: Cost = Cost(24 * 1024);
+/// The work after which a long step ends at the next object, so that others get their turn.
+const TURN_MAX: Cost = Cost(256 * 1024);
+/// A step that has parsed this much stored JSON leaves its thread, even though it has no turn.
+const PARSED_BYTES_MAX: usize = 128 * 1024;
+
+/// An amount of CPU work. The unit is one byte of an object that is decoded, changed and validated.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Cost(usize);
+
+impl Cost {
+    /// No work worth counting.
+    pub const NONE: Self = Self(0);
+    /// Work that is not known to be short.
+    pub const LONG: Self = Self(SHORT_MAX.0 + 1);
+
+    /// Building values from text, and working on them.
+    #[must_use]
+    pub const fn parsing(bytes: usize) -> Self {
+        Self(bytes)
+    }
+
+    /// One pass over text, such as compressing it or encoding it as protobuf.
+    #[must_use]
+    pub const fn scanning(bytes: usize) -> Self {
+        Self(bytes / 4)
+    }
+
+    /// Copying text into a response.
+    #[must_use]
+    pub const fn copying(bytes: usize) -> Self {
+        Self(bytes / 8)
+    }
+
+    /// Whether it is too much for a connection's thread.
+    #[must_use]
+    pub fn is_long(self) -> bool {
+        self > SHORT_MAX
+    }
+}
+
+impl Add for Cost {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self(self.0.saturating_add(other.0))
+    }
+}
+
+impl std::iter::Sum for Cost {
+    fn sum<I: Iterator<Item = Self>>(costs: I) -> Self {
+        costs.fold(Self::NONE, Add::add)
+    }
+}
+
+/// Where a step runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Place {
+    /// On a connection's thread. It can ask for a turn.
+    Connection,
+    /// In a turn, off that thread.
+    Turn,
+    /// In a controller's task. There are few of those, so they need no turns.
+    Controller,
+}
+
+/// What a step has done so far.
+#[derive(Debug, Clone, Copy)]
+pub struct Step {
+    place: Place,
+    planned: Cost,
+    parsed_bytes: usize,
+    /// Whether the following steps need turns.
+    pub needs_turns: bool,
+    /// Whether the thread's other tasks were moved to another thread.
+    pub has_left_thread: bool,
+}
+
+thread_local! {
+    static STEP: Cell<Option<Step>> = const { Cell::new(None) };
+}
+
+/// Changes the current step; `None` outside of one.
+fn with_step<T>(change: impl FnOnce(&mut Step) -> T) -> Option<T> {
+    let mut step = STEP.get()?;
+    let result = change(&mut step);
+    STEP.set(Some(step));
+    Some(result)
+}
+
+/// Ends a step, also if it panics.
+struct Restore(Option<Step>);
+
+impl Drop for Restore {
+    fn drop(&mut self) {
+        STEP.set(self.0);
+    }
+}
+
+/// Runs one step. `needs_turns` is what the previous step reported.
+pub fn run_step<T>(place: Place, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, Step) {
+    let has_left_thread = place == Place::Turn;
+    let begun = Step { place, planned: Cost::NONE, parsed_bytes: 0, needs_turns, has_left_thread };
+    let _restore = Restore(STEP.replace(Some(begun)));
+    let output = run_blocking(has_left_thread, poll);
+    (output, STEP.get().unwrap_or(begun))
+}
+
+/// Runs a controller, whose steps leave their thread when they parse much.
+pub async fn run_controller<F: Future>(controller: F) -> F::Output {
+    let mut controller = Box::pin(controller);
+    poll_fn(|context| run_step(Place::Controller, false, || controller.as_mut().poll(context)).0)
+        .await
+}
+
+/// Says that the caller is about to do this much work. If that is too much for the current step,
+/// the step ends, and the work is done in a turn. Outside a request it does nothing.
+pub async fn announce(cost: Cost) {
+    let ends_step = with_step(|step| {
+        let has_worked = step.planned > Cost::NONE;
+        step.planned = step.planned + cost;
+        step.needs_turns |= step.planned.is_long();
+        match step.place {
+            Place::Connection => step.planned.is_long(),
+            Place::Turn => has_worked && step.planned > TURN_MAX,
+            Place::Controller => false,
+        }
+    });
+    if ends_step == Some(true) {
+        end_step().await;
+        with_step(|step| step.planned = cost);
+    }
+}
+
+/// Lets others run before long work is repeated.
+pub(crate) async fn give_up_turn() {
+    if has_turn() {
+        end_step().await;
+    }
+}
+
+/// Ends the current step. The next one follows when the thread has polled its sockets.
+pub async fn end_step() {
+    tokio::task::yield_now().await;
+}
+
+/// Awaits a future that does little but wait, such as for a request's body, without taking a turn
+/// for each piece that arrives. The work that was announced before is announced again afterwards.
+pub async fn without_turns<F: Future>(waiting: F) -> F::Output {
+    let planned = with_step(|step| {
+        let planned = std::mem::take(&mut step.planned);
+        if std::mem::take(&mut step.needs_turns) { planned.max(Cost::LONG) } else { planned }
+    });
+    let output = waiting.await;
+    announce(planned.unwrap_or_default()).await;
+    output
+}
+
+/// Whether the current step has a turn.
+pub(crate) fn has_turn() -> bool {
+    STEP.get().is_some_and(|step| step.place == Place::Turn)
+}
+
+/// Parses stored JSON. This catches the objects that nobody announced, such as those that an
+/// admission plugin or a controller reads: once they add up, the step leaves its thread.
+pub(crate) fn parse_stored<T>(bytes: usize, parse: impl FnOnce() -> T) -> T {
+    let must_leave = with_step(|step| {
+        step.parsed_bytes += bytes;
+        let is_much = step.parsed_bytes > PARSED_BYTES_MAX;
+        step.has_left_thread |= is_much;
+        step.needs_turns |= is_much;
+        is_much
+    });
+    run_blocking(must_leave.unwrap_or(bytes > PARSED_BYTES_MAX), parse)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+
+    use tokio::sync::oneshot;
+
+    use super::*;
+
+    /// Where each step of a future runs.
+    fn places(future: impl Future) -> Vec<Place> {
+        let mut future = pin!(future);
+        let mut context = Context::from_waker(Waker::noop());
+        let mut places = Vec::new();
+        let mut needs_turns = false;
+        loop {
+            let place = if needs_turns { Place::Turn } else { Place::Connection };
+            places.push(place);
+            let (polled, step) =
+                run_step(place, needs_turns, || future.as_mut().poll(&mut context));
+            if polled.is_ready() {
+                return places;
+            }
+            needs_turns = step.needs_turns;
+        }
+    }
+
+    #[test]
+    fn short_work_stays_on_the_connections_thread() {
+        assert_eq!(places(announce(SHORT_MAX)), [Place::Connection]);
+        assert_eq!(places(announce(Cost::LONG)), [Place::Connection, Place::Turn]);
+    }
+
+    #[test]
+    fn many_objects_are_cut_into_turns() {
+        let objects = async {
+            for _ in 0..6 {
+                announce(Cost::parsing(100 * 1024)).await;
+            }
+        };
+        assert_eq!(places(objects), [Place::Connection, Place::Turn, Place::Turn, Place::Turn]);
+    }
+
+    #[test]
+    fn waiting_for_a_body_takes_no_turns() {
+        let request = async {
+            announce(Cost::LONG).await;
+            without_turns(end_step()).await;
+        };
+        assert_eq!(
+            places(request),
+            [Place::Connection, Place::Turn, Place::Connection, Place::Turn]
+        );
+    }
+
+    #[test]
+    fn the_body_adds_to_what_was_announced_before_it() {
+        let request = async {
+            announce(SHORT_MAX).await;
+            without_turns(end_step()).await;
+            announce(Cost::parsing(1)).await;
+        };
+        assert_eq!(places(request), [Place::Connection, Place::Connection, Place::Turn]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn a_controller_that_parses_much_blocks_no_other_task() {
+        let controller = tokio::spawn(run_controller(async {
+            let (sender, receiver) = oneshot::channel();
+            tokio::spawn(async move { sender.send(7) });
+            parse_stored(PARSED_BYTES_MAX, || ());
+            // Blocks the only worker thread, which the sending task needs.
+            parse_stored(1, || receiver.blocking_recv())
+        }));
+        assert_eq!(controller.await.unwrap(), Ok(7));
+    }
+}
