@@ -9,6 +9,8 @@ async fn seen(server: &Running, connector: &TlsConnector) -> String {
 
 async fn seen_on(stream: &mut TlsStream<TcpStream>) -> String {
     send_get(stream, "/").await;
+    // The head is read apart, because its date can be a Wednesday.
+    read_until(stream, "\r\n\r\n").await;
     let text = read_until(stream, "ed").await;
     text.rsplit(' ').next().unwrap().to_owned()
 }
