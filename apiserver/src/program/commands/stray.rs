@@ -32,7 +32,13 @@ pub(crate) fn explain(mut parser: Command, arguments: &[OsString], error: &clap:
     let (message, hint) = if command.has_subcommands() && !is_flag_value {
         let message = format!("unknown command {} for {}", go_quote(word), go_quote(&typed));
         let hint = duration_hint(command, arguments, word);
-        (message, hint.or_else(|| Some(command_hint(command, &typed, word, error))))
+        match hint.or_else(|| command_hint(command, &typed, word, error)) {
+            Some(hint) => (message, Some(hint)),
+            None => {
+                let names: Vec<_> = command.get_subcommands().map(Command::get_name).collect();
+                (format!("{message}. The commands are: {}", names.join(", ")), None)
+            }
+        }
     } else {
         let takes_some = command.get_positionals().any(|argument| !argument.is_last_set());
         let limit = if takes_some { "any more" } else { "any" };
@@ -68,25 +74,26 @@ fn duration_hint(command: &Command, arguments: &[OsString], word: &str) -> Optio
     flag.is_require_equals_set().then(|| did_you_mean(&format!("{before}={word}")))
 }
 
-fn command_hint(parent: &Command, typed: &str, word: &str, error: &clap::Error) -> String {
+fn command_hint(parent: &Command, typed: &str, word: &str, error: &clap::Error) -> Option<String> {
     let is_program = !typed.contains(' ');
     if is_program && SERVING.contains(&word) {
-        return "Did you mean \"apiserver\" without a command, which starts the server, or \
+        return Some(
+            "Did you mean \"apiserver\" without a command, which starts the server, or \
                 \"apiserver run -- COMMAND\"?"
-            .to_owned();
+                .to_owned(),
+        );
     }
     let mut groups = parent.get_subcommands().filter(|group| group.get_name() != "help");
     if let Some(group) = groups.find(|group| group.find_subcommand(word).is_some()) {
-        return did_you_mean(&format!("{} {word}", group.get_name()));
+        return Some(did_you_mean(&format!("{} {word}", group.get_name())));
     }
     // Of several suggestions the last is the closest.
     if let Some(ContextValue::Strings(similar)) = error.get(ContextKind::SuggestedSubcommand)
         && let Some(closest) = similar.last()
     {
-        return did_you_mean(closest);
+        return Some(did_you_mean(closest));
     }
-    let names: Vec<_> = parent.get_subcommands().map(Command::get_name).collect();
-    format!("The commands are: {}", names.join(", "))
+    None
 }
 
 /// The flag of `command` that most likely takes this path.
@@ -147,7 +154,7 @@ mod tests {
             ("kind-config a b", "\"apiserver kind-config\" does not take any more arguments"),
             ("version a", "\"apiserver version\" does not take any arguments"),
             ("run kubectl", "\"apiserver run\" does not take any arguments"),
-            ("apf zzz", "unknown command \"zzz\" for \"apiserver apf\"\nThe commands are: explain"),
+            ("apf zzz", "unknown command \"zzz\" for \"apiserver apf\". The commands are: explain"),
             ("top", "unknown command \"top\" for \"apiserver\"\nDid you mean \"apf top\"?"),
             ("serve", "unknown command \"serve\" for \"apiserver\"\nDid you mean \"apiserver\" w"),
         ] {
