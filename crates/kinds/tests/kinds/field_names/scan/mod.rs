@@ -1,29 +1,31 @@
-//! Finds the paths of field names that Rust sources read.
+//! Finds the paths of field names that Rust sources read or write.
 //!
 //! The scan runs the code in outline. It knows string literals and the path by which a JSON value
 //! was reached, and follows both through variables, constants, loops, closures and calls. A helper
 //! that takes a field name therefore needs no registration. Of a value that it cannot follow, the
 //! path starts afresh, which makes the check weaker but not wrong.
 
+mod definitions;
+mod macros;
+
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::rc::Rc;
 
-use proc_macro2::{LineColumn, TokenStream, TokenTree};
-use syn::parse::{ParseStream, Parser};
+use proc_macro2::LineColumn;
 use syn::visit::{self, Visit};
-use syn::{
-    Block, Expr, ExprClosure, ExprMethodCall, FnArg, ImplItem, Item, Lit, Pat, Stmt, UseTree,
-};
+use syn::{Block, Expr, ExprClosure, ExprMethodCall, FnArg, Item, Lit, Pat, Stmt};
+
+use super::sources::Source;
 
 /// Methods whose first argument is a field name: those of `api::json::Fields`, `Value` and `Map`.
-pub(crate) const ACCESSORS: &str = "member text int flag items texts entries sorted has is_blank \
+pub(super) const ACCESSORS: &str = "member text int flag items texts entries sorted has is_blank \
     set set_default set_absent take_member ensure present_mut items_mut add_missing push_item get \
-    get_mut contains_key remove shift_remove";
+    get_mut contains_key remove shift_remove swap_remove entry";
 /// Methods that return their receiver, or some of its items.
 const TRANSPARENT: &str = "iter iter_mut into_iter flatten as_array as_array_mut as_object \
     as_object_mut as_ref as_mut as_slice as_str clone cloned copied to_owned filter find first \
-    last rev skip take unwrap_or_default";
+    last rev skip take unwrap_or_default into to_string collect";
 /// Methods that call their last argument with each item and return the results.
 const MAPPING: &str = "map flat_map filter_map find_map and_then";
 /// Other methods that call their last argument with each item.
@@ -31,29 +33,15 @@ const VISITING: &str =
     "any all filter find for_each is_some_and is_none_or position retain map_or map_or_else";
 
 /// Whether `method` is one of the space-separated `methods`.
-pub(crate) fn is_among(methods: &str, method: &str) -> bool {
+pub(super) fn is_among(methods: &str, method: &str) -> bool {
     methods.split(' ').any(|each| each == method)
 }
 
-/// A parsed source file.
-pub(crate) struct Source {
-    pub(crate) path: PathBuf,
-    pub(crate) file: syn::File,
-}
-
-impl Source {
-    /// The file's module as a path without extension, such as `kinds/src/groups/batch`.
-    pub(crate) fn module(&self) -> PathBuf {
-        let is_root = self.path.ends_with("mod.rs") || self.path.ends_with("lib.rs");
-        if is_root { self.path.with_file_name("") } else { self.path.with_extension("") }
-    }
-}
-
 /// The position of a string literal: an index into the sources, and its line and column.
-pub(crate) type Position = (usize, LineColumn);
+pub(super) type Position = (usize, LineColumn);
 
 /// For each name and the literal that it comes from, the paths of the values it is read from.
-pub(crate) type Reads = BTreeMap<(Position, String), BTreeSet<Vec<String>>>;
+pub(super) type Reads = BTreeMap<(Position, String), BTreeSet<Vec<String>>>;
 
 /// What is known of the value of an expression.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -64,6 +52,8 @@ enum Known {
     /// The items of an array or iterator, or the results of the branches of an `if` or `match`.
     AnyOf(Vec<Self>),
     Tuple(Vec<Self>),
+    /// The keys and values of an object in a `json!` literal.
+    Object(Vec<(Self, Self)>),
     /// An index into `Scan::closures`.
     Closure(usize),
     /// An index into `Scan::definitions`.
@@ -120,7 +110,7 @@ struct Scan<'s> {
 }
 
 /// Every name that the non-test code of `sources` reads or writes.
-pub(crate) fn reads(sources: &[Source]) -> Reads {
+pub(super) fn reads(sources: &[Source]) -> Reads {
     let mut scan = Scan { sources, ..Scan::default() };
     for (index, source) in sources.iter().enumerate() {
         scan.define(index, &source.file.items);
@@ -131,114 +121,9 @@ pub(crate) fn reads(sources: &[Source]) -> Reads {
     scan.reads
 }
 
-/// Whether the attributes include `#[cfg(test)]`.
-pub(crate) fn is_test(attributes: &[syn::Attribute]) -> bool {
-    let lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
-    lists.into_iter().any(|list| list.path.is_ident("cfg") && list.tokens.to_string() == "test")
-}
-
 impl<'s> Scan<'s> {
-    fn define(&mut self, source: usize, items: &'s [Item]) {
-        for item in items {
-            match item {
-                Item::Fn(item) if !is_test(&item.attrs) => {
-                    self.add(source, &item.sig.ident, Body::Function(&item.sig, &item.block));
-                }
-                Item::Use(item) => self.import(source, &item.tree, Vec::new()),
-                Item::Const(item) => self.add(source, &item.ident, Body::Constant(&item.expr)),
-                Item::Static(item) => self.add(source, &item.ident, Body::Constant(&item.expr)),
-                Item::Impl(item) if !is_test(&item.attrs) => {
-                    for item in &item.items {
-                        if let ImplItem::Fn(item) = item {
-                            let body = Body::Function(&item.sig, &item.block);
-                            self.add(source, &item.sig.ident, body);
-                        }
-                    }
-                }
-                Item::Mod(syn::ItemMod { attrs, content: Some((_, items)), .. })
-                    if !is_test(attrs) =>
-                {
-                    self.define(source, items);
-                }
-                _ => {}
-            }
-        }
-    }
-
-    fn add(&mut self, source: usize, name: &syn::Ident, body: Body<'s>) {
-        self.by_name.entry(name.to_string()).or_default().push(self.definitions.len());
-        self.definitions.push(Definition { source, body });
-    }
-
-    fn import(&mut self, source: usize, tree: &UseTree, mut target: Vec<String>) {
-        let (name, alias) = match tree {
-            UseTree::Path(path) => {
-                target.push(path.ident.to_string());
-                return self.import(source, &path.tree, target);
-            }
-            UseTree::Group(group) => {
-                group.items.iter().for_each(|tree| self.import(source, tree, target.clone()));
-                return;
-            }
-            UseTree::Name(name) => (&name.ident, None),
-            UseTree::Rename(rename) => (&rename.ident, Some(rename.rename.to_string())),
-            UseTree::Glob(_) => return,
-        };
-        target.extend((name != "self").then(|| name.to_string()));
-        let alias = alias.or_else(|| target.last().cloned()).unwrap();
-        if target[0] != alias {
-            self.imports.insert(self.sources[source].module().join(alias), target);
-        }
-    }
-
-    /// The path of the item that `segments` name in `module`, with every `use` followed.
-    fn absolute(&self, module: &Path, segments: &[String]) -> PathBuf {
-        let mut path = module.to_owned();
-        for segment in segments {
-            path = match (segment.as_str(), self.imports.get(&path.join(segment))) {
-                ("crate", _) => module.iter().take(2).collect(),
-                ("super", _) => path.parent().unwrap().to_owned(),
-                ("self" | "Self", _) => path,
-                (_, Some(target)) => self.absolute(&path, target),
-                (_, None) => path.join(segment),
-            };
-        }
-        path
-    }
-
-    /// The function or constant that `segments` name in the current file.
-    fn resolve_path(&self, segments: &[String]) -> Option<usize> {
-        let path = self.absolute(&self.sources[self.current().source].module(), segments);
-        let namesakes = self.by_name.get(path.file_name()?.to_str()?)?;
-        let exact = namesakes.iter().copied().find(|&index| {
-            let Definition { source, body } = self.definitions[index];
-            !body.has_self() && Some(&*self.sources[source].module()) == path.parent()
-        });
-        let (name, modules) = segments.split_last()?;
-        exact.or_else(|| self.resolve(modules.last().cloned(), name, false))
-    }
-
     fn current(&self) -> &Definition<'s> {
         &self.definitions[*self.stack.last().unwrap()]
-    }
-
-    /// The definition of that name that is nearest to the current file, unless there is a tie.
-    fn resolve(&self, module: Option<String>, name: &str, is_method: bool) -> Option<usize> {
-        let here = &self.sources[self.current().source].path;
-        let module = module.filter(|module| !is_among("Self self super crate", module));
-        let mut found = Vec::new();
-        for &index in self.by_name.get(name)? {
-            let Definition { source, body } = self.definitions[index];
-            let path = &self.sources[source].path;
-            let in_module =
-                module.as_ref().is_none_or(|name| path.with_extension("").ends_with(name));
-            if in_module && body.has_self() == is_method && (!is_method || path == here) {
-                found.push((path.iter().zip(here).take_while(|(a, b)| a == b).count(), index));
-            }
-        }
-        found.sort_unstable();
-        let (nearness, index) = found.pop()?;
-        found.last().is_none_or(|(next, _)| *next < nearness).then_some(index)
     }
 
     fn run(&mut self, index: usize, arguments: Vec<Known>) -> Known {
@@ -387,6 +272,8 @@ impl<'s> Scan<'s> {
                 let segments = path.path.segments.iter().map(|each| each.ident.to_string());
                 self.lookup(&segments.collect::<Vec<_>>())
             }
+            // In the table of a macro, `"name" ["alias"]` parses as an index but is none.
+            Expr::Index(index) if matches!(*index.expr, Expr::Lit(_)) => UNKNOWN,
             Expr::Index(index) => {
                 let (object, name) = (self.eval(&index.expr), self.eval(&index.index));
                 self.read(object, name)
@@ -409,7 +296,9 @@ impl<'s> Scan<'s> {
                 UNKNOWN
             }
             Expr::Assign(assignment) => {
-                self.eval_all([&*assignment.left, &*assignment.right]);
+                let place = self.eval(&assignment.left);
+                let value = self.eval(&assignment.right);
+                self.write(&place, value);
                 if let Expr::Path(path) = &*assignment.left
                     && let Some(name) = path.path.get_ident()
                     && let Some(variable) = self.variable(&name.to_string())
@@ -470,7 +359,7 @@ impl<'s> Scan<'s> {
                 let items = receiver.each().into_iter();
                 Known::AnyOf(items.map(|item| Known::Tuple(vec![UNKNOWN, item])).collect())
             }
-            Some(more) if is("chain") => Known::AnyOf(vec![receiver, more]),
+            Some(more) if is("chain or unwrap_or") => Known::AnyOf(vec![receiver, more]),
             Some(pointers) if is("pointer pointer_mut") => {
                 let results = pointers.each().into_iter().map(|pointer| {
                     let Known::Text(pointer, position) = pointer else { return UNKNOWN };
@@ -489,12 +378,16 @@ impl<'s> Scan<'s> {
                 }
                 UNKNOWN
             }
-            Some(name) if is(ACCESSORS) => {
+            // With one argument, `insert` adds to a set.
+            Some(name) if is(ACCESSORS) || (is("insert") && arguments.len() == 2) => {
                 let field = self.read(receiver, name);
+                if let Some(value) = arguments.get(1) {
+                    self.write(&field, value.clone());
+                }
                 // These yield the keys and values of the field, not the field.
                 if is("entries sorted") { UNKNOWN } else { field }
             }
-            _ => match self.resolve(None, &method, true) {
+            _ => match self.resolve_method(&call.receiver, &method) {
                 Some(index) => self.run(index, arguments),
                 None => UNKNOWN,
             },
@@ -506,8 +399,9 @@ impl<'s> Scan<'s> {
         for object in objects.each() {
             for name in &names {
                 fields.insert(match name {
-                    // A brace is a part of a `format!` string that is not known.
-                    Known::Text(name, position) if !name.contains('{') => {
+                    // A brace is a part of a `format!` string that is not known, and an empty
+                    // name is a map key, such as the core group.
+                    Known::Text(name, position) if !name.is_empty() && !name.contains('{') => {
                         let mut path =
                             if let Known::Json(path) = &object { path.clone() } else { Vec::new() };
                         self.reads
@@ -524,37 +418,15 @@ impl<'s> Scan<'s> {
         Known::AnyOf(fields.into_iter().collect())
     }
 
-    fn invocation(&mut self, invocation: &syn::Macro) -> Known {
-        let values = self.tokens(invocation.tokens.clone());
-        match values.first() {
-            Some(Known::Text(template, position)) if invocation.path.is_ident("format") => {
-                let mut text = template.clone();
-                for name in template.split(['{', '}']).skip(1).step_by(2) {
-                    if let Known::Text(value, _) = self.lookup(&[name.to_owned()]) {
-                        text = text.replace(&format!("{{{name}}}"), &value);
-                    }
-                }
-                Known::Text(text, *position)
+    /// Notes the keys of the `json!` literals in `value` as fields of `place`.
+    fn write(&mut self, place: &Known, value: Known) {
+        for literal in value.each() {
+            let Known::Object(members) = literal else { continue };
+            for (key, member) in members {
+                let field = self.read(place.clone(), key);
+                self.write(&field, member);
             }
-            _ if invocation.path.is_ident("vec") => Known::AnyOf(values),
-            _ => UNKNOWN,
         }
-    }
-
-    /// Evaluates whatever parses as an expression among the arguments of a macro.
-    fn tokens(&mut self, tokens: TokenStream) -> Vec<Known> {
-        let parser = |input: ParseStream<'_>| {
-            let mut values = Vec::new();
-            while !input.is_empty() {
-                if input.fork().parse::<Expr>().is_ok() {
-                    values.push(self.eval(&input.parse()?));
-                } else if let TokenTree::Group(group) = input.parse()? {
-                    self.tokens(group.stream());
-                }
-            }
-            Ok(values)
-        };
-        parser.parse2(tokens).unwrap_or_default()
     }
 }
 
