@@ -28,7 +28,8 @@ const CRATES: &[&str] = &[
     "controllers",
     "apiserver",
     "e2e",
-    "released",
+    // Only tests may use `eventually`, so no crate is above it.
+    "eventually released",
 ];
 
 /// Crates that must work without an HTTP server, and what they may therefore not depend on.
