@@ -5,6 +5,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
+use eventually::wait_for;
 use parking_lot::Mutex;
 
 use super::journal::Stored;
@@ -87,9 +88,9 @@ impl Disk {
 
     /// Waits until the disk has received this many operations.
     async fn wait_for(&self, times: usize) {
-        while self.operations.lock().len() < times {
-            tokio::task::yield_now().await;
-        }
+        wait_for(&format!("{times} operations"))
+            .until_async(async || self.operations.lock().len(), |count| *count >= times)
+            .await;
     }
 }
 
@@ -221,9 +222,8 @@ async fn large_records_are_removed_a_megabyte_at_a_time() {
     }
     disk.operations.lock().clear();
     store.compact(Revision(6)).await.unwrap();
-    while disk.operations.lock().len() < 2 {
-        tokio::task::yield_now().await;
-    }
+    let count = async || disk.operations.lock().len();
+    wait_for("two removals").until_async(count, |count| *count >= 2).await;
     let operations = std::mem::take(&mut *disk.operations.lock());
     assert_eq!(operations, [Operation::Remove(vec![2, 3, 4]), Operation::Remove(vec![5])]);
 }

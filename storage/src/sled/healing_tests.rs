@@ -1,9 +1,10 @@
 //! Tests of the recovery from temporary disk faults, on real files.
 
 use std::io;
-use std::time::Duration;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
+use eventually::wait_for;
 
 use super::journal::Stored;
 use super::layout::Record;
@@ -19,16 +20,55 @@ async fn value(store: &Sled, key: &str) -> Option<Bytes> {
     store.get(&Key::new(key), At::Latest).await.unwrap().value.map(|read| read.value)
 }
 
-/// Waits until the store's status satisfies a predicate.
-async fn until(store: &Sled, holds: impl Fn(&Status) -> bool) {
-    while !holds(&store.status()) {
-        tokio::time::sleep(Duration::from_millis(5)).await;
+async fn until_healed(store: &Sled, faults: &Faults) {
+    faults.set(None);
+    wait_for("the store to heal")
+        .until_async(async || store.status(), |status| status.failure.is_none() && !status.full)
+        .await;
+}
+
+/// Shows a test how far the writer has come, and lets the test hold it after an append.
+#[derive(Default)]
+struct Probe {
+    appends: AtomicUsize,
+    reopens: AtomicUsize,
+    /// An append returns only when this is unlocked.
+    gate: tokio::sync::Mutex<()>,
+}
+
+struct Probed(Faulty<Disk>, Arc<Probe>);
+
+impl Journal for Probed {
+    fn append(&mut self, records: &[Record]) -> io::Result<Vec<Stored>> {
+        let stored = self.0.append(records);
+        self.1.appends.fetch_add(1, Ordering::SeqCst);
+        drop(self.1.gate.blocking_lock());
+        stored
+    }
+
+    fn remove(&mut self, records: &[Stored], current: Revision) -> io::Result<()> {
+        self.0.remove(records, current)
+    }
+
+    fn room(&self, kept_bytes: u64) -> u64 {
+        self.0.room(kept_bytes)
+    }
+
+    fn reopen(&mut self) -> Result<Recovered, Error> {
+        self.1.reopens.fetch_add(1, Ordering::SeqCst);
+        self.0.reopen()
     }
 }
 
-async fn until_healed(store: &Sled, faults: &Faults) {
-    faults.set(None);
-    until(store, |status| status.failure.is_none() && !status.full).await;
+fn open_probed(directory: &Path, faults: &Faults) -> (Sled, Arc<Probe>) {
+    let (journal, recovered) = Disk::open(directory).unwrap();
+    let probe = Arc::<Probe>::default();
+    let journal = Probed(Faulty { journal, faults: faults.clone() }, Arc::clone(&probe));
+    (Sled::start(journal, recovered, Options::default()).unwrap(), probe)
+}
+
+async fn wait_for_count(what: &str, counter: &AtomicUsize, count: usize) {
+    wait_for(what).until_async(async || counter.load(Ordering::SeqCst), |it| *it >= count).await;
 }
 
 #[tokio::test]
@@ -70,17 +110,18 @@ async fn a_store_recovers_when_its_disk_is_writable_again() {
 #[tokio::test]
 async fn a_short_write_commits_a_prefix_of_the_batch() {
     let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
-    let store = open(directory.path(), &faults);
-    faults.set(Some(Fault::SlowSync(Duration::from_millis(300))));
+    let (store, probe) = open_probed(directory.path(), &faults);
+    let gate = probe.gate.lock().await;
     let mut first = store.commit(create("/first", "1"));
     let mut waiting: Vec<_> =
         (0..8).map(|number| store.commit(create(&format!("/{number}"), "1"))).collect();
     // The other changes queue up while the first is written.
     let noop = &mut std::task::Context::from_waker(std::task::Waker::noop());
     assert!(first.as_mut().poll(noop).is_pending());
-    tokio::time::sleep(Duration::from_millis(100)).await;
+    wait_for_count("the first append", &probe.appends, 1).await;
     assert!(waiting.iter_mut().all(|commit| commit.as_mut().poll(noop).is_pending()));
     faults.set(Some(Fault::ShortWrite));
+    drop(gate);
     first.await.unwrap();
     for commit in waiting {
         assert!(matches!(commit.await, Err(Error::ReadOnly(_))));
@@ -112,12 +153,12 @@ async fn a_full_disk_takes_deletions_and_loses_nothing() {
 #[tokio::test]
 async fn a_corrupt_disk_is_read_only_until_it_recovers() {
     let (directory, faults) = (tempfile::tempdir().unwrap(), Faults::default());
-    let store = open(directory.path(), &faults);
+    let (store, probe) = open_probed(directory.path(), &faults);
     store.commit(create("/a", "1")).await.unwrap();
     faults.set(Some(Fault::CorruptPage));
     assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
-    // Longer than the delay of the first check.
-    tokio::time::sleep(Duration::from_millis(600)).await;
+    // A second attempt shows that the first has ended without healing the store.
+    wait_for_count("two attempts to reopen the disk", &probe.reopens, 2).await;
     assert!(store.status().failure.is_some());
     assert_eq!(value(&store, "/a").await.unwrap(), "1");
     until_healed(&store, &faults).await;
@@ -158,7 +199,8 @@ async fn a_disk_that_lost_acknowledged_changes_stays_read_only() {
     let store = Sled::start(LossyDisk::default(), recovered, Options::default()).unwrap();
     store.commit(create("/a", "1")).await.unwrap();
     assert!(store.commit(create("/b", "1")).await.is_err());
-    until(&store, |status| status.failure.as_deref().is_some_and(|why| why.contains("lost"))).await;
+    let failure = async || store.status().failure.unwrap_or_default();
+    wait_for("the loss to be noticed").until_async(failure, |why| why.contains("lost")).await;
     assert!(matches!(store.commit(create("/b", "1")).await, Err(Error::ReadOnly(_))));
     assert_eq!(value(&store, "/a").await.unwrap(), "1", "it is still in memory");
     assert_eq!(value(&store, "/b").await, None);

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use eventually::wait_for;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
@@ -98,7 +99,7 @@ async fn a_backlog_crosses_a_slow_link_once() {
         assert_eq!(watch.next().await.unwrap().revision(), Revision(revision));
     }
     assert!(relay.received() < 5_000_000, "{}", relay.received());
-    eventually(async || behind.catch_up().await.is_ok()).await;
+    wait_until_caught_up(&behind).await;
 }
 
 #[tokio::test]
@@ -112,7 +113,9 @@ async fn a_load_survives_compactions() {
     let (stored, settings) = (all(&writer).await, relay.settings(&member));
     relay.set_rate(1_000_000);
     let disturb = async {
-        eventually(async || relay.received() > 250_000).await;
+        wait_for("the first bytes of the export")
+            .until_async(async || relay.received(), |bytes| *bytes > 250_000)
+            .await;
         let (key, expected) = (stored[0].key.clone(), stored[0].modified);
         writer.commit(Change::Delete { key, expected }).await.unwrap();
         writer.commit(update("/010", "changed", stored[10].modified)).await.unwrap();
@@ -153,7 +156,7 @@ async fn an_outage_is_waited_out_only_on_request() {
     let waiting = store.wait_out_outages();
     relay.set_rate(0);
     let heal = async {
-        eventually(async || store.status().failure.is_some()).await;
+        wait_for_failure(&store).await;
         relay.set_rate(u64::MAX);
     };
     let (written, read, ()) = tokio::join!(store.commit(create("/a", "1")), store.catch_up(), heal);
@@ -207,7 +210,7 @@ async fn a_learner_is_passed_over() {
     member.kill();
     member.start().await;
     for (store, key) in [(one, "/a"), (other, "/b")] {
-        eventually(async || store.catch_up().await.is_ok()).await;
+        wait_until_caught_up(&store).await;
         store.commit(create(key, "1")).await.unwrap();
     }
 }
@@ -236,7 +239,6 @@ async fn an_outage_names_the_member_although_the_check_waits_behind_a_read() {
     store.catch_up().await.unwrap();
     member.kill();
     store.catch_up().await.unwrap_err();
-    eventually(async || store.status().failure.is_some()).await;
-    let failure = store.status().failure.unwrap();
+    let failure = wait_for_failure(&store).await;
     assert!(failure.starts_with("etcd at 127.0.0.1:"), "{failure}");
 }

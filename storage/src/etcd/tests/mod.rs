@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use bytes::Bytes;
+use eventually::wait_for;
 
 use super::wire::{RequestOp, TxnRequest};
 use super::*;
@@ -53,7 +54,10 @@ impl Member {
         command.current_dir(self.directory.path());
         self.process = Some(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
         let prefix = self.raw();
-        eventually(async || prefix.connect().await.is_ok()).await;
+        wait_for("etcd to start")
+            .until_async(async || prefix.connect().await.map(drop), Result::is_ok)
+            .await
+            .unwrap();
     }
 
     fn kill(&mut self) {
@@ -99,13 +103,19 @@ impl Drop for Member {
     }
 }
 
-async fn eventually(holds: impl AsyncFn() -> bool) {
-    let held = async {
-        while !holds().await {
-            sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), held).await.unwrap();
+async fn wait_until_caught_up(store: &Etcd) {
+    wait_for("the store to catch up")
+        .until_async(async || store.catch_up().await, Result::is_ok)
+        .await
+        .unwrap();
+}
+
+async fn wait_for_failure(store: &Etcd) -> String {
+    wait_for("the store to fail")
+        .until_async(async || store.status(), |it| it.failure.is_some())
+        .await
+        .failure
+        .unwrap()
 }
 
 async fn value(store: &Etcd, key: &str) -> Option<Bytes> {
@@ -190,13 +200,15 @@ async fn an_outage_fails_clearly_and_heals() {
     let mut failing = store.failing();
     assert_eq!(futures_util::FutureExt::now_or_never(&mut failing), None);
     member.kill();
-    eventually(async || store.status().failure.is_some()).await;
+    wait_for_failure(&store).await;
     tokio::time::timeout(Duration::from_secs(60), failing).await.unwrap();
     let failed = store.commit(update("/a", "2", before)).await.unwrap_err().to_string();
     assert!(failed.contains("is unavailable"), "{failed}");
     assert!(store.get(&Key::new("/a"), At::Exact(before)).await.unwrap().value.is_some());
     member.start().await;
-    eventually(async || store.status().failure.is_none()).await;
+    wait_for("the store to recover")
+        .until_async(async || store.status(), |it| it.failure.is_none())
+        .await;
     let after = store.commit(update("/a", "2", before)).await.unwrap().revision;
     for revision in [before, after] {
         assert_eq!(watch.next().await.unwrap().revision(), revision);
@@ -251,7 +263,8 @@ async fn delete_from_full_etcd(exceeds_quota: bool) {
         member.kill();
         member.flags = vec!["--quota-backend-bytes=1000".to_owned()];
         member.start().await;
-        eventually(async || one.catch_up().await.is_ok() && other.catch_up().await.is_ok()).await;
+        wait_until_caught_up(&one).await;
+        wait_until_caught_up(&other).await;
     }
     // This raises the alarm, after which etcd rejects every put.
     for value in ["a".repeat(1_100_000), "a".to_owned()] {

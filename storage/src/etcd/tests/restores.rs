@@ -1,5 +1,7 @@
 //! Tests in which etcd is restored or replaced while a replica runs.
 
+use eventually::wait_for;
+
 use super::links::Relay;
 use super::*;
 use crate::cache::{Cache, CacheSet, Decoder, Freshness, ReadError};
@@ -63,14 +65,20 @@ impl Scene {
         Ok(list.entries.iter().map(|entry| entry.object.clone()).collect())
     }
 
+    async fn values_when_readable(&self) -> Vec<Bytes> {
+        wait_for("a readable cache")
+            .until_async(async || self.values().await, Result::is_ok)
+            .await
+            .unwrap()
+    }
+
     async fn reloads(&self, expected: &[&str]) {
         let mut watch = self.cache.subscribe_with_state();
         let (resets, fence) = (self.cache.resets(), Fence { name: "ports", seen: self.lost });
         self.relay.set_rate(u64::MAX);
         assert!(self.store.commit(update("/lost", "stale", self.lost)).await.is_err());
         assert!(watch.events.recv().await.is_none() && self.cache.resets() > resets);
-        eventually(async || self.values().await.is_ok()).await;
-        assert_eq!(self.values().await.unwrap(), expected);
+        assert_eq!(self.values_when_readable().await, expected);
         assert!(matches!(self.cache.subscribe(self.lost), Err(ReadError::TooOld { .. })));
         let stale = self.store.commit_fenced(create("/port", "1"), fence).await;
         assert!(matches!(stale, Err(Error::Conflict(_))), "{stale:?}");
@@ -115,7 +123,7 @@ async fn a_restore_is_noticed_after_its_revision_has_passed_the_old_one() {
             scene.member.compact().await;
         }
         scene.reloads(&["1", "new", "2"]).await;
-        eventually(async || other.catch_up().await.is_ok()).await;
+        wait_until_caught_up(&other).await;
         assert_eq!(other.status().revision, scene.store.status().revision);
     }
 }
@@ -150,13 +158,14 @@ async fn another_cluster_is_reloaded() {
 async fn an_emptied_prefix_is_neither_served_nor_written_until_it_is_a_store_again() {
     let scene = Scene::new().await;
     scene.relay.set_rate(u64::MAX);
-    eventually(async || scene.store.catch_up().await.is_ok()).await;
+    wait_until_caught_up(&scene.store).await;
     let keys = ["format", "head", "head:whole", "data:/kept", "data:/lost"];
     let success = keys.map(|key| RequestOp::delete(format!("/a/{key}").into())).into();
     let etcd = scene.member.raw().connect().await.unwrap();
     etcd.txn(TxnRequest { success, ..TxnRequest::default() }).await.unwrap();
     assert!(scene.store.commit(create("/b", "1")).await.is_err());
-    eventually(async || scene.cache.list(Freshness::Any).await.is_err()).await;
+    let count = async || scene.cache.list(Freshness::Any).await.map(|list| list.entries.len());
+    wait_for("the cache to refuse reads").until_async(count, Result::is_err).await.unwrap_err();
     assert!(scene.store.status().failure.unwrap().contains("was emptied"));
     import(&scene.member.settings("/a"), &Default::default()).await.unwrap();
     scene.reloads(&[]).await;
@@ -170,7 +179,6 @@ async fn missed_changes_are_no_restore() {
     let revision = other.commit(create("/more", "2")).await.unwrap().revision;
     scene.member.compact().await;
     scene.relay.set_rate(u64::MAX);
-    eventually(async || scene.values().await.is_ok()).await;
-    assert_eq!(scene.values().await.unwrap(), ["1", "old", "2"]);
+    assert_eq!(scene.values_when_readable().await, ["1", "old", "2"]);
     assert_eq!(scene.store.status().revision, revision);
 }
