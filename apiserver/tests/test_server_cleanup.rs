@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use apiserver::TestServer;
 use client::Client;
+use eventually::wait_for;
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use http_body_util::BodyExt as _;
@@ -51,11 +52,8 @@ async fn twenty_servers_run_at_once_and_leave_no_thread_port_or_file() {
         drop(watch.into_body().collect().await);
     }
     // The client's sockets close in tasks, and the kernel lists a joined thread a moment longer.
-    let settled = async {
-        while threads_and_descriptors() != before {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let _late = tokio::time::timeout(Duration::from_secs(5), settled).await;
-    assert_eq!(threads_and_descriptors(), before);
+    wait_for(&format!("the threads and descriptors {before:?}"))
+        .within(Duration::from_secs(5))
+        .until_async(async || threads_and_descriptors(), |now| *now == before)
+        .await;
 }

@@ -9,18 +9,16 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::Path;
-use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use flate2::read::GzDecoder;
 use serde_json::{Value, json};
 
 const STORE: [&str; 3] = ["data/objects/db", "data/objects/conf", "data/objects/tip"];
 const PKI: [&str; 3] = ["data/pki/ca.crt", "data/pki/ca.key", "data/pki/sa.key"];
-const PATIENCE: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(100);
 
 /// The files of one store that a release wrote.
 #[derive(Clone, Copy)]
@@ -178,8 +176,8 @@ fn assert_simulation_goes_on(simulated: &Released) {
         let mut object = get(&path);
         object["spec"]["replicas"] = 4.into();
         call(&server, &Call::of("PUT", &path).with_body(Body::Json(object)));
-        let is_ready = || (get(&path)["status"]["readyReplicas"] == 4).then_some(());
-        assert!(e2e::clock::poll(PATIENCE, PAUSE, is_ready).is_some(), "{}", get(&path));
+        wait_for(&format!("4 ready replicas of {path}"))
+            .until(|| get(&path), |object| object["status"]["readyReplicas"] == 4);
     }
     // Another hash of a template would have replaced the pods.
     for (path, released) in simulated.responses() {
@@ -311,10 +309,7 @@ mod etcd {
         let (first, directory) = (&launches[0], directories[0].path());
         let (_member, url) = restore(directory);
         let (servers, prefix) = (format!("--etcd-servers={url}"), "--etcd-prefix=/imported");
-        let is_up = || {
-            first.run_to_end(&["storage", "export", &servers]).ok().filter(|it| it.status.success())
-        };
-        e2e::clock::poll(PATIENCE, PAUSE, is_up).unwrap();
+        export_when_up(first, &servers);
 
         let widget = |export: &str| -> Value {
             let line = export.lines().find(|line| line.contains("/example.com/widgets/shop/one"));
@@ -348,15 +343,17 @@ mod etcd {
     fn restore_whole(released: &Released, launch: &Launch) -> (Member, String) {
         let (member, url) = restore(launch.folder());
         let servers = format!("--etcd-servers={url}");
-        let export = || {
-            launch
-                .run_to_end(&["storage", "export", &servers])
-                .ok()
-                .filter(|it| it.status.success())
-        };
-        let exported = e2e::clock::poll(PATIENCE, PAUSE, export).unwrap();
+        let exported = export_when_up(launch, &servers);
         assert!(exported.stdout.as_bytes() == released.file("export.jsonl"));
         (member, servers)
+    }
+
+    /// Repeats an export until etcd, which has just been started, responds.
+    fn export_when_up(launch: &Launch, servers: &str) -> e2e::server::Ended {
+        let export = || launch.run_to_end(&["storage", "export", servers]);
+        wait_for("etcd")
+            .until(export, |it| it.as_ref().is_ok_and(|it| it.status.success()))
+            .unwrap()
     }
 
     fn assert_opens_whole(released: &Released) {

@@ -6,6 +6,7 @@ use std::time::Duration;
 use apiserver::TestServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use http_body_util::BodyExt as _;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
@@ -21,18 +22,6 @@ const ADMISSION: &str = "/apis/admissionregistration.k8s.io/v1";
 const FLOW_CONTROL: &str = "/apis/flowcontrol.apiserver.k8s.io/v1";
 const MUTATION: &str = "mutation.webhook.admission.k8s.io/round_0_index_0";
 const PATCH: &str = "patch.webhook.admission.k8s.io/round_0_index_0";
-
-async fn eventually<T>(mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
-    let found = async {
-        loop {
-            if let Some(found) = attempt().await {
-                return found;
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), found).await.unwrap()
-}
 
 /// The sum of the series whose line has all of these parts.
 pub(crate) async fn metric(admin: &mut Client, name: &str, parts: &[&str]) -> f64 {
@@ -129,13 +118,16 @@ impl Audited {
     }
 
     async fn event(&self, id: &str, stage: &str) -> Value {
-        eventually(async || {
+        let read = async || {
             let text = std::fs::read_to_string(&self.log).unwrap();
-            let mut events =
-                text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-            events.rfind(|event| event["auditID"] == id && event["stage"] == stage)
-        })
-        .await
+            let events = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            Vec::from_iter(events.filter(|event| event["auditID"] == id))
+        };
+        let is_wanted = |event: &Value| event["stage"] == stage;
+        let events = wait_for(&format!("the stage {stage} of {id}"))
+            .until_async(read, |events| events.iter().any(is_wanted))
+            .await;
+        events.into_iter().rfind(is_wanted).unwrap()
     }
 
     async fn last(&self, id: &str) -> Value {
@@ -155,10 +147,10 @@ impl Audited {
             self.create(&format!("{ADMISSION}/{plural}"), object).await;
         }
         let path = "/api/v1/namespaces/default/secrets?dryRun=All";
-        eventually(async || {
-            (self.admin.call("POST", path, &named("a")).await.0 == 500).then_some(())
-        })
-        .await;
+        let create = async || self.admin.call("POST", path, &named("a")).await;
+        wait_for("the last webhook to be called")
+            .until_async(create, |(code, _)| *code == 500)
+            .await;
     }
 
     async fn metric(&mut self, name: &str, parts: &[&str]) -> f64 {
@@ -275,6 +267,7 @@ async fn a_slow_webhook_that_fails_open_is_named_and_is_outside_the_sli() {
         let fail = async {
             let _call = silent.called().await;
             drop(silent);
+            // The webhook stays slow for this long, which the audit event must report.
             tokio::time::sleep(SLOW).await;
         };
         assert_eq!(tokio::join!(client.call("POST", CONFIG_MAPS, &object), fail).0.0, 201);
@@ -317,13 +310,15 @@ async fn a_write_that_ends_in_a_webhook_has_timed_out() {
 
     // On a busy machine a short deadline passes before the call.
     let mut milliseconds = 50;
-    let event = eventually(async || {
+    let time_out = async || {
         milliseconds *= 2;
         let path = format!("{CONFIG_MAPS}?timeout={milliseconds}ms");
         assert_eq!(audited.master("late").await.call("POST", &path, &named("a")).await.0, 504);
-        Some(audited.last("late").await).filter(|event| event["annotations"][MUTATION].is_string())
-    })
-    .await;
+        audited.last("late").await
+    };
+    let event = wait_for("a timeout during the call")
+        .until_async(time_out, |event| event["annotations"][MUTATION].is_string())
+        .await;
     assert_eq!(event["responseStatus"]["message"], message("deadline exceeded"));
     assert_eq!(event["annotations"][&failed_open], "configmaps.example.com");
 
@@ -354,14 +349,13 @@ async fn a_watch_whose_client_leaves_before_it_starts_has_not_failed() {
         "{CONFIG_MAPS}?watch=1&sendInitialEvents=true&allowWatchBookmarks=true\
          &resourceVersionMatch=NotOlderThan&resourceVersion=99999999"
     );
-    let is_waiting = eventually(async || {
-        let watches = audited.metric("longrunning_requests", &[r#"resource="configmaps""#]).await;
-        (watches > 0.0).then_some(())
-    });
+    let watches =
+        async || audited.metric("longrunning_requests", &[r#"resource="configmaps""#]).await;
+    let is_waiting = wait_for("the watch").until_async(watches, |count| *count > 0.0);
     tokio::select! {
-        _ = client.get(&path) => {}
-        () = is_waiting => {}
-    }
+            _ = client.get(&path) => {}
+    _ = is_waiting => {}
+        }
     drop(client);
     assert_eq!(audited.last("a").await["responseStatus"], json!({"metadata": {}, "code": 200}));
 }
@@ -436,20 +430,19 @@ async fn a_request_whose_client_leaves_its_queue_is_rejected() {
         "matchingPrecedence": 500, "rules": [rule]}});
     audited.create(&format!("{FLOW_CONTROL}/flowschemas"), &schema).await;
     let (few, administrators) = ([r#"flow_schema="few""#], [apiserver::pki::ADMINISTRATORS]);
-    eventually(async || {
+    let dispatched = async || {
         audited.client("a", &administrators).await.get(CONFIG_MAPS).await;
-        (audited.metric("flowcontrol_dispatched_requests_total", &few).await > 0.0).then_some(())
-    })
-    .await;
+        audited.metric("flowcontrol_dispatched_requests_total", &few).await
+    };
+    wait_for("the FlowSchema to match").until_async(dispatched, |count| *count > 0.0).await;
 
     let (holder, queued) =
         (audited.client("a", &administrators).await, audited.client("queued", &[]).await);
     let wait = pin!(async {
         let _call = silent.called().await;
-        let is_queued = async || {
-            (audited.metric("flowcontrol_current_inqueue_requests", &few).await > 0.0).then_some(())
-        };
-        leave(queued, "GET", CONFIG_MAPS, eventually(is_queued)).await;
+        let waiting = async || audited.metric("flowcontrol_current_inqueue_requests", &few).await;
+        let is_queued = wait_for("a queued request").until_async(waiting, |count| *count > 0.0);
+        leave(queued, "GET", CONFIG_MAPS, is_queued).await;
         audited.last("queued").await
     });
     let event = leave(holder, "POST", CONFIG_MAPS, wait).await;
@@ -473,9 +466,11 @@ async fn a_request_whose_client_leaves_before_an_aggregated_server_responds_is_u
     let api_service = json!({"metadata": {"name": "v1.a.example.com"}, "spec": spec});
     audited.create("/apis/apiregistration.k8s.io/v1/apiservices", &api_service).await;
     wait_for_code(&mut audited.admin, &format!("{ROOT}/things"), 200).await;
-    let is_reached =
-        async || mock.seen.lock().iter().any(|seen| seen.target().ends_with("/slow")).then_some(());
-    leave(audited.master("a").await, "GET", &format!("{ROOT}/slow"), eventually(is_reached)).await;
+    let is_reached = wait_for("the request to reach the mock").until_async(
+        async || mock.seen.lock().clone(),
+        |seen| seen.iter().any(|it| it.target().ends_with("/slow")),
+    );
+    leave(audited.master("a").await, "GET", &format!("{ROOT}/slow"), is_reached).await;
     assert_eq!(audited.last("a").await["responseStatus"]["code"], 503);
 }
 
@@ -564,10 +559,8 @@ async fn built_in_plugins_count_their_rejections() {
     let quota = json!({"metadata": {"name": "a"}, "spec": {"hard": {"configmaps": "0"}}});
     audited.create("/api/v1/namespaces/default/resourcequotas", &quota).await;
     let object = json!({"metadata": {"generateName": "a"}});
-    eventually(async || {
-        (audited.admin.call("POST", CONFIG_MAPS, &object).await.0 == 403).then_some(())
-    })
-    .await;
+    let create = async || audited.admin.call("POST", CONFIG_MAPS, &object).await;
+    wait_for("the quota to reject").until_async(create, |(code, _)| *code == 403).await;
     assert_eq!(
         audited.admin.call("DELETE", "/api/v1/namespaces/default", &Value::Null).await.0,
         403

@@ -1,10 +1,9 @@
 //! `log`, `exec`, `attach`, `portforward` and `proxy`, with a kubelet of the test's own on loopback.
 
-use std::time::Duration;
-
 use apiserver::{TestServer, TestServerBuilder};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use futures_util::{SinkExt as _, StreamExt as _};
 use http::Response;
 use http_body_util::BodyExt as _;
@@ -141,17 +140,17 @@ pub(crate) async fn upgrade_at_the_kubelet(
 
 /// Waits until `/metrics` has these lines.
 async fn assert_counted(cluster: &Cluster, lines: &[&str]) {
-    let (mut admin, mut missing) = (cluster.admin(&[]).await, lines.to_vec());
-    for _ in 0..100 {
+    let mut admin = cluster.admin(&[]).await;
+    let mut missing = lines.to_vec();
+    let still_missing = async || {
         let response = admin.send("GET", "/metrics", &Value::Null).await;
         let metrics = response.collect().await.unwrap().to_bytes();
         missing.retain(|line| !str::from_utf8(&metrics).unwrap().lines().any(|it| it == *line));
-        if missing.is_empty() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
-    assert!(missing.is_empty(), "{missing:?}");
+        missing.clone()
+    };
+    wait_for("no line to be missing from the metrics")
+        .until_async(still_missing, Vec::is_empty)
+        .await;
 }
 
 async fn failure(client: &mut Client, path: &str) -> (u16, String) {
@@ -550,9 +549,11 @@ async fn a_log_that_waits_for_its_reader_ends_at_shutdown() {
     // More than the sockets hold.
     let cluster = Cluster::start(|_| response("200 OK", &"a".repeat(64 << 20))).await;
     let mut admin = cluster.admin(&[]).await;
-    let log = admin.send("GET", LOG, &Value::Null).await;
+    let mut log = admin.send("GET", LOG, &Value::Null).await;
     assert_eq!(log.status(), 200);
-    tokio::time::sleep(Duration::from_secs(1)).await;
+    // The relay has begun. The unit tests of `connections` show, in paused time, that a shutdown
+    // also ends a response whose buffers are full.
+    assert!(log.frame().await.unwrap().is_ok());
     let Cluster { server, kubelet: _kubelet, .. } = cluster;
     tokio::task::spawn_blocking(move || drop(server)).await.unwrap();
     assert!(log.collect().await.is_err());
@@ -570,9 +571,9 @@ async fn a_kubelet_that_hangs_or_sends_endless_headers_costs_one_request() {
     let hanging = tokio::spawn(async move {
         waiting.try_send("GET", &format!("{LOG}?tailLines=1"), &Value::Null).await
     });
-    while cluster.targets().is_empty() {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    wait_for("the request to reach the kubelet")
+        .until_async(async || cluster.targets(), |targets| !targets.is_empty())
+        .await;
     let mut admin = cluster.admin(&[]).await;
     let (code, message) = failure(&mut admin, &format!("{LOG}?tailLines=2")).await;
     assert!(code == 500 && message.contains("too large"), "{message}");

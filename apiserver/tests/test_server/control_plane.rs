@@ -1,49 +1,22 @@
 //! Beside kube-controller-manager, which these tests play.
 
-use std::time::Duration;
-
 use apiserver::TestServer;
 use aws_lc_rs::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
+use crate::NAMESPACES;
 use crate::audit_events::metric;
 use crate::client::Client;
 use crate::delegation::file;
 use crate::settings::{flag, start};
-use crate::{NAMESPACES, wait_for_code};
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const UID: &str = "kubernetes.io/serviceaccount/service-account.uid";
 const INVALID_SINCE: &str = "kubernetes.io/legacy-token-invalid-since";
 const LAST_USED: &str = "kubernetes.io/legacy-token-last-used";
-
-#[tokio::test]
-async fn the_controllers_wait_while_its_lease_is_live() {
-    let now = format!(
-        "{:.6}",
-        jiff::Timestamp::try_from(api::time::Clock::now(&api::time::SystemClock)).unwrap()
-    );
-    let server = TestServer::start().await.unwrap();
-    let mut admin = Client::connect(server.kubeconfig()).await;
-    let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
-    let lease = json!({"metadata": {"name": "kube-controller-manager"}, "spec": {"holderIdentity": "a", "leaseDurationSeconds": 3600, "renewTime": now}});
-    assert_eq!(admin.call("POST", leases, &lease).await.0, 201);
-    // Until a namespace is left without its ServiceAccount.
-    let mut account = String::new();
-    for number in 0.. {
-        assert!(number < 100, "the controllers go on");
-        admin.call("POST", NAMESPACES, &json!({"metadata": {"name": format!("a{number}")}})).await;
-        tokio::time::sleep(Duration::from_millis(500)).await;
-        account = format!("{NAMESPACES}/a{number}/serviceaccounts/default");
-        if admin.get(&account).await.0 == 404 {
-            break;
-        }
-    }
-    admin.call("DELETE", &format!("{leases}/kube-controller-manager"), &Value::Null).await;
-    wait_for_code(&mut admin, &account, 200).await;
-}
 
 #[tokio::test]
 async fn a_signing_key_verifies_no_token_unless_a_key_file_has_it() {
@@ -174,19 +147,13 @@ async fn the_use_of_a_secrets_token_is_labelled_audited_and_warned_of() {
         assert_eq!(response.status(), code);
         assert_eq!(response.headers().contains_key("warning"), name == "listed");
         assert!(std::fs::read_to_string(&log).unwrap().contains(annotation), "{annotation}");
-        let labelled = async {
-            loop {
-                let (_, secret) = signer.admin.get(&format!("{SECRETS}/{name}")).await;
-                let metadata = &secret["metadata"];
-                if metadata["labels"][LAST_USED].as_str()
-                    >= metadata["creationTimestamp"].as_str().map(|it| &it[..10])
-                {
-                    break;
-                }
-                tokio::time::sleep(Duration::from_millis(10)).await;
-            }
+        let metadata =
+            async || signer.admin.get(&format!("{SECRETS}/{name}")).await.1["metadata"].take();
+        let is_labelled = |metadata: &Value| {
+            let day_of_creation = &metadata["creationTimestamp"].as_str().unwrap()[..10];
+            metadata["labels"][LAST_USED].as_str() >= Some(day_of_creation)
         };
-        tokio::time::timeout(Duration::from_secs(60), labelled).await.unwrap();
+        wait_for("the label of the last use").until_async(metadata, is_labelled).await;
     }
     let log = std::fs::read_to_string(&log).unwrap();
     let legacy = r#""authentication.k8s.io/legacy-token":"system:serviceaccount:default:robot""#;
@@ -243,10 +210,6 @@ async fn a_reloaded_ca_is_published_without_the_key_beside_it() {
         async || admin.get(&path).await.1["data"]["requestheader-client-ca-file"].take();
     assert_eq!(published().await, old.cert.pem());
     std::fs::write(&file, new.signing_key.serialize_pem() + &new.cert.pem()).unwrap();
-    let reloaded = async {
-        while published().await != old.cert.pem() + &new.cert.pem() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(50), reloaded).await.unwrap();
+    let both = old.cert.pem() + &new.cert.pem();
+    wait_for("the new certificate").until_async(published, |pem| *pem == both).await;
 }

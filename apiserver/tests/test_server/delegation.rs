@@ -5,12 +5,13 @@ use std::time::Duration;
 use apiserver::{TestServer, TestServerBuilder};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
 
 use crate::client::Client;
-use crate::{CONFIG_MAPS, wait_for_code};
+use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
 
 pub(crate) const ROOT: &str = "/apis/a.example.com/v1";
 const API_SERVICE: &str = "/apis/apiregistration.k8s.io/v1/apiservices/v1.a.example.com";
@@ -187,12 +188,7 @@ async fn an_aggregated_server_is_checked_discovered_and_called() {
     let mut user = Client::connect(&server.kubeconfig_as("a", &["apiserver:administrators"])).await;
     user.headers.push(("x-remote-user", "root"));
     wait_for_code(&mut user, ROOT, 200).await;
-    let passed = async {
-        while admin.get(API_SERVICE).await.1["status"]["conditions"][0]["reason"] != "Passed" {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), passed).await.unwrap();
+    wait_for_field(&mut admin, API_SERVICE, "/status/conditions/0/reason", &json!("Passed")).await;
 
     assert_eq!(
         user.call("POST", &format!("{ROOT}/as?b=c"), &json!(1)).await,
@@ -276,14 +272,22 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
     admin
         .headers
         .push(("accept", "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"));
-    let groups = admin.get("/apis").await.1;
+    let versions = async || {
+        let groups = admin.get("/apis").await.1;
+        let mut groups = groups["items"].as_array().unwrap().iter();
+        groups
+            .find(|it| it["metadata"]["name"] == "a.example.com")
+            .map(|it| it["versions"].clone())
+            .unwrap_or_default()
+    };
+    wait_for("v2 with the CRD's resource, and then v1 without any")
+        .until_async(versions, |versions| {
+            versions[0]["resources"][0]["resource"] == "as"
+                && versions[1]["version"] == "v1"
+                && versions[1]["resources"][0].is_null()
+        })
+        .await;
     admin.headers.pop();
-    let mut groups = groups["items"].as_array().unwrap().iter();
-    let versions =
-        &groups.find(|it| it["metadata"]["name"] == "a.example.com").unwrap()["versions"];
-    assert_eq!(versions[0]["resources"][0]["resource"], "as");
-    assert_eq!(versions[1]["version"], "v1");
-    assert_eq!(versions[1]["resources"][0], Value::Null);
 
     admin.call("DELETE", API_SERVICE, &Value::Null).await;
     wait_for_code(&mut admin, &objects, 200).await;
@@ -305,24 +309,15 @@ async fn an_api_service_takes_its_version_from_a_crd_until_it_is_deleted() {
         }
     };
     put(&mut admin, &edited).await;
-    let restored = async {
-        while admin.get(API_SERVICE).await.1["spec"] != own {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), restored).await.unwrap();
+    wait_for_field(&mut admin, API_SERVICE, "/spec", &own).await;
     wait_for_code(&mut admin, &objects, 200).await;
     edited["metadata"]["labels"].take();
     put(&mut admin, &edited).await;
     wait_for_code(&mut admin, &objects, 503).await;
     wait_for_code(&mut admin, &API_SERVICE.replace("v1.a", "v2.a"), 200).await;
     // Requests follow the stored APIService at once, and discovery once a controller has read it.
-    let preferred = async {
-        while admin.get("/apis/a.example.com").await.1["preferredVersion"]["version"] != "v1" {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), preferred).await.unwrap();
+    wait_for_field(&mut admin, "/apis/a.example.com", "/preferredVersion/version", &json!("v1"))
+        .await;
 }
 
 #[tokio::test]
@@ -330,27 +325,27 @@ async fn the_availability_check_follows_no_redirect() {
     let mock = Mock::start(|_| response("302 Found\r\nLocation: /elsewhere", "")).await;
     let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
-    let failed = async {
-        loop {
-            let condition = admin.get(API_SERVICE).await.1["status"]["conditions"][0].clone();
-            if condition["reason"] == "FailedDiscoveryCheck" {
-                break condition["message"].as_str().unwrap().to_owned();
-            }
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let message = tokio::time::timeout(Duration::from_secs(60), failed).await.unwrap();
+    let condition = async || admin.get(API_SERVICE).await.1["status"]["conditions"][0].clone();
+    let failed = wait_for("a failed check")
+        .until_async(condition, |it| it["reason"] == "FailedDiscoveryCheck")
+        .await;
+    let message = failed["message"].as_str().unwrap();
     assert!(message.ends_with(": 302"), "{message}");
     assert!(mock.seen.lock().iter().all(|seen| seen.target() != "/elsewhere"));
 }
 
-#[tokio::test]
-async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
-    let mock = Mock::start(|seen| match seen.target().contains("stalled") {
+/// An aggregated server that never finishes its response to a path that contains `stalled`.
+async fn stalling_mock() -> Mock {
+    Mock::start(|seen| match seen.target().contains("stalled") {
         true => "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{".to_owned(),
         false => response("200 OK", "{}"),
     })
-    .await;
+    .await
+}
+
+#[tokio::test]
+async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
+    let mock = stalling_mock().await;
     let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     wait_for_code(&mut admin, ROOT, 200).await;
@@ -362,11 +357,7 @@ async fn a_response_of_an_aggregated_server_that_stalls_ends_at_the_deadline() {
 
 #[tokio::test]
 async fn a_request_to_an_aggregated_server_keeps_its_seat_while_the_response_is_sent() {
-    let mock = Mock::start(|seen| match seen.target().contains("stalled") {
-        true => "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{".to_owned(),
-        false => response("200 OK", "{}"),
-    })
-    .await;
+    let mock = stalling_mock().await;
     let server = aggregating(TestServer::builder(), &mock).start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     wait_for_code(&mut admin, ROOT, 200).await;

@@ -1,8 +1,7 @@
 //! A deletion that takes several writes is never left half done, and protected objects stay.
 
-use std::time::Duration;
-
 use apiserver::TestServer;
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -41,16 +40,8 @@ async fn items(admin: &mut Client, path: &str) -> Vec<Value> {
 }
 
 /// Waits until `unfinished` finds nothing.
-async fn settle(mut unfinished: impl AsyncFnMut() -> Vec<Value>) {
-    let mut left = Vec::new();
-    for _ in 0..600 {
-        left = unfinished().await;
-        if left.is_empty() {
-            return;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    panic!("left half done: {left:?}");
+async fn settle(unfinished: impl AsyncFnMut() -> Vec<Value>) {
+    wait_for("nothing to be left half done").until_async(unfinished, Vec::is_empty).await;
 }
 
 fn names(objects: &[Value], is_wanted: impl Fn(&Value) -> bool) -> Vec<Value> {

@@ -1,7 +1,6 @@
 //! Encryption at rest, through restarts, a rotation, and export and import.
 
 use std::path::Path;
-use std::time::Duration;
 
 use apiserver::options::{Command, parse};
 use serde_json::{Value, json};
@@ -10,6 +9,7 @@ use storage::sled::tools;
 use crate::client::Client;
 use crate::delegation::file;
 use crate::settings::{flag, start, start_error};
+use crate::wait_for_code;
 
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const SECRET: &str = "/api/v1/namespaces/default/secrets/a";
@@ -108,13 +108,8 @@ async fn the_objects_of_a_deleted_crd_need_no_old_key_and_are_not_lost() {
         };
         let define = async |admin: &mut Client, exists: bool| {
             assert_eq!(admin.call("POST", CRDS, &crd).await.0, if exists { 409 } else { 201 });
-            for _ in 0..6000 {
-                match admin.get(WIDGETS).await {
-                    (200, list) => return list["items"].as_array().unwrap().len(),
-                    _ => tokio::time::sleep(Duration::from_millis(10)).await,
-                }
-            }
-            panic!("the CRD is not served");
+            let list = wait_for_code(admin, WIDGETS, 200).await;
+            list["items"].as_array().unwrap().len()
         };
         let mut running = start("A", false).await;
         define(&mut running.1, false).await;

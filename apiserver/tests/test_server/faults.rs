@@ -1,6 +1,7 @@
 //! The kind Fault, action by action.
 
 use apiserver::TestServer;
+use eventually::wait_for;
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use serde_json::{Value, json};
@@ -51,8 +52,9 @@ impl Stage {
     }
 
     async fn until_holding(&mut self, count: i64) {
-        let holds = async { while self.read().await["status"]["holding"] != count {} };
-        tokio::time::timeout(std::time::Duration::from_secs(60), holds).await.unwrap();
+        wait_for(&format!("{count} held requests"))
+            .until_async(async || self.read().await, |fault| fault["status"]["holding"] == count)
+            .await;
     }
 
     async fn create(&mut self, name: &str) {

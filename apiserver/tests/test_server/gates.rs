@@ -3,22 +3,23 @@
 //! The cases that an administrator's requests can show are data of the `e2e` test `releases`.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use apiserver::{TestServer, TestServerBuilder};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use features::Gate;
 use http_body_util::BodyExt as _;
 use https::testing::{Mock, response};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use serde_json::{Value, json};
 
+use crate::audit_events::metric;
 use crate::client::Client;
 use crate::connections::upgrade_at_the_kubelet;
 use crate::delegation::{ROOT, WHO, aggregating, file};
 use crate::settings::flag;
-use crate::{CONFIG_MAPS, wait_for_code};
+use crate::{CONFIG_MAPS, wait_for_code, wait_for_field};
 
 const SWITCHES: &str = include_str!("../../../e2e/data/releases/switches.jsonl");
 
@@ -89,17 +90,18 @@ fn granting(builder: TestServerBuilder, rules: &Value) -> TestServerBuilder {
 }
 
 async fn identity_leases(builder: TestServerBuilder) -> Value {
+    const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+    const FIRST_NAMESPACE: &str = "/items/0/metadata/namespace";
     let (_server, mut admin) = start(builder).await;
-    let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
     let is_on = metrics(&mut admin).await.contains("{name=\"APIServerIdentity\",stage=\"BETA\"} 1");
-    // The Lease follows the start.
-    for _ in 0..if is_on { 600 } else { 5 } {
-        if !admin.get(leases).await.1["items"][0].is_null() {
-            break;
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    if is_on {
+        wait_for_field(&mut admin, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
+    } else {
+        // The Lease follows the start after a fixed delay, so it would precede a later server's.
+        let (_later, mut witness) = start(TestServer::builder()).await;
+        wait_for_field(&mut witness, LEASES, FIRST_NAMESPACE, &json!("kube-system")).await;
     }
-    json!(admin.get(leases).await.1["items"].as_array().unwrap().len())
+    json!(admin.get(LEASES).await.1["items"].as_array().unwrap().len())
 }
 
 async fn metrics(admin: &mut Client) -> String {
@@ -201,13 +203,10 @@ async fn large_object_takes_more_seats(builder: TestServerBuilder) -> Value {
     let template =
         json!({"metadata": {"name": "a"}, "template": {"spec": {"containers": [container]}}});
     assert_eq!(admin.call("POST", TEMPLATES, &template).await.0, 201);
-    let counted = async {
-        let series = "apiserver_resource_objects{group=\"\",resource=\"podtemplates\"} 1";
-        while !metrics(&mut admin).await.contains(series) {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
+    let counted = async || {
+        metric(&mut admin, "apiserver_resource_objects", &["resource=\"podtemplates\""]).await
     };
-    tokio::time::timeout(Duration::from_secs(120), counted).await.unwrap();
+    wait_for("the object count").until_async(counted, |count| *count == 1.0).await;
     let mut user = Client::connect(&server.kubeconfig_as("a", &["a"])).await;
     wait_for_code(&mut user, TEMPLATES, 200).await;
     let metrics = metrics(&mut admin).await;

@@ -1,8 +1,7 @@
 //! An object that a controller cannot write blocks no other object, and no start.
 
-use std::time::Duration;
-
 use apiserver::TestServer;
+use eventually::wait_for;
 use serde_json::{Value, json};
 use storage::sled::tools;
 
@@ -79,12 +78,8 @@ async fn a_cluster_role_that_aggregates_too_much_blocks_no_other() {
     for role in [part("three", "small", "get".to_owned()), whole("small")] {
         assert_eq!(admin.call("POST", CLUSTER_ROLES, &role).await.0, 201);
     }
-    let aggregated = async {
-        while admin.get(&format!("{CLUSTER_ROLES}/small")).await.1["rules"][0].is_null() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), aggregated).await.unwrap();
+    let role = async || admin.get(&format!("{CLUSTER_ROLES}/small")).await.1;
+    wait_for("the aggregated rule").until_async(role, |role| !role["rules"][0].is_null()).await;
 }
 
 #[tokio::test]
@@ -112,12 +107,8 @@ async fn enforce_quota(admin: &mut Client, hard: Value) {
         json!({"metadata": {"name": "b"}, "spec": {"hard": hard}}),
     );
     assert_eq!(admin.call("POST", &quotas, &quota).await.0, 201);
-    let counted = async {
-        while admin.get(&format!("{quotas}/b")).await.1["status"]["used"].is_null() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(120), counted).await.unwrap();
+    let quota = async || admin.get(&format!("{quotas}/b")).await.1;
+    wait_for("the quota's usage").until_async(quota, |it| !it["status"]["used"].is_null()).await;
 }
 
 #[tokio::test]

@@ -27,10 +27,9 @@ mod settings;
 mod takeover;
 mod webhook_credentials;
 
-use std::time::Duration;
-
 use apiserver::{Error, TestServer};
 use client::Client;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 const NAMESPACES: &str = "/api/v1/namespaces";
@@ -40,13 +39,22 @@ async fn wait_until_gone(client: &mut Client, path: &str) {
     wait_for_code(client, path, 404).await;
 }
 
-async fn wait_for_code(client: &mut Client, path: &str, code: u16) {
-    let reached = async {
-        while client.get(path).await.0 != code {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), reached).await.unwrap();
+/// Repeats a GET until the response has this status code, and returns its body.
+async fn wait_for_code(client: &mut Client, path: &str, code: u16) -> Value {
+    wait_for(&format!("the status {code} of {path}"))
+        .until_async(async || client.get(path).await, |(found, _)| *found == code)
+        .await
+        .1
+}
+
+/// Repeats a GET until the field at the JSON pointer has the expected value.
+async fn wait_for_field(client: &mut Client, path: &str, pointer: &str, expected: &Value) {
+    wait_for(&format!("{expected} at {pointer} of {path}"))
+        .until_async(
+            async || client.get(path).await,
+            |(_, body)| body.pointer(pointer) == Some(expected),
+        )
+        .await;
 }
 
 #[tokio::test]

@@ -5,12 +5,12 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::process::{Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
 
 use apf::bootstrap;
 use axum::Router;
 use axum::routing::get;
 use base64::Engine as _;
+use eventually::wait_for;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 use tempfile::NamedTempFile;
@@ -131,19 +131,27 @@ fn a_context_gives_the_objects_and_the_seats() {
 #[test]
 fn the_live_page_reads_through_a_path() {
     let Some(gateway) = Gateway::start() else { return };
-    let mut view = gateway.apf("view --context prod").stdout(Stdio::piped()).spawn().unwrap();
-    let url = BufReader::new(view.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let view = gateway.apf("view --context prod").stdout(Stdio::piped()).spawn().unwrap();
+    let mut view = TerminatedOnDrop(view);
+    let url = BufReader::new(view.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let (address, token) = url.trim_start_matches("http://").split_once("/#token=").unwrap();
-    let explain = |_| {
-        std::thread::sleep(Duration::from_millis(100));
+    let explain = || {
         let mut stream = TcpStream::connect(address).unwrap();
         let headers = format!("Host: localhost\r\nAuthorization: Bearer {token}\r\n");
         write!(stream, "GET /explain?user=a&request=/api HTTP/1.0\r\n{headers}\r\n").unwrap();
         std::io::read_to_string(stream).unwrap()
     };
-    let response = (0..600).map(explain).find(|it| !it.contains("have not been read"));
-    // Unlike SIGKILL, this ends the proxy too.
-    kill_process(Pid::from_child(&view), Signal::TERM).unwrap();
-    view.wait().unwrap();
-    assert!(response.unwrap().contains("level catch-all (nominal seats: 50)"));
+    let response = wait_for("the configuration to be read")
+        .until(explain, |it| !it.contains("have not been read"));
+    assert!(response.contains("level catch-all (nominal seats: 50)"), "{response}");
+}
+
+struct TerminatedOnDrop(std::process::Child);
+
+impl Drop for TerminatedOnDrop {
+    fn drop(&mut self) {
+        // Unlike SIGKILL, this ends the proxy too.
+        kill_process(Pid::from_child(&self.0), Signal::TERM).unwrap();
+        self.0.wait().unwrap();
+    }
 }

@@ -1,10 +1,9 @@
 //! Webhooks and aggregated API servers whose Service has several ready endpoints, one of them dead.
 
-use std::time::Duration;
-
 use apiserver::TestServer;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use https::testing::{Mock, Seen, response};
 use serde_json::{Value, json};
 use tokio::net::TcpSocket;
@@ -79,10 +78,11 @@ async fn calls_to_a_webhook_are_spread_over_its_live_replicas() {
     create(&mut hook.admin, path, &json!({"metadata": {"name": "a"}, "webhooks": [webhook]})).await;
 
     let config_map = json!({"metadata": {"generateName": "a"}});
-    while hook.received("/") == [0, 0] {
+    let calls = async || {
         create(&mut hook.admin, CONFIG_MAPS, &config_map).await;
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+        hook.received("/")
+    };
+    wait_for("the first call of the webhook").until_async(calls, |calls| *calls != [0, 0]).await;
     for _ in 1..CALLS {
         create(&mut hook.admin, CONFIG_MAPS, &config_map).await;
     }

@@ -222,7 +222,7 @@ async fn a_write_is_visible_during_the_pause_before_its_response() {
     tokio::select! {
         biased;
         response = writer.call("POST", "/api/v1/namespaces", &object) => panic!("{response:?}"),
-        () = crate::wait_for_code(&mut reader, "/api/v1/namespaces/a", 200) => {}
+        _ = crate::wait_for_code(&mut reader, "/api/v1/namespaces/a", 200) => {}
     }
     assert_eq!(reader.call("POST", "/api/v1/namespaces", &object).await.0, 409);
 }

@@ -1,7 +1,5 @@
 //! Once an APIService has a version, nothing takes the CRD's store for the objects of that version.
 
-use std::time::Duration;
-
 use apiserver::{TestServer, TestServerBuilder};
 use https::testing::{Mock, response};
 use serde_json::{Value, json};
@@ -9,7 +7,7 @@ use serde_json::{Value, json};
 use crate::client::Client;
 use crate::delegation::{ROOT, aggregating};
 use crate::isolation::damage;
-use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_until_gone};
+use crate::{CONFIG_MAPS, NAMESPACES, wait_for_code, wait_for_field, wait_until_gone};
 
 const API_SERVICES: &str = "/apis/apiregistration.k8s.io/v1/apiservices";
 const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -55,15 +53,6 @@ async fn change_crds(admin: &mut Client) {
     other["spec"]["group"] = json!("b.example.com");
     assert_eq!(admin.call("POST", CRDS, &other).await.0, 201);
     wait_for_code(admin, "/apis/b.example.com/v1/as", 200).await;
-}
-
-async fn wait_for(admin: &mut Client, path: &str, pointer: &str, expected: &Value) {
-    let reached = async {
-        while admin.get(path).await.1.pointer(pointer) != Some(expected) {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(60), reached).await.unwrap();
 }
 
 #[tokio::test]
@@ -265,11 +254,11 @@ async fn objects_that_no_client_can_reach_use_no_quota_and_hold_no_namespace() {
     let mut admin = Client::connect(server.kubeconfig()).await;
     let (quota, used) =
         (format!("{NAMESPACES}/default/resourcequotas/a"), "/status/used/count~1as.a.example.com");
-    wait_for(&mut admin, &quota, used, &json!("0")).await;
+    wait_for_field(&mut admin, &quota, used, &json!("0")).await;
     admin.call("DELETE", &format!("{NAMESPACES}/b"), &Value::Null).await;
     wait_until_gone(&mut admin, &format!("{NAMESPACES}/b")).await;
     admin.call("DELETE", &format!("{API_SERVICES}/v1.a.example.com"), &Value::Null).await;
-    wait_for(&mut admin, &quota, used, &json!("1")).await;
+    wait_for_field(&mut admin, &quota, used, &json!("1")).await;
 }
 
 #[tokio::test]
@@ -278,10 +267,11 @@ async fn the_openapi_document_is_the_other_server_s() {
     let server = aggregating(with_crd(&["v1"]), &mock).start().await.unwrap();
     let mut admin = Client::connect(server.kubeconfig()).await;
     wait_for_code(&mut admin, ROOT, 200).await;
-    let (_, index) = admin.get("/openapi/v3").await;
-    let url = index["paths"]["apis/a.example.com/v1"]["serverRelativeURL"].as_str().unwrap();
-    assert_eq!(url, format!("/openapi/v3{ROOT}"));
-    assert_eq!(admin.get(url).await.1["kind"], "Remote");
+    // Requests follow the stored APIService at once, and the index once a controller has read it.
+    let url = format!("/openapi/v3{ROOT}");
+    let entry = "/paths/apis~1a.example.com~1v1/serverRelativeURL";
+    wait_for_field(&mut admin, "/openapi/v3", entry, &json!(url)).await;
+    assert_eq!(admin.get(&url).await.1["kind"], "Remote");
 }
 
 #[tokio::test]
@@ -299,6 +289,6 @@ async fn a_version_of_a_built_in_group_is_taken_only_if_it_is_not_served() {
         assert_eq!(admin.call("POST", API_SERVICES, &api_service).await.0, 201);
     }
     let path = |version| format!("/apis/autoscaling/{version}/horizontalpodautoscalers");
-    wait_for(&mut admin, &path("v2"), "/kind", &json!("Remote")).await;
+    wait_for_field(&mut admin, &path("v2"), "/kind", &json!("Remote")).await;
     assert_eq!(admin.get(&path("v1")).await.1["kind"], "HorizontalPodAutoscalerList");
 }

@@ -1,9 +1,8 @@
 //! The `kubeConfigFile` of the admission webhook plugins.
 
-use std::time::Duration;
-
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use eventually::wait_for;
 use https::webhook::testing::Answering;
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
@@ -61,10 +60,13 @@ async fn each_plugin_sends_the_token_for_the_webhooks_host() {
     let last_header = |webhook: &Answering| {
         Some(webhook.0.seen.lock().last()?.header("Authorization").unwrap().to_owned())
     };
-    while last_header(&webhooks[1]).is_none() {
+    let headers = async || {
         assert_eq!(create(&mut admin).await.0, 201);
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+        webhooks.each_ref().map(last_header)
+    };
+    wait_for("a call of each webhook")
+        .until_async(headers, |headers| headers.iter().all(Option::is_some))
+        .await;
     assert_eq!(last_header(&webhooks[1]).unwrap(), "Basic Yjpj");
     for (content, header) in
         [("first\n", "Bearer first"), ("second", "Bearer second"), ("", "Bearer second")]
@@ -89,11 +91,8 @@ async fn a_webhook_is_shown_the_client_certificate() {
     let access = codec::yaml::parse(webhook.kubeconfig().as_bytes()).unwrap().into_value();
     let ca = &access["clusters"][0]["cluster"]["certificate-authority-data"];
     register(&mut admin, "validating", &json!({"url": webhook.url(), "caBundle": ca})).await;
-    let status = loop {
-        match create(&mut admin).await {
-            (201, _) => tokio::time::sleep(Duration::from_millis(10)).await,
-            (_, status) => break status,
-        }
-    };
+    let (_, status) = wait_for("the webhook to be called")
+        .until_async(async || create(&mut admin).await, |(code, _)| *code != 201)
+        .await;
     assert!(status["message"].as_str().unwrap().contains("rcgen self signed cert"), "{status}");
 }

@@ -54,7 +54,7 @@ mod tests {
     use std::process::{Command, Stdio};
 
     use super::*;
-    use crate::clock::poll;
+    use eventually::wait_for;
 
     #[test]
     fn a_server_of_an_earlier_run_is_not_counted() {
@@ -63,11 +63,11 @@ mod tests {
         let mut own = Meter::new(assets);
         let mut server =
             Command::new("sh").arg0(assets.join("etcd")).stdin(Stdio::piped()).spawn().unwrap();
-        poll(Duration::from_secs(30), Duration::from_millis(10), || {
+        let sample = || {
             own.sample(assets);
-            (own.peak_kilobytes > 0).then_some(())
-        })
-        .expect("its own run counts it");
+            own.peak_kilobytes
+        };
+        wait_for("its own run to count it").until(sample, |kilobytes| *kilobytes > 0);
         let mut next = Meter::new(assets);
         next.sample(assets);
         assert_eq!(next.peak_kilobytes, 0);

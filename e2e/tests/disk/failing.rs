@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use e2e::case::{Body, Call};
 use e2e::server::Server;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use crate::support::{
-    CONFIG_MAPS, call, create, delete, failing, get, launch, names, start, until, until_ready,
+    CONFIG_MAPS, call, create, delete, failing, get, launch, names, start, until_ready,
+    wait_for_status,
 };
 
 const ETCD: &str = "[-]etcd failed: reason withheld";
@@ -116,7 +118,9 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     }
     let custom =
         json!({ "apiVersion": "example.com/v1", "kind": "A", "metadata": { "name": "a" } });
-    until("served", &it.server, || send("POST", "/apis/example.com/v1/as", custom.clone()) == 201);
+    wait_for("the custom resource")
+        .with_log(&|| it.server.log_tail())
+        .until(|| send("POST", "/apis/example.com/v1/as", custom.clone()), |status| *status == 201);
     it.set("full-disk");
 
     let [crd, namespace, pod, held] =
@@ -135,7 +139,7 @@ fn deletions_that_take_several_writes_finish_on_a_full_disk() {
     assert_eq!(send("DELETE", &pod, json!({ "gracePeriodSeconds": 0 })), 200);
     assert_eq!((holding(&["a.b/c"]), holding(&[])), (200, 200));
     for path in [&crd, &namespace, &pod, &held] {
-        until(&format!("without {path}"), &it.server, || get(&it.server, path).0 == 404);
+        wait_for_status(&it.server, path, 404);
     }
     assert_eq!(create(&it.server, "b", 10).0, 500);
 }
@@ -154,7 +158,7 @@ fn a_slow_disk_delays_writes_but_not_reads() {
         assert_eq!(writer.join().unwrap(), 201);
     });
     it.set("");
-    until("quick", server, || names(server) == ["slow"]);
+    wait_for("the slow write").until(|| names(server), |names| *names == ["slow"]);
 }
 
 #[test]

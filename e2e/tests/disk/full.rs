@@ -9,10 +9,11 @@ use e2e::binary;
 use e2e::case::{Body, Call};
 use e2e::clock::Pace;
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use crate::support::{
-    CONFIG_MAPS, call, create, delete, failing, launch, names, start, until, until_ready,
+    CONFIG_MAPS, call, create, delete, failing, launch, names, start, until_ready,
 };
 
 /// Creates objects, adding their names to `created`, until one is rejected. Returns that response.
@@ -87,16 +88,21 @@ fn deletes_free_space_on_a_full_file_system() {
     assert_eq!(status, 500, "{response}");
     assert_eq!(response["message"], "etcdserver: mvcc: database space exceeded");
     // A compaction may free a little space, so fill the disk again on each attempt.
-    until("full and not ready", &server, || {
+    let fill_and_check = || {
         fill(&server, &mut created, 200_000);
-        failing(&server, "/readyz") == ["[-]etcd-readiness failed: reason withheld"]
-    });
+        failing(&server, "/readyz")
+    };
+    wait_for("the full store to fail its readiness check")
+        .with_log(&|| server.log_tail())
+        .until(fill_and_check, |checks| *checks == ["[-]etcd-readiness failed: reason withheld"]);
     assert_eq!(names(&server), created);
     for name in &created[1..] {
         assert_eq!(delete(&server, name), 200);
     }
     until_ready(&server);
-    until("taking writes", &server, || create(&server, "again", 100_000).0 == 201);
+    wait_for("a write to succeed")
+        .with_log(&|| server.log_tail())
+        .until(|| create(&server, "again", 100_000), |(status, _)| *status == 201);
     assert_eq!(names(&server), ["again", "n000"]);
 }
 

@@ -1,17 +1,14 @@
 //! A server with a few ConfigMaps on disk.
 
 use std::path::Path;
-use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 pub(crate) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-
-const WAIT: Duration = Duration::from_secs(60);
 
 pub(crate) fn launch(folder: &Path) -> Launch {
     let server = binary::server().unwrap_or_else(|why| panic!("{why}"));
@@ -50,14 +47,16 @@ pub(crate) fn names(server: &Server) -> Vec<String> {
     names.filter(|name| name != "kube-root-ca.crt").collect()
 }
 
-/// Waits until `holds` returns true, and panics on timeout.
-pub(crate) fn until(what: &str, server: &Server, mut holds: impl FnMut() -> bool) {
-    let held = poll(WAIT, Duration::from_millis(20), || holds().then_some(()));
-    assert!(held.is_some(), "not {what} in time: {}", server.log_tail());
+#[track_caller]
+pub(crate) fn wait_for_status(server: &Server, path: &str, status: u16) {
+    wait_for(&format!("the status {status} of {path}"))
+        .with_log(&|| server.log_tail())
+        .until(|| get(server, path), |(found, _)| *found == status);
 }
 
+#[track_caller]
 pub(crate) fn until_ready(server: &Server) {
-    until("ready", server, || get(server, "/readyz").0 == 200);
+    wait_for_status(server, "/readyz", 200);
 }
 
 /// The failing checks in the response of a health endpoint.

@@ -1,14 +1,12 @@
 //! Requests that combine one long value with many items. A server that copied the value for each
 //! item would need gigabytes of memory or minutes of CPU time.
 
-use std::time::Duration;
-
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::usage;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{TIMEOUT_SECONDS, Victim};
+use super::Victim;
 
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const NAMESPACE: &str = "/api/v1/namespaces/default";
@@ -50,8 +48,8 @@ impl Victim {
         });
         let define = post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
         assert_eq!(victim.status(&define), 201);
-        let is_served = || (victim.status(&Call::of("GET", WIDGETS)) == 200).then_some(());
-        poll(Duration::from_secs(TIMEOUT_SECONDS), Duration::from_millis(10), is_served).unwrap();
+        let list = || victim.status(&Call::of("GET", WIDGETS));
+        wait_for("the custom resource").until(list, |status| *status == 200);
         victim
     }
 

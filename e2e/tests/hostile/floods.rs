@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use e2e::case::Sender;
+use eventually::wait_for;
 
 use super::*;
 
@@ -38,22 +39,22 @@ fn closed_connections_leak_no_memory() {
 fn connections_per_address_are_limited() {
     let victim = Victim::start_with(&["--max-connections-per-address=5"]);
     let request = |mut connection: Connection| {
-        let is_sent = connection.write_all(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n");
-        let is_sent = is_sent.and_then(|()| connection.flush()).is_ok();
+        connection.write_all(b"GET /version HTTP/1.1\r\nHost: a\r\n\r\n")?;
+        connection.flush()?;
         let mut connection = BufReader::new(connection);
-        (is_sent && read_response(&mut connection, "GET").is_ok()).then_some(connection)
+        read_response(&mut connection, "GET").map_err(std::io::Error::other)?;
+        std::io::Result::Ok(connection)
     };
-    let held: Vec<_> = (0..5).filter_map(|_| request(victim.connect())).collect();
+    let held: Vec<_> = (0..5).filter_map(|_| request(victim.connect()).ok()).collect();
     assert_eq!(held.len(), 5);
     let rejected = victim.tcp();
     assert_eq!(until_closed(rejected), b"");
     drop(held);
     // The server notices the closed connections asynchronously.
-    let again = e2e::clock::poll(Duration::from_secs(30), Duration::from_millis(20), || {
-        request(victim.connect())
-    });
-    assert!(again.is_some());
-    drop(again);
+    wait_for("a free connection")
+        .within(Duration::from_secs(30))
+        .until(|| request(victim.connect()).map(drop), Result::is_ok)
+        .unwrap();
     victim.assert_healthy();
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use e2e::case::Call;
-use e2e::clock::poll;
+use eventually::wait_for;
 
 use crate::support::{FLOW_SCHEMAS, LEVELS, Loaded, as_user, level};
 
@@ -21,10 +21,9 @@ fn a_disconnect_releases_the_queue_position_and_seat_immediately() {
         loaded.metrics().sum(&format!("apiserver_flowcontrol_{name}"), &of_level)
     };
     let becomes = |name: &str, value: f64| {
-        let found = poll(AT_ONCE, Duration::from_millis(10), || {
-            (gauge(&loaded, name) == value).then_some(())
-        });
-        assert!(found.is_some(), "{name} is {}, not {value}", gauge(&loaded, name));
+        wait_for(&format!("{name} to be {value}"))
+            .within(AT_ONCE)
+            .until(|| gauge(&loaded, name), |found| *found == value);
     };
     let seats = gauge(&loaded, "current_limit_seats");
     let mut holders: Vec<_> = (0..seats as usize).map(|_| loaded.client()).collect();
@@ -44,11 +43,10 @@ fn a_disconnect_releases_the_queue_position_and_seat_immediately() {
     let rejected =
         loaded.metrics().sum("apiserver_flowcontrol_rejected_requests_total", &timed_out);
     assert_eq!(rejected, WAITING as f64);
-    let counted = poll(AT_ONCE, Duration::from_millis(10), || {
-        (loaded.metrics().sum("apiserver_request_total", &[("code", "429")]) == rejected)
-            .then_some(())
-    });
-    assert!(counted.is_some(), "those who left do not count as 429");
+    let counted = || loaded.metrics().sum("apiserver_request_total", &[("code", "429")]);
+    wait_for("those who left to count as 429")
+        .within(AT_ONCE)
+        .until(counted, |count| *count == rejected);
 
     drop(holders.pop());
     becomes("current_executing_seats", seats - 1.0);

@@ -5,10 +5,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::clock::{now, poll};
+use e2e::clock::now;
 use e2e::fresh::Fresh;
 use e2e::http::{Connection, Response, Timeouts, read_response};
 use e2e::usage;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 pub(crate) const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
@@ -16,16 +17,14 @@ pub(crate) const LEVELS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/priorityl
 
 /// The request timeout, including the time in a queue.
 const REQUEST_SECONDS: u64 = 90;
-/// The timeout for a configuration change to take effect, which normally takes milliseconds.
-const IN_USE_WAIT: Duration = Duration::from_secs(10);
+/// The time limit for what normally takes milliseconds. It is shorter than the server's timeouts
+/// and periodic passes of a minute, which could otherwise produce the awaited value.
+pub(crate) const PROMPTLY: Duration = Duration::from_secs(30);
 
 /// Whether to run the full load. A binary in `APISERVER_BINARY` is assumed to be a release build.
 pub(crate) fn at_full_size() -> bool {
     std::env::var_os("APISERVER_BINARY").is_some()
 }
-
-/// The timeout for the load to fill a level's queues.
-const QUEUE_WAIT: Duration = Duration::from_secs(30);
 
 pub(crate) struct Loaded {
     pub(crate) server: Fresh,
@@ -57,11 +56,10 @@ impl Loaded {
     /// Waits until a FlowSchema's `Dangling` condition is false, which shows that it is in effect.
     fn wait_in_use(&self, name: &str) {
         let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
-        let found = poll(IN_USE_WAIT, Duration::from_millis(5), || {
-            let (_, schema) = self.call(&get);
-            (schema["status"]["conditions"][0]["status"] == "False").then_some(())
-        });
-        assert!(found.is_some(), "{name} is not in use");
+        wait_for(&format!("{name} to be in use")).within(PROMPTLY).until(
+            || self.call(&get).1,
+            |schema| schema["status"]["conditions"][0]["status"] == "False",
+        );
     }
 
     /// Opens a keep-alive connection.
@@ -72,12 +70,10 @@ impl Loaded {
 
     /// Waits until at least `requests` requests are queued in `level`.
     pub(crate) fn wait_for_queue(&self, level: &str, requests: f64) {
-        let found = poll(QUEUE_WAIT, Duration::from_millis(20), || {
-            let name = "apiserver_flowcontrol_current_inqueue_requests";
-            let waiting = self.metrics().sum(name, &[("priority_level", level)]);
-            (waiting >= requests).then_some(())
-        });
-        assert!(found.is_some(), "{level} is not saturated");
+        let name = "apiserver_flowcontrol_current_inqueue_requests";
+        let queued = || self.metrics().sum(name, &[("priority_level", level)]);
+        wait_for(&format!("{requests} requests in the queues of {level}"))
+            .until(queued, |count| *count >= requests);
     }
 
     pub(crate) fn metrics(&self) -> Metrics {
@@ -91,10 +87,10 @@ impl Loaded {
 
     /// Asserts that the server is alive, has not panicked, and has no queued or executing requests.
     pub(crate) fn assert_idle(&mut self) {
-        let settled = poll(Duration::from_secs(10), Duration::from_millis(20), || {
-            self.metrics().busy().is_empty().then_some(())
-        });
-        assert!(settled.is_some(), "{:?}", self.metrics().busy());
+        wait_for("an idle server").within(PROMPTLY).until(
+            || Vec::from_iter(self.metrics().busy().iter().map(ToString::to_string)),
+            Vec::is_empty,
+        );
         assert_eq!(self.server.wait(Duration::ZERO), None, "it has ended");
         let log = self.server.log_tail();
         assert!(!log.contains("panicked"), "{log}");

@@ -1,14 +1,13 @@
 //! The cost of watches and large lists: seats held until they are read, and seats added to writes.
 
 use std::io::Read as _;
-use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::http::Timeouts;
+use eventually::wait_for;
 use serde_json::json;
 
-use crate::support::{LEVELS, Loaded, as_user, level};
+use crate::support::{LEVELS, Loaded, PROMPTLY, as_user, level};
 
 const ANNOTATION_BYTES: usize = 200 << 10;
 /// Together these objects exceed the socket buffers.
@@ -57,11 +56,9 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     let watch = as_user(Call::of("GET", path), "watcher");
     let (head, mut events) = loaded.server.target().open(&watch, Timeouts::of_seconds(60)).unwrap();
     assert_eq!(head.status, 200);
-    // While the client does not read, the seat must stay taken.
-    let settled = poll(Duration::from_secs(1), Duration::from_millis(50), || {
-        (executing(&loaded) != 1.0).then_some(())
-    });
-    assert!(settled.is_none(), "the seat is free though most events are still to come");
+    // The server has sent several events by now, and the rest exceeds the socket buffers.
+    events.read_exact(&mut vec![0; 3 * ANNOTATION_BYTES]).unwrap();
+    assert_eq!(executing(&loaded), 1.0, "the seat is free though most events are still to come");
     let mut seen = Vec::new();
     while !contains(&seen, b"k8s.io/initial-events-end") {
         let mut piece = vec![0; 1 << 20];
@@ -78,10 +75,8 @@ fn a_watch_holds_its_seat_until_its_initial_events_are_read() {
     // The second is the server's own watch of the APF configuration.
     assert_eq!(loaded.metrics().sum("apiserver_longrunning_requests", &running), 2.0);
     drop(events);
-    let ended = poll(Duration::from_secs(10), Duration::from_millis(10), || {
-        (loaded.metrics().sum("apiserver_longrunning_requests", &running) == 1.0).then_some(())
-    });
-    assert!(ended.is_some(), "the watch still counts as running");
+    let watches = || loaded.metrics().sum("apiserver_longrunning_requests", &running);
+    wait_for("the end of the watch").within(PROMPTLY).until(watches, |count| *count == 1.0);
     loaded.assert_idle();
 }
 
@@ -95,10 +90,7 @@ fn with_level_of_watcher() -> Loaded {
 }
 
 fn assert_freed(loaded: &Loaded) {
-    let freed = poll(Duration::from_secs(20), Duration::from_millis(10), || {
-        (executing(loaded) == 0.0).then_some(())
-    });
-    assert!(freed.is_some(), "the seat is still taken");
+    wait_for("a free seat").within(PROMPTLY).until(|| executing(loaded), |count| *count == 0.0);
 }
 
 #[test]

@@ -3,16 +3,12 @@
 use std::fs;
 use std::io::{BufReader, Write as _};
 use std::path::Path;
-use std::time::Duration;
 
 use e2e::binary;
-use e2e::clock::poll;
 use e2e::http::{Connection, Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::Value;
-
-/// Longer than the interval at which the server checks its certificate files.
-const RELOAD_WAIT: Duration = Duration::from_secs(60);
 
 fn launch(folder: &Path) -> Launch {
     fs::create_dir_all(folder).unwrap();
@@ -88,10 +84,8 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
 
     // While the pair is being replaced, the new certificate can appear before its key.
     new.install(&pair[..1]);
-    let logged = poll(RELOAD_WAIT, Duration::from_millis(200), || {
-        server.log_tail().contains("the certificates are not reloaded").then_some(())
-    });
-    assert!(logged.is_some(), "{}", server.log_tail());
+    wait_for("the warning")
+        .until(|| server.log_tail(), |log| log.contains("the certificates are not reloaded"));
     assert_eq!(
         connect(&server, &old_client),
         (served.clone(), known.clone()),
@@ -100,11 +94,9 @@ fn certificates_and_the_client_ca_are_reloaded_without_a_restart() {
 
     new.install(&pair[1..]);
     new.install(&[("ca.crt", &ca)]);
-    let changed = poll(RELOAD_WAIT, Duration::from_millis(200), || {
-        let (now, name) = connect(&server, &new_client);
-        (now != served && name == known).then_some(())
-    });
-    assert!(changed.is_some(), "{}", server.log_tail());
+    wait_for("the new certificates")
+        .with_log(&|| server.log_tail())
+        .until(|| connect(&server, &new_client), |(now, name)| *now != served && *name == known);
     assert_eq!(
         connect(&server, &old_client).1,
         "nobody",

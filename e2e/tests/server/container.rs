@@ -5,10 +5,9 @@ use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
-use std::time::Duration;
 
 use e2e::binary;
-use e2e::clock::poll;
+use eventually::wait_for;
 use rustix::process::{Pid, Signal, kill_process};
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use tempfile::TempDir;
@@ -150,8 +149,7 @@ fn the_health_check_succeeds_only_while_the_server_is_ready() {
     assert!(container.health().status.success());
 
     kill_process(Pid::from_child(&server.0), Signal::TERM).unwrap();
-    let fails = || (!container.health().status.success()).then_some(());
-    poll(Duration::from_secs(60), Duration::from_millis(20), fails).unwrap();
+    wait_for("a failing health check").until(|| container.health(), |it| !it.status.success());
     container.assert_unhealthy("checks of /readyz fail: shutdown");
     // The kubeconfig of the killed server remains.
     drop(server);

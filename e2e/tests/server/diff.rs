@@ -1,16 +1,15 @@
 //! Tests the differential tester, with a second process of this server in place of kube-apiserver.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
 use e2e::case::{Body, Call};
 use e2e::client::Client;
-use e2e::clock::poll;
 use e2e::diff::{self, Class, Plan};
 use e2e::internal::diff_applies;
 use e2e::internal::metrics::{self, Observed};
 use e2e::replay::{self, Options, Tool};
 use e2e::server::Server;
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -97,9 +96,23 @@ fn kubectls_applies_differ_only_between_servers_that_differ() {
         let created = reference.call(&Call::of("POST", path).with_body(body)).unwrap();
         assert_eq!(created.head.status, 201);
     }
+    wait_until_runtime_classes_are_frozen(reference);
     let report = run(Plan { shrink_steps: 0, ..plan(&["RuntimeClass"], Some(6)) });
     assert!(report.total().differing.contains_key(&Class::Accepts), "{report}");
     assert!(report.to_string().contains("RuntimeClass node.k8s.io/v1, patch"), "{report}");
+}
+
+fn wait_until_runtime_classes_are_frozen(target: &e2e::target::Target) {
+    let classes = "/apis/node.k8s.io/v1/runtimeclasses";
+    let status = |call: &Call| target.call(call).unwrap().head.status;
+    let probe = json!({"metadata": {"name": "probe"}, "handler": "a"});
+    assert_eq!(status(&Call::of("POST", classes).with_body(Body::Json(probe))), 201);
+    let path = format!("{classes}/probe");
+    let update = Call::of("PATCH", &path)
+        .with_header("Content-Type", "application/merge-patch+json")
+        .with_body(Body::Json(json!({"metadata": {"labels": {"a": "b"}}})));
+    wait_for("the policy to deny an update").until(|| status(&update), |code| *code == 422);
+    assert_eq!(status(&Call::of("DELETE", &path)), 200);
 }
 
 #[test]
@@ -129,11 +142,10 @@ fn recorded_mutants_get_the_responses_of_kube_apiserver() {
             .with_header("Content-Type", case["type"].as_str().unwrap())
             .with_body(Body::Json(case["body"].clone()));
         // A new CRD is not served at once.
-        let response = poll(Duration::from_secs(20), Duration::from_millis(20), || {
-            let response = client.call(&call).unwrap();
-            (response.head.status != 404 || case["expect"]["code"] == 404).then_some(response)
-        });
-        let response = response.unwrap_or_else(|| panic!("not found: {line}"));
+        let response = wait_for(&format!("the resource of {line}")).until(
+            || client.call(&call).unwrap(),
+            |response| response.head.status != 404 || case["expect"]["code"] == 404,
+        );
         let body: Value = serde_json::from_slice(&response.body).unwrap();
         let causes = |part: &str| -> BTreeSet<_> {
             let causes = body["details"]["causes"].as_array().into_iter().flatten();

@@ -17,20 +17,17 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::http::Address;
 use e2e::os::{self, Signal};
 use e2e::target::{TOKENS, Target};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// The default number of concurrent control planes.
 const PLANES: usize = 6;
-/// The startup timeout, sized for a loaded machine.
-const READY_WAIT: Duration = Duration::from_secs(120);
 /// The timeout for processes to exit and ports to be released.
 const END_WAIT: Duration = Duration::from_secs(30);
-const PAUSE: Duration = Duration::from_millis(10);
 
 const NAMESPACES: &str = "/api/v1/namespaces";
 
@@ -115,15 +112,16 @@ impl Plane {
     /// Waits until both processes have exited and released their files and ports.
     fn assert_gone(&self) {
         for pid in &self.pids {
-            within(END_WAIT, "the end of a process", || (!os::is_running(*pid)).then_some(()));
+            wait_for(&format!("the exit of process {pid}"))
+                .within(END_WAIT)
+                .until(|| os::is_running(*pid), |is_running| !is_running);
         }
         let open_files = os::open_files_below(self.folder.path());
         assert!(open_files.is_empty(), "{open_files:?} are open");
         for target in [&self.etcd, &self.server] {
             // Another control plane may briefly take the port.
-            within(END_WAIT, "a free port", || {
-                TcpListener::bind(target.address.authority()).ok().map(drop)
-            });
+            let bind = || TcpListener::bind(target.address.authority()).map(drop);
+            wait_for("a free port").until(bind, Result::is_ok).unwrap();
         }
     }
 }
@@ -139,21 +137,16 @@ impl Drop for Plane {
 /// Waits for the named program's ready line, and returns its address.
 fn ready(folder: &Path, name: &str) -> Target {
     let stdout = folder.join(format!("{name}.out"));
-    let url = within(READY_WAIT, name, || {
-        let text = fs::read_to_string(&stdout).ok()?;
-        let line = text.split_once('\n')?.0;
-        line.strip_prefix("Ready at ").map(str::to_owned)
-    });
-    Target::new(Address::parse(&url).unwrap(), TOKENS)
+    let output = || fs::read_to_string(&stdout).unwrap_or_default();
+    let output = wait_for(&format!("the ready line of {name}"))
+        .until(output, |text| text.starts_with("Ready at ") && text.contains('\n'));
+    let url = output.lines().next().unwrap().trim_start_matches("Ready at ");
+    Target::new(Address::parse(url).unwrap(), TOKENS)
 }
 
 fn call(target: &Target, call: &Call) -> (u16, Value) {
     let response = target.call(call).unwrap();
     (response.head.status, serde_json::from_slice(&response.body).unwrap_or(Value::Null))
-}
-
-fn within<T>(wait: Duration, what: &str, attempt: impl FnMut() -> Option<T>) -> T {
-    poll(wait, PAUSE, attempt).unwrap_or_else(|| panic!("{what} never came"))
 }
 
 fn planes() -> usize {

@@ -3,12 +3,11 @@
 //! The issuer of `data/issuer-token.txt` is fictional, and its private key was discarded.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call, Sender};
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -18,9 +17,6 @@ const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
 const PODS: &str = "/api/v1/namespaces/default/pods";
 const SECRETS: &str = "/api/v1/namespaces/default/secrets";
 const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
-/// How long controllers may take on a busy machine.
-const SETTLED_WAIT: Duration = Duration::from_secs(20);
-const PAUSE: Duration = Duration::from_millis(20);
 
 fn data(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("data").join(name)
@@ -71,12 +67,9 @@ fn allow(server: &Server, user: &str, name: &str, rules: &Value) {
 }
 
 /// Repeats a request until the response has the status `code`, and returns its body.
+#[track_caller]
 fn wait_for_status(server: &Server, code: u16, request: impl Fn(&Server) -> (u16, Value)) -> Value {
-    let settled = poll(SETTLED_WAIT, PAUSE, || {
-        let (found, response) = request(server);
-        (found == code).then_some(response)
-    });
-    settled.unwrap_or_else(|| panic!("never {code}, but {:?}", request(server)))
+    wait_for(&format!("the status {code}")).until(|| request(server), |(found, _)| *found == code).1
 }
 
 #[test]
@@ -365,8 +358,7 @@ fn aggregated_cluster_roles_get_the_rules_of_their_parts() {
     });
     let path = format!("{RBAC}/clusterroles");
     assert_eq!(send(&server, "admin", "POST", &path, part).0, 201);
-    let found = poll(SETTLED_WAIT, PAUSE, || rules(&server).contains(&added).then_some(()));
-    assert!(found.is_some(), "{:?}", rules(&server));
+    wait_for("the aggregated rule").until(|| rules(&server), |rules| rules.contains(&added));
 }
 
 #[test]

@@ -7,16 +7,15 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call, Sender};
-use e2e::clock::poll;
 use e2e::http::{Connection, Response, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server, Signal};
 use e2e::target::OpenBody;
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 /// The timeout of every wait, sized for a loaded machine.
 const WAIT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(20);
 const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
 fn launch(folder: &TempDir, flags: &[&str]) -> Launch {
@@ -54,8 +53,9 @@ impl Unfinished {
         let (now, rest) = bytes.split_at(bytes.len() - 10);
         connection.write_all(now).unwrap();
         connection.flush().unwrap();
-        let begun = || get(server, "/metrics").and_then(|metrics| running_writes(&metrics));
-        assert!(poll(WAIT, POLL, begun).is_some(), "the request does not run");
+        let executing = || get(server, "/metrics").and_then(|metrics| executing_requests(&metrics));
+        // The metrics request itself counts as one.
+        wait_for("the request to execute").until(executing, |count| *count >= Some(2.0));
         Self { connection, rest: rest.to_vec() }
     }
 
@@ -66,16 +66,22 @@ impl Unfinished {
     }
 }
 
-/// Returns `Some` if the metrics show another executing request in the exempt level.
-fn running_writes(metrics: &Response) -> Option<()> {
+/// The number of requests that are executing in the exempt level.
+fn executing_requests(metrics: &Response) -> Option<f64> {
     let text = String::from_utf8_lossy(&metrics.body);
     let line = text.lines().find(|line| {
         line.starts_with("apiserver_flowcontrol_current_executing_requests{")
             && line.contains("priority_level=\"exempt\"")
     })?;
-    // The metrics request itself counts as one.
-    let running: f64 = line.rsplit(' ').next()?.parse().ok()?;
-    (running >= 2.0).then_some(())
+    line.rsplit(' ').next()?.parse().ok()
+}
+
+#[track_caller]
+fn wait_for_status(server: &Server, path: &str, status: u16) -> Response {
+    wait_for(&format!("the status {status} of {path}"))
+        .with_log(&|| server.log_tail())
+        .until(|| get(server, path), |it| it.as_ref().is_some_and(|it| it.head.status == status))
+        .unwrap()
 }
 
 fn open_watch(server: &Server) -> OpenBody {
@@ -91,12 +97,7 @@ fn readiness_fails_at_once_but_requests_are_served_during_the_shutdown_delay() {
     let mut server = start(&folder, &["--shutdown-delay-duration=5s"]);
     assert_eq!(get(&server, "/readyz").unwrap().head.status, 200);
     server.signal(Signal::TERM);
-    let not_ready = poll(WAIT, POLL, || {
-        let ready = get(&server, "/readyz")?;
-        let text = String::from_utf8_lossy(&ready.body).into_owned();
-        (ready.head.status == 500).then_some(text)
-    });
-    let text = not_ready.expect("readiness never fails");
+    let text = String::from_utf8(wait_for_status(&server, "/readyz", 500).body).unwrap();
     assert!(text.contains("[-]shutdown failed: reason withheld"), "{text}");
     assert_eq!(get(&server, "/livez").unwrap().head.status, 200);
     assert_eq!(get(&server, CONFIG_MAPS).unwrap().head.status, 200);
@@ -113,8 +114,8 @@ fn shutdown_completes_in_flight_requests_and_closes_the_listener() {
     let unfinished = Unfinished::begin(&server);
     server.signal(Signal::INT);
     let address = server.target().address.clone();
-    let closed = poll(WAIT, POLL, || address.tcp(Duration::from_secs(5)).is_err().then_some(()));
-    assert!(closed.is_some(), "it goes on listening");
+    let connect = || address.tcp(Duration::from_secs(5)).map(drop);
+    wait_for("the listener to close").until(connect, Result::is_err).unwrap_err();
     let response = unfinished.finish();
     assert_eq!(response.head.status, 201);
     assert_eq!(response.head.header("Connection"), Some("close"));
@@ -127,11 +128,7 @@ fn shutdown_send_retry_after_rejects_new_requests_with_429() {
     let mut server = start(&folder, &["--shutdown-send-retry-after"]);
     let unfinished = Unfinished::begin(&server);
     server.signal(Signal::TERM);
-    let rejected = poll(WAIT, POLL, || {
-        let response = get(&server, CONFIG_MAPS)?;
-        (response.head.status == 429).then_some(response)
-    });
-    let response = rejected.expect("it goes on serving");
+    let response = wait_for_status(&server, CONFIG_MAPS, 429);
     assert_eq!(response.head.header("Retry-After"), Some("5"));
     assert_eq!(response.head.header("Connection"), Some("close"));
     let text = String::from_utf8(response.body).unwrap();
@@ -147,9 +144,7 @@ fn a_second_signal_exits_immediately() {
     let mut server = start(&folder, &["--shutdown-delay-duration=1h"]);
     let _unfinished = Unfinished::begin(&server);
     server.signal(Signal::TERM);
-    let not_ready =
-        poll(WAIT, POLL, || get(&server, "/readyz").filter(|ready| ready.head.status == 500));
-    assert!(not_ready.is_some());
+    wait_for_status(&server, "/readyz", 500);
     server.signal(Signal::TERM);
     assert!(server.wait(WAIT).is_some(), "{}", server.log_tail());
 }
@@ -304,11 +299,8 @@ fn json_logs_identify_the_request_and_contain_no_secrets() {
         .with_header("Authorization", &bearer(&issued));
     server.target().call(&request.with_header("Audit-ID", "told-last")).unwrap();
     let log = folder.path().join("stderr.log");
-    let log = poll(WAIT, POLL, || {
-        let log = std::fs::read_to_string(&log).ok()?;
-        log.contains("told-last").then_some(log)
-    });
-    let log = log.expect("no line about the last request");
+    let log = wait_for("a line about the last request")
+        .until(|| std::fs::read_to_string(&log).unwrap(), |log| log.contains("told-last"));
     for secret in [
         "admintoken",
         "secret-of-a-secret",

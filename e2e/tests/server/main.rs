@@ -31,3 +31,10 @@ mod run_environment;
 mod sequences;
 mod stale_check;
 mod web_sockets;
+
+/// Waits for the exit of a process that is not a child of the test.
+#[track_caller]
+fn wait_for_exit(pid: u32) {
+    eventually::wait_for(&format!("the exit of process {pid}"))
+        .until(|| e2e::os::is_running(pid), |is_running| !is_running);
+}

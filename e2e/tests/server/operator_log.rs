@@ -1,15 +1,14 @@
 //! What the log says at the default verbosity.
 
 use std::io::{BufReader, Write as _};
-use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::http::{Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -23,19 +22,28 @@ fn start() -> (Server, TempDir) {
 }
 
 fn lines(folder: &TempDir, message: &str) -> Vec<Value> {
-    let log = std::fs::read_to_string(folder.path().join("stderr.log")).unwrap();
+    let log = log(folder);
     let lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     lines.filter(|line| line["message"] == message).collect()
 }
 
-fn eventually<T>(found: impl FnMut() -> Option<T>) -> T {
-    poll(Duration::from_secs(60), Duration::from_millis(20), found).unwrap()
+/// Waits for a line with this message, and returns the last one.
+#[track_caller]
+fn wait_for_line(folder: &TempDir, message: &str) -> Value {
+    wait_for(&format!("the line {message:?}"))
+        .with_log(&|| log(folder))
+        .until(|| lines(folder, message).pop(), Option::is_some)
+        .unwrap()
+}
+
+fn log(folder: &TempDir) -> String {
+    std::fs::read_to_string(folder.path().join("stderr.log")).unwrap()
 }
 
 #[test]
 fn the_start_is_described() {
     let (server, folder) = start();
-    let line = eventually(|| lines(&folder, "the server has started").pop());
+    let line = wait_for_line(&folder, "the server has started");
     let fields =
         ["version", "kubernetes", "mode", "store"].map(|name| line[name].as_str().unwrap());
     assert_eq!(fields, [env!("CARGO_PKG_VERSION"), "1.34", "standalone", "memory"]);
@@ -60,12 +68,14 @@ fn a_failing_webhook_is_named_with_its_cause_whatever_its_policy() {
     assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
 
     let secret = json!({"metadata": {"generateName": "a"}});
-    eventually(|| {
-        (post("/api/v1/namespaces/default/secrets", secret.clone()) == 500).then_some(())
-    });
+    let create = || post("/api/v1/namespaces/default/secrets", secret.clone());
+    wait_for("the webhook to fail").until(create, |status| *status == 500);
     for name in ["fail.example.com", "ignore.example.com"] {
-        let failures = || lines(&folder, "an admission webhook failed").into_iter();
-        let line = eventually(|| failures().find(|line| line["webhook"] == name));
+        let failures = wait_for(&format!("the failure of {name}")).until(
+            || lines(&folder, "an admission webhook failed"),
+            |lines| lines.iter().any(|line| line["webhook"] == name),
+        );
+        let line = failures.iter().find(|line| line["webhook"] == name).unwrap();
         assert!(line["why"].as_str().unwrap().ends_with("connection refused"), "{line}");
     }
 }
@@ -89,10 +99,9 @@ fn a_webhook_whose_patch_cannot_be_applied_is_named() {
     assert_eq!(post(configurations, json!({"metadata": {"name": "a"}, "webhooks": webhooks})), 201);
 
     let secret = json!({"metadata": {"generateName": "a"}});
-    eventually(|| {
-        (post("/api/v1/namespaces/default/secrets", secret.clone()) == 500).then_some(())
-    });
-    let line = eventually(|| lines(&folder, "an admission webhook failed").pop());
+    let create = || post("/api/v1/namespaces/default/secrets", secret.clone());
+    wait_for("the webhook to fail").until(create, |status| *status == 500);
+    let line = wait_for_line(&folder, "an admission webhook failed");
     assert_eq!(line["webhook"], "patch.example.com");
     assert!(line["why"].as_str().unwrap().starts_with("its patch cannot be applied: "), "{line}");
 }
@@ -109,10 +118,7 @@ fn the_warning_about_an_untrusted_signing_key_names_the_context_that_fails() {
     let _server = launch.start().unwrap();
     let warning =
         "rejects the tokens that it issues, including that of the context service-account";
-    eventually(|| {
-        let log = std::fs::read_to_string(folder.path().join("stderr.log")).unwrap();
-        log.contains(warning).then_some(())
-    });
+    wait_for("the warning").until(|| log(&folder), |log| log.contains(warning));
 }
 
 #[test]
@@ -127,7 +133,7 @@ fn a_rejected_client_certificate_is_named_with_its_cause() {
     connection.flush().unwrap();
     assert_eq!(read_response(&mut BufReader::new(connection), "GET").unwrap().head.status, 401);
 
-    let line = eventually(|| lines(&folder, "a client certificate is not accepted").pop());
+    let line = wait_for_line(&folder, "a client certificate is not accepted");
     assert_eq!(line["common_name"], "rcgen self signed cert");
     assert_eq!(line["why"], "x509: certificate signed by unknown authority");
 }

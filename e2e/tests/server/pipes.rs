@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch, Server, Signal};
+use eventually::wait_for;
 use rustix::fs::OFlags;
 use serde_json::json;
 use tempfile::TempDir;
 
 const PATIENCE: Duration = Duration::from_secs(120);
-const PAUSE: Duration = Duration::from_millis(20);
 const POLICY: &str = "apiVersion: audit.k8s.io/v1\nkind: Policy\nomitStages: [RequestReceived]\n\
     rules: [{level: Request, verbs: [create], resources: [{resources: [podtemplates]}]}]";
 
@@ -127,12 +126,20 @@ fn an_audit_log_that_is_a_pipe_gets_every_event_and_is_not_rotated() {
 }
 
 /// Sends SIGTERM once the server handles it, which the file shows. Returns the exit code.
-fn terminate_after(mut server: Child, file: &Path) -> Option<i32> {
-    poll(PATIENCE, PAUSE, || file.exists().then_some(()));
-    e2e::os::kill(server.id(), Signal::TERM).unwrap();
-    poll(PATIENCE, PAUSE, || server.try_wait().unwrap());
-    drop(server.kill());
-    server.wait().unwrap().code()
+fn terminate_after(server: Child, file: &Path) -> Option<i32> {
+    let mut server = KilledOnDrop(server);
+    wait_for(&file.to_string_lossy()).until(|| file.metadata(), Result::is_ok).unwrap();
+    e2e::os::kill(server.0.id(), Signal::TERM).unwrap();
+    wait_for("the server's exit").until(|| server.0.try_wait().unwrap(), Option::is_some)?.code()
+}
+
+/// Keeps a server that hangs from outliving its test.
+struct KilledOnDrop(Child);
+
+impl Drop for KilledOnDrop {
+    fn drop(&mut self) {
+        drop(self.0.kill().and_then(|()| self.0.wait()));
+    }
 }
 
 #[test]

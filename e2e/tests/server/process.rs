@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::http::{Timeouts, read_head};
 use e2e::replay::Tool;
 use e2e::server::{Backend, Ended, Launch, Server, Signal};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -22,8 +22,9 @@ fn server_binary() -> PathBuf {
 
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 
-/// A server must exit within this time after a signal.
-const STOP_WAIT: Duration = Duration::from_secs(2);
+/// A server must exit within this time after a signal. One that waited for its open requests would
+/// take the request timeout, which is a minute.
+const STOP_WAIT: Duration = Duration::from_secs(15);
 
 fn folder() -> TempDir {
     tempfile::tempdir().unwrap()
@@ -63,11 +64,12 @@ fn create(server: &Server, name: &str) {
 /// changes it. Returns the object.
 fn settled(server: &Server, name: &str) -> Value {
     let get = Call::of("GET", format!("{FLOW_SCHEMAS}/{name}"));
-    let settled = poll(Duration::from_secs(10), Duration::from_millis(10), || {
-        let (status, object) = call(server, &get);
-        (status == 200 && object["status"]["conditions"].is_array()).then_some(object)
-    });
-    settled.unwrap()
+    wait_for(&format!("the status of {name}"))
+        .until(
+            || call(server, &get),
+            |(status, object)| *status == 200 && object["status"]["conditions"].is_array(),
+        )
+        .1
 }
 
 fn revision(object: &Value) -> u64 {

@@ -6,13 +6,12 @@ use std::io::{BufReader, Write as _};
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::http::{Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -50,8 +49,8 @@ impl Cluster {
         etcd.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);
         etcd.current_dir(folder.path()).stdout(Stdio::null()).stderr(Stdio::null());
         let cluster = Self { etcd: etcd.spawn().unwrap(), url, folder };
-        let is_up = || std::net::TcpStream::connect(&cluster.url["http://".len()..]).ok();
-        poll(Duration::from_secs(60), Duration::from_millis(20), is_up).unwrap();
+        let connect = || std::net::TcpStream::connect(&cluster.url["http://".len()..]);
+        wait_for("etcd").until(connect, Result::is_ok).unwrap();
         cluster
     }
 
@@ -190,7 +189,8 @@ mod etcd {
             assert_eq!(status_with(&server, user(&cluster, "node"), "kubelet/v1.20.0"), 200);
         }
         let count = || log(first.folder()).matches("outside the version skew").count();
-        poll(Duration::from_secs(60), Duration::from_millis(20), || (count() > 0).then_some(()));
+        wait_for("the warning")
+            .until(|| log(first.folder()), |log| log.contains("outside the version skew"));
 
         let second = as_kubeadm(&cluster, "second").start().unwrap();
         assert!(has(&second, "kept") && has(&second, "loaded"));

@@ -6,7 +6,10 @@ use std::process::{Child, Command, Stdio};
 
 use e2e::binary;
 use e2e::os::{self, Signal};
+use eventually::wait_for;
 use tempfile::TempDir;
+
+use crate::wait_for_exit;
 
 /// Makes a server of its own, which receives one write.
 const WRITE: &str = r#"echo '{apiVersion: v1, kind: Namespace, metadata: {name: a}}' |
@@ -143,11 +146,9 @@ fn a_kill_ends_the_suite_too_and_leaves_no_file() {
     let suite = lines.map(Result::unwrap).find_map(|line| line.parse().ok()).unwrap();
     child.kill().unwrap();
     child.wait().unwrap();
-    let is_gone = || !os::is_running(suite) && project.home.path().read_dir().unwrap().count() == 0;
-    assert!((0..1200).any(|_| {
-        std::thread::sleep(std::time::Duration::from_millis(100));
-        is_gone()
-    }));
+    wait_for_exit(suite);
+    let files = || Vec::from_iter(project.home.path().read_dir().unwrap());
+    wait_for("the removal of all files").until(files, Vec::is_empty);
 }
 
 #[test]

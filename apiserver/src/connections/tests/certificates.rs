@@ -1,5 +1,7 @@
 use std::time::Duration;
 
+use eventually::wait_for;
+
 use super::*;
 use crate::connections::client_chain::{ClientCertificate, ClientChain};
 
@@ -189,10 +191,9 @@ async fn a_certificate_becomes_valid_on_an_open_connection() {
     let server = Running::start(trusting(&made, &certificate, &made.authority));
     let connector = made.connector("", Some(&Pair { certificate, key: key.serialize_pem() }));
     let mut stream = shake_hands(&connector, server.socket().await).await;
-    while seen_on(&mut stream).await != "verified" {
-        assert!(jiff::Timestamp::now().as_second().unsigned_abs() < start + 60);
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
+    wait_for("the certificate to become valid")
+        .until_async(async || seen_on(&mut stream).await, |seen| seen == "verified")
+        .await;
     assert!(jiff::Timestamp::now().as_second().unsigned_abs() >= start);
 }
 

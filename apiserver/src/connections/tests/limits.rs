@@ -170,6 +170,21 @@ async fn patience_lasts_for_one_response() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_shutdown_ends_a_response_that_waits_for_its_reader() {
+    let made = make();
+    let (stream, shutdown, served) = serve_pipe(&made);
+    let mut stream = shake_hands(&made.connector("http/1.1", None), stream).await;
+    send_get(&mut stream, "/patient").await;
+    // Paused time passes only when the server can write no more.
+    tokio::time::sleep(WRITE_STALL_MAX * 2).await;
+    assert!(!served.is_finished());
+    let start = Instant::now();
+    shutdown.graceful.cancel();
+    shutdown.immediate.cancel();
+    assert_eq!(seconds(start, served).await, Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_client_that_reads_slowly_gets_all_of_it() {
     let made = make();
     let (stream, _shutdown, _served) = serve_pipe(&made);

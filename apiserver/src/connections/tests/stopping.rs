@@ -1,5 +1,7 @@
 use std::time::Duration;
 
+use eventually::wait_for;
+
 use super::*;
 use crate::connections::limits::DRAIN_MAX;
 
@@ -59,9 +61,9 @@ async fn excess_connections_are_closed_until_a_permit_is_free() {
     let first = made.connect(&server, "http/1.1").await;
     assert_eq!(read_to_end(&mut server.socket().await).await, "");
     drop(first);
-    while limiter.taken() > 0 {
-        tokio::task::yield_now().await;
-    }
+    wait_for("the connection's release")
+        .until_async(async || limiter.taken(), |taken| *taken == 0)
+        .await;
     let _second = made.connect(&server, "http/1.1").await;
     server.shutdown.graceful.cancel();
     server.ended.await.unwrap();

@@ -11,13 +11,12 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call, Sender};
-use e2e::clock::poll;
 use e2e::http::{Response, Timeouts};
 use e2e::server::{Backend, Launch, Server, Signal};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 const WAIT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(50);
 
 fn start(folder: &Path, policy: &str, flags: &[&str]) -> Server {
     let binary = binary::server().unwrap_or_else(|why| panic!("{why}"));
@@ -78,13 +77,12 @@ fn send(server: &Server, step: &Value) -> Response {
 }
 
 fn play(server: &Server, step: &Value) {
-    let done = |response: Response| match text(step, "until") {
+    let is_done = |response: &Response| match text(step, "until") {
         "200" => response.head.status == 200,
         "warning" => response.head.header("Warning").is_some(),
         _ => true,
     };
-    let done = poll(WAIT, POLL, || done(send(server, step)).then_some(()));
-    done.unwrap_or_else(|| panic!("{step}"));
+    wait_for(&step.to_string()).until(|| send(server, step), is_done);
 }
 
 #[test]
@@ -95,12 +93,14 @@ fn every_event_is_as_kube_apiserver_wrote_it() {
     let steps = recorded["steps"].as_array().unwrap();
     steps.iter().for_each(|step| play(&server, step));
     let all = |step: &Value| step["events"].as_array().map_or(0, Vec::len);
-    let complete = poll(WAIT, POLL, || {
+    let incomplete = || {
         let events = events(folder.path());
         let logged = |step: &Value| events.get(text(step, "name")).map_or(0, Vec::len);
-        steps.iter().all(|step| logged(step) >= all(step)).then_some(events)
-    });
-    let events = complete.unwrap_or_else(|| events(folder.path()));
+        let steps = steps.iter().filter(|step| logged(step) < all(step));
+        Vec::from_iter(steps.map(|step| (text(step, "name"), logged(step))))
+    };
+    wait_for("no step to lack events").until(incomplete, Vec::is_empty);
+    let events = events(folder.path());
     let mut differing = String::new();
     for step in steps.iter().filter(|step| all(step) > 0) {
         let name = text(step, "name");
@@ -136,11 +136,10 @@ fn pod_security_annotations_match_the_recording() {
             assert_eq!(u64::from(response.head.status), step["status"].as_u64().unwrap(), "{step}");
         }
     }
-    let events = poll(WAIT, POLL, || {
-        let events = events(folder.path());
-        (0..steps.len()).all(|step| events.contains_key(&format!("step-{step}"))).then_some(events)
-    });
-    let events = events.unwrap_or_else(|| panic!("not all events are there"));
+    let events = wait_for("an event of every step").until(
+        || events(folder.path()),
+        |events| (0..steps.len()).all(|step| events.contains_key(&format!("step-{step}"))),
+    );
     for (index, step) in steps.iter().enumerate() {
         let annotations = events[&format!("step-{index}")][0]["annotations"].as_object().cloned();
         let mut annotations = annotations.unwrap_or_default();
@@ -185,18 +184,17 @@ fn a_watch_whose_client_disconnects_logs_all_stages() {
         let stages = events.get("hangs-up").into_iter().flatten();
         stages.map(|event| event["stage"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
     };
-    let begun = poll(WAIT, POLL, || (stages().len() == 2).then_some(()));
-    assert!(begun.is_some(), "{:?}", stages());
+    wait_for("the start of the response").until(stages, |stages| stages.len() == 2);
     drop(response);
-    let ended = poll(WAIT, POLL, || (stages().len() == 3).then(stages));
-    assert_eq!(ended.unwrap(), ["RequestReceived", "ResponseStarted", "ResponseComplete"]);
+    let ended = wait_for("the end of the response").until(stages, |stages| stages.len() == 3);
+    assert_eq!(ended, ["RequestReceived", "ResponseStarted", "ResponseComplete"]);
 }
 
 /// The `ResponseComplete` event of a request.
 fn completed(folder: &Path, id: &str) -> Value {
-    let find =
-        || events(folder).remove(id)?.pop().filter(|event| event["stage"] == "ResponseComplete");
-    poll(WAIT, POLL, find).unwrap()
+    let last = || events(folder).remove(id).and_then(|mut events| events.pop()).unwrap_or_default();
+    wait_for(&format!("the last event of {id}"))
+        .until(last, |event| event["stage"] == "ResponseComplete")
 }
 
 #[test]

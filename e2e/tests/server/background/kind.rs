@@ -3,9 +3,10 @@
 use e2e::case::Call;
 use e2e::http::Address;
 use e2e::target::{TOKENS, Target};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{Home, eventually};
+use super::Home;
 
 pub(super) const HEAD: &str = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n";
 const THREE_NODES: &str = "\
@@ -139,11 +140,12 @@ fn the_identity_lease_is_renewed_only_with_heartbeats() {
         let (_, get) = create(home, flags, "");
         let path = "/apis/coordination.k8s.io/v1/leases?labelSelector=apiserver.kubernetes.io/identity";
         let renewed = move || get(path)["items"][0]["spec"]["renewTime"].clone();
-        eventually(|| renewed().is_string());
-        let first = renewed();
-        move || renewed() != first
+        let first = wait_for("the identity Lease").until(&renewed, Value::is_string);
+        (first, renewed)
     });
     // The idle cluster started first, so its renewal would have come first.
-    eventually(beating);
-    assert!(!idle());
+    let (first, renewed) = beating;
+    wait_for("a renewal").until(renewed, |time| *time != first);
+    let (first, renewed) = idle;
+    assert_eq!(renewed(), first);
 }

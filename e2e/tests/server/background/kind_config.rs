@@ -1,10 +1,11 @@
 //! What kind's configuration file and its kubeadm patches make of a cluster.
 
 use base64::Engine as _;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::kind::{HEAD, create};
-use super::{CONFIG, Home, PRODUCTION, STATE, eventually};
+use super::{CONFIG, Home, PRODUCTION, STATE};
 
 const POLICY: &str = "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata}]}";
 
@@ -197,7 +198,8 @@ kubeConfigFile: /in/kubeconfig";
     assert!(said.contains("extraArgs.bind-address has no effect"), "{said}");
     assert!(!said.contains("extraMounts"), "{said}");
     get("/api/v1/namespaces/audited");
-    eventually(|| home.read("files/logs/audit").contains("/namespaces/audited"));
+    wait_for("the audit event")
+        .until(|| home.read("files/logs/audit"), |log| log.contains("/namespaces/audited"));
 
     let files = home.path("files").canonicalize().unwrap();
     for (verb, file) in [("reads", "token"), ("writes", "logs/audit")] {
@@ -227,7 +229,7 @@ users: [{name: a, user: {tokenFile: token}}]";
     let _token = std::fs::File::options().write(true).open(home.path("files/token")).unwrap();
     create.kill().unwrap();
     create.wait().unwrap();
-    eventually(|| home.files(STATE).is_empty());
+    wait_for("the removal of the cluster's files").until(|| home.files(STATE), Vec::is_empty);
     assert_eq!(home.files("tmp"), [""; 0]);
 }
 
@@ -329,9 +331,8 @@ fn a_path_that_is_not_mounted_is_neither_read_nor_written() {
     let (said, get) = start(&home, "1.34", &with_files(&flags));
     assert!(said.contains("log is not mounted") && !said.contains("auditID"), "{said}");
     get("/api/v1/namespaces/audited");
-    eventually(|| {
-        home.read(&format!("{STATE}/kind/apiserver.log")).contains("/namespaces/audited")
-    });
+    let log = || home.read(&format!("{STATE}/kind/apiserver.log"));
+    wait_for("the audit event").until(log, |log| log.contains("/namespaces/audited"));
     assert!(!home.path("log").exists() && !home.path("new").exists());
 }
 

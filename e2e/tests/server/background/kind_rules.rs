@@ -3,9 +3,10 @@
 use e2e::case::{Body, Call};
 use e2e::http::Address;
 use e2e::target::{TOKENS, Target};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{Home, eventually};
+use super::Home;
 
 const PAGE: &str = include_str!("../../../../docs/guide/kind.md");
 const PODS: &str = "/api/v1/namespaces/default/pods";
@@ -29,21 +30,23 @@ fn an_image_is_missing_a_pod_is_slow_to_end_and_exec_is_refused() {
         let metadata = json!({ "name": name, "labels": { "app": name } });
         let pod = json!({ "metadata": metadata, "spec": { "containers": [{ "name": "c", "image": image }] } });
         // The default service account may come after the start.
-        eventually(|| {
-            send(Call::of("POST", PODS).with_body(Body::Json(pod.clone())))["kind"] == "Pod"
-        });
+        let create = Call::of("POST", PODS).with_body(Body::Json(pod));
+        wait_for("the pod's creation").until(|| send(create.clone()), |it| it["kind"] == "Pod");
     }
     let state = |name| call("GET", name)["status"]["containerStatuses"][0]["state"].take();
-    eventually(|| state("lost")["waiting"]["reason"] == "ImagePullBackOff");
-    eventually(|| ["slow", "web"].into_iter().all(|name| state(name)["running"].is_object()));
+    wait_for("the failed pull")
+        .until(|| state("lost"), |it| it["waiting"]["reason"] == "ImagePullBackOff");
+    for name in ["slow", "web"] {
+        wait_for("a running container").until(|| state(name), |it| it["running"].is_object());
+    }
     let refusal = call("GET", "web/exec?command=true");
     assert_eq!(refusal["code"], 400);
     assert!(PAGE.contains(refusal["message"].as_str().unwrap()), "{refusal}");
 
     call("DELETE", "slow");
     call("DELETE", "web");
-    eventually(|| call("GET", "web")["code"] == 404);
+    wait_for("the end of web").until(|| call("GET", "web"), |it| it["code"] == 404);
     assert!(state("slow")["running"].is_object());
     call("DELETE", "slow?gracePeriodSeconds=1");
-    eventually(|| call("GET", "slow")["code"] == 404);
+    wait_for("the end of slow").until(|| call("GET", "slow"), |it| it["code"] == 404);
 }

@@ -4,9 +4,10 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 
 use e2e::os::{self, Signal};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::{CONFIG, Home, PRODUCTION, STATE, eventually, without_current};
+use super::{CONFIG, Home, PRODUCTION, STATE, without_current};
 
 #[test]
 fn only_the_lines_of_the_cluster_change_in_any_form_of_file() {
@@ -319,7 +320,9 @@ fn a_signal_waits_until_the_lock_is_removed() {
     for signal in [Signal::TERM].into_iter().chain(hangup) {
         // It holds the link's lock while it waits for that of the file.
         let mut export = home.spawn("exec kind export kubeconfig --kubeconfig link");
-        eventually(|| home.path("link.lock").is_symlink());
+        wait_for("the link's lock")
+            .until(|| home.path("link.lock").read_link(), Result::is_ok)
+            .unwrap();
         os::kill(export.id(), signal).unwrap();
         // The test itself may run under `nohup`.
         let code = export.wait().unwrap().code();
@@ -329,7 +332,9 @@ fn a_signal_waits_until_the_lock_is_removed() {
 
     if cfg!(target_os = "linux") {
         let mut export = home.spawn("trap '' TERM; exec kind export kubeconfig --kubeconfig link");
-        eventually(|| home.path("link.lock").is_symlink());
+        wait_for("the link's lock")
+            .until(|| home.path("link.lock").read_link(), Result::is_ok)
+            .unwrap();
         os::kill(export.id(), Signal::TERM).unwrap();
         assert_eq!(export.wait().unwrap().code(), Some(1), "an ignored signal stays ignored");
     }

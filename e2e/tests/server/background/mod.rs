@@ -12,7 +12,6 @@ mod released;
 use std::fs;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
-use std::time::Duration;
 
 use e2e::binary;
 use tempfile::TempDir;
@@ -111,10 +110,4 @@ impl Home {
     fn server(&self) -> u32 {
         self.listed("PID").parse().unwrap()
     }
-}
-
-#[track_caller]
-fn eventually(mut holds: impl FnMut() -> bool) {
-    let (wait, pause) = (Duration::from_secs(120), Duration::from_millis(20));
-    e2e::clock::poll(wait, pause, || holds().then_some(())).unwrap();
 }

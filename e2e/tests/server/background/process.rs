@@ -4,9 +4,11 @@ use std::fs;
 use std::os::unix::fs::MetadataExt as _;
 
 use e2e::os::{self, Signal};
+use eventually::wait_for;
 use rustix::process::{Pid, getsid};
 
-use super::{CONFIG, Home, PRODUCTION, STATE, eventually, without_current};
+use super::{CONFIG, Home, PRODUCTION, STATE, without_current};
+use crate::wait_for_exit;
 
 #[test]
 fn the_server_is_detached_and_private_and_ends_with_its_state() {
@@ -27,11 +29,11 @@ fn the_server_is_detached_and_private_and_ends_with_its_state() {
 
     let log = fs::File::create(home.path(&directory).join("apiserver.log")).unwrap();
     log.set_len(17 << 20).unwrap();
-    eventually(|| log.metadata().unwrap().len() < 1 << 20);
+    wait_for("a shorter log").until(|| log.metadata().unwrap().len(), |bytes| *bytes < 1 << 20);
 
     home.fails(&format!("chmod 777 {STATE}; apiserver cluster list"), "others can write to it");
     drop(home);
-    eventually(|| !os::is_running(server));
+    wait_for_exit(server);
 }
 
 #[test]
@@ -39,14 +41,14 @@ fn a_killed_cluster_is_listed_as_stopped_and_can_be_created_again() {
     let home = Home::new();
     home.ok("kind create cluster -n a");
     os::kill(home.server(), Signal::KILL).unwrap();
-    eventually(|| home.listed("STATUS") == "stopped");
+    wait_for("the status stopped").until(|| home.listed("STATUS"), |it| it == "stopped");
     assert_eq!(home.ok("kind get clusters"), "");
     home.fails("kind get kubeconfig -n a", "is not running");
 
     home.ok(&format!("apiserver cluster create a --data-dir {STATE}/a/data"));
     let server = home.server();
     home.ok("apiserver cluster delete a");
-    eventually(|| !os::is_running(server));
+    wait_for_exit(server);
     assert_eq!((home.read(CONFIG), home.listed("NAME")), (without_current(PRODUCTION), "".into()));
     assert!(home.path(&format!("{STATE}/a/data/pki/ca.crt")).exists());
 }
@@ -61,12 +63,12 @@ fn a_server_whose_record_is_damaged_or_lost_is_not_stranded() {
     assert_eq!(home.listed("NAME"), "");
     home.ok("apiserver cluster delete a");
     assert_eq!((home.read(CONFIG), home.files(STATE).len()), (without_current(PRODUCTION), 0));
-    eventually(|| !os::is_running(server));
+    wait_for_exit(server);
 
     home.ok("apiserver cluster create a");
     let server = home.server();
     fs::remove_file(home.path(&format!("{STATE}/a/cluster.json"))).unwrap();
-    eventually(|| !os::is_running(server));
+    wait_for_exit(server);
     home.ok("apiserver cluster create a; apiserver cluster delete a");
     assert_eq!(home.files(STATE).len(), 0);
 }
@@ -95,11 +97,12 @@ fn a_create_that_fails_or_is_killed_leaves_nothing() {
     assert_eq!(home.files(STATE).len(), 0);
 
     let mut create = home.spawn("mkfifo pipe; exec apiserver cluster create a --load pipe");
-    eventually(|| home.listed("STATUS") == "starting");
+    wait_for("the status starting").until(|| home.listed("STATUS"), |it| it == "starting");
     let server = home.server();
     create.kill().unwrap();
     create.wait().unwrap();
-    eventually(|| !os::is_running(server) && home.files(STATE).is_empty());
+    wait_for_exit(server);
+    wait_for("the removal of the cluster's files").until(|| home.files(STATE), Vec::is_empty);
     assert_eq!(home.read(CONFIG), PRODUCTION);
 }
 
@@ -107,7 +110,7 @@ fn a_create_that_fails_or_is_killed_leaves_nothing() {
 fn delete_ends_a_start_that_hangs() {
     let home = Home::new();
     let mut create = home.spawn("mkfifo pipe; exec apiserver cluster create a --load pipe");
-    eventually(|| home.listed("STATUS") == "starting");
+    wait_for("the status starting").until(|| home.listed("STATUS"), |it| it == "starting");
     let server = home.server();
     home.ok("kind delete clusters --all");
     assert_eq!(home.ok("apiserver cluster delete a 2>&1"), "Deleted cluster \"a\"\n");

@@ -8,11 +8,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use e2e::os::Signal;
+use eventually::wait_for;
 use flate2::read::GzDecoder;
 use rustix::fs::{FlockOperation, fcntl_lock};
 use serde_json::Value;
 
-use super::{CONFIG, Home, STATE, eventually};
+use super::{CONFIG, Home, STATE};
 
 const RELEASES: [&str; 2] = ["9e75e8b7", "9bd0ca07"];
 const CLUSTERS: [&str; 2] = ["dev", "plain"];
@@ -124,7 +125,8 @@ fn running_clusters_are_used_and_deleted() {
 fn use_and_delete_running_clusters(release: &str) {
     let home = released_home(release);
     let servers = CLUSTERS.map(|name| hold_lock(&home, name));
-    eventually(|| !home.ok("apiserver cluster list").contains("stopped"));
+    wait_for("running clusters")
+        .until(|| home.ok("apiserver cluster list"), |list| !list.contains("stopped"));
     assert_listed(&home, "running", servers.each_ref().map(|it| it.id().to_string()));
     assert_eq!(home.ok("kind get clusters"), "dev\n");
     let nodes = home.ok("kind get nodes --name dev");

@@ -87,9 +87,8 @@ fn quota_usage_is_counted_charged_and_released() {
     server.create(CONFIG_MAPS, json!({ "metadata": { "name": "before" } }));
     server.create(QUOTAS, quota);
     let used = |wanted: &str| {
-        server.wait_for(&format!("{wanted} used"), || {
-            let quota = server.get(&format!("{QUOTAS}/q"))?;
-            (quota["status"]["used"]["configmaps"] == wanted).then_some(())
+        server.wait_for_object(&format!("{QUOTAS}/q"), |quota| {
+            quota["status"]["used"]["configmaps"] == wanted
         });
     };
     used("1");

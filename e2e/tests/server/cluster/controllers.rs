@@ -1,7 +1,8 @@
 //! Built-in controllers, such as the garbage collector, and the `--controllers` flag.
 
 use e2e::case::{Body, Call};
-use serde_json::json;
+use eventually::wait_for;
+use serde_json::{Value, json};
 
 use super::support::{CONFIG_MAPS, NAMESPACES, Running, reference};
 
@@ -11,24 +12,48 @@ fn each_namespace_gets_a_service_account_and_the_root_ca_and_both_are_restored()
     server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
     let account = format!("{NAMESPACES}/n/serviceaccounts/default");
     let certificate = format!("{NAMESPACES}/n/configmaps/kube-root-ca.crt");
-    server.wait_for("the account", || server.get(&account));
-    let created = server.wait_for("the certificate", || server.get(&certificate));
+    server.wait_until_found(&account);
+    let created = server.wait_until_found(&certificate);
     let text = created["data"]["ca.crt"].as_str().unwrap();
     assert!(text.starts_with("-----BEGIN CERTIFICATE-----"), "{text}");
 
     for path in [&account, &certificate] {
         let before = server.get(path).unwrap()["metadata"]["uid"].clone();
         server.delete(path, "Background");
-        server.wait_for("another one", || {
-            server.get(path).filter(|object| object["metadata"]["uid"] != before)
-        });
+        server.wait_for_object(path, |object| object["metadata"]["uid"] != before);
     }
     let wrong = json!({ "metadata": { "name": "kube-root-ca.crt" }, "data": { "ca.crt": "x" } });
     let (status, _) = server.call(&Call::of("PUT", &certificate).with_body(Body::Json(wrong)));
     assert_eq!(status, 200);
-    server.wait_for("the right certificate", || {
-        server.get(&certificate).filter(|object| object["data"] == created["data"])
-    });
+    server.wait_for_object(&certificate, |object| object["data"] == created["data"]);
+}
+
+#[test]
+fn the_controllers_wait_while_kube_controller_manager_holds_its_lease() {
+    const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
+    let server = Running::with(&["-v=1"]);
+    // The server's own time, with the microseconds that a Lease requires.
+    let marker = server.create(CONFIG_MAPS, json!({ "metadata": { "name": "now" } }));
+    let now = marker["metadata"]["creationTimestamp"].as_str().unwrap().replace('Z', ".000000Z");
+    let spec = json!({ "holderIdentity": "a", "leaseDurationSeconds": 3600, "renewTime": now });
+    server
+        .create(LEASES, json!({ "metadata": { "name": "kube-controller-manager" }, "spec": spec }));
+    wait_for("the controllers to stop")
+        .until(|| server.log_tail(), |log| log.contains("the built-in controllers stop"));
+
+    // A running controller would serve the first namespaces while the later ones are created.
+    let accounts = Vec::from_iter((0..20).map(|number| {
+        server.create(NAMESPACES, json!({ "metadata": { "name": format!("n{number}") } }));
+        format!("{NAMESPACES}/n{number}/serviceaccounts/default")
+    }));
+    for account in &accounts {
+        assert_eq!(server.get(account), None);
+    }
+
+    server.delete(&format!("{LEASES}/kube-controller-manager"), "Background");
+    for account in &accounts {
+        server.wait_until_found(account);
+    }
 }
 
 #[test]
@@ -42,9 +67,7 @@ fn a_bare_control_plane_creates_no_service_accounts_and_collects_no_garbage() {
     server.create(NAMESPACES, json!({ "metadata": { "name": "n" } }));
     assert!(server.get(&format!("{NAMESPACES}/n/serviceaccounts/default")).is_none());
     server.delete(&format!("{NAMESPACES}/n"), "Background");
-    server.wait_for("the end of n", || {
-        server.get(&format!("{NAMESPACES}/n")).is_none().then_some(())
-    });
+    server.wait_until_not_found(&format!("{NAMESPACES}/n"));
     assert!(server.get(&format!("{CONFIG_MAPS}/child")).is_some());
 }
 
@@ -63,9 +86,7 @@ fn background_deletion_cascades_and_foreground_deletion_waits_for_dependents() {
     server.create(CONFIG_MAPS, held);
     server.delete(&format!("{CONFIG_MAPS}/owner"), "Foreground");
     let path = format!("{CONFIG_MAPS}/held");
-    server.wait_for("the deletion of held", || {
-        server.get(&path).filter(|held| held["metadata"]["deletionTimestamp"].is_string())
-    });
+    server.wait_for_object(&path, |held| held["metadata"]["deletionTimestamp"].is_string());
     let waiting = server.get(&format!("{CONFIG_MAPS}/owner")).unwrap();
     assert_eq!(waiting["metadata"]["finalizers"], json!(["foregroundDeletion"]));
     let released = server.patch(&path, json!({ "metadata": { "finalizers": null } }));
@@ -81,10 +102,8 @@ fn orphans_and_dependents_with_another_owner_only_lose_the_reference() {
     server.dependent("child", &[&first, &second]);
     server.delete(&format!("{CONFIG_MAPS}/first"), "Foreground");
     let references = |count: usize| {
-        server.wait_for("fewer references", || {
-            let child = server.get(&format!("{CONFIG_MAPS}/child"))?;
-            let references = child["metadata"]["ownerReferences"].as_array().map_or(0, Vec::len);
-            (references == count).then_some(())
+        server.wait_for_object(&format!("{CONFIG_MAPS}/child"), |child| {
+            child["metadata"]["ownerReferences"].as_array().map_or(0, Vec::len) == count
         });
     };
     references(1);
@@ -116,14 +135,16 @@ fn a_cross_namespace_owner_counts_as_absent_and_causes_an_event() {
         .create("/api/v1/namespaces/n/configmaps", json!({ "metadata": { "name": "owner" } }));
     server.dependent("child", &[&owner]);
     server.wait_until_gone("child");
-    let event = server.wait_for("the event", || {
-        let events = server.get("/api/v1/namespaces/default/events")?;
+    let find = |events: &Value| {
         events["items"]
             .as_array()?
             .iter()
-            .find(|e| e["reason"] == "OwnerRefInvalidNamespace")
+            .find(|it| it["reason"] == "OwnerRefInvalidNamespace")
             .cloned()
-    });
+    };
+    let events =
+        server.wait_for_object("/api/v1/namespaces/default/events", |it| find(it).is_some());
+    let event = find(&events).unwrap();
     assert_eq!(event["involvedObject"]["name"], "child");
 }
 
@@ -144,20 +165,16 @@ fn a_terminating_namespace_reports_remaining_finalizers_until_it_is_empty() {
     server.create(&claims, claim("unused", &[]));
     server.create(&claims, claim("held", &["example.com/held"]));
     server.delete(&format!("{NAMESPACES}/n"), "Background");
-    server.wait_for("the conditions", || {
-        let namespace = server.get(&format!("{NAMESPACES}/n"))?;
-        let conditions = namespace["status"]["conditions"].as_array()?;
-        let remaining =
-            conditions.iter().find(|each| each["type"] == "NamespaceFinalizersRemaining")?;
-        let message = remaining["message"].as_str()?;
-        message.ends_with("remaining: example.com/held in 1 resource instances").then_some(())
+    server.wait_for_object(&format!("{NAMESPACES}/n"), |namespace| {
+        let mut conditions = namespace["status"]["conditions"].as_array().into_iter().flatten();
+        let remaining = conditions.find(|each| each["type"] == "NamespaceFinalizersRemaining");
+        let message = remaining.and_then(|it| it["message"].as_str()).unwrap_or_default();
+        message.ends_with("remaining: example.com/held in 1 resource instances")
     });
     let released =
         server.patch(&format!("{claims}/held"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(released.0, 200, "{}", released.1);
-    server.wait_for("the end of n", || {
-        server.get(&format!("{NAMESPACES}/n")).is_none().then_some(())
-    });
+    server.wait_until_not_found(&format!("{NAMESPACES}/n"));
 }
 
 #[test]
@@ -177,8 +194,8 @@ fn custom_resources_are_collected_as_soon_as_they_are_served() {
     });
     server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
     let widgets = "/apis/example.com/v1/namespaces/default/widgets";
-    server.wait_for("the list of widgets", || server.get(widgets));
-    let widget = |name: &str, owners: serde_json::Value| {
+    server.wait_until_found(widgets);
+    let widget = |name: &str, owners: Value| {
         json!({ "apiVersion": "example.com/v1", "kind": "Widget",
             "metadata": { "name": name, "ownerReferences": owners } })
     };
@@ -191,9 +208,7 @@ fn custom_resources_are_collected_as_soon_as_they_are_served() {
     server.create(CONFIG_MAPS, json!({ "metadata": metadata }));
     server.delete(&format!("{widgets}/owner"), "Background");
     server.wait_until_gone("typed");
-    server.wait_for("the end of the child", || {
-        server.get(&format!("{widgets}/child")).is_none().then_some(())
-    });
+    server.wait_until_not_found(&format!("{widgets}/child"));
 }
 
 #[test]
@@ -205,9 +220,8 @@ fn an_unavailable_api_service_reports_the_reason_and_returns_503() {
         "service": { "name": "s", "namespace": "default" } });
     server.create(path, json!({ "metadata": { "name": "v1.a.example.com" }, "spec": spec }));
     let wait_for_reason = |reason: &str| {
-        server.wait_for(reason, || {
-            let object = server.get(&format!("{path}/v1.a.example.com"))?;
-            (object["status"]["conditions"][0]["reason"] == reason).then_some(())
+        server.wait_for_object(&format!("{path}/v1.a.example.com"), |object| {
+            object["status"]["conditions"][0]["reason"] == reason
         });
     };
     wait_for_reason("ServiceNotFound");
@@ -227,7 +241,7 @@ fn an_empty_namespace_waits_for_foreign_finalizers() {
     server.create(NAMESPACES, json!({ "metadata": { "name": "n" }, "spec": spec }));
     let path = format!("{NAMESPACES}/n");
     server.delete(&path, "Background");
-    server.wait_for("its emptying", || server.get(&path).filter(|left| left["spec"] == spec));
+    server.wait_for_object(&path, |left| left["spec"] == spec);
 }
 
 #[test]
@@ -238,8 +252,10 @@ fn quota_usage_is_counted_under_continuous_writes() {
         &quotas,
         json!({ "metadata": { "name": "q" }, "spec": { "hard": { "pods": "1" } } }),
     );
-    server.wait_for("the count", || {
+    let write_and_read = || {
         server.create(CONFIG_MAPS, json!({ "metadata": { "generateName": "noise-" } }));
-        server.get(&format!("{quotas}/q")).filter(|quota| quota["status"]["used"]["pods"] == "0")
-    });
+        server.get(&format!("{quotas}/q")).unwrap()
+    };
+    wait_for("the quota's usage")
+        .until(write_and_read, |quota| quota["status"]["used"]["pods"] == "0");
 }

@@ -21,7 +21,7 @@ fn define(server: &Running) {
     server.create(CRDS, json!({ "metadata": { "name": NAME }, "spec": spec }));
     let dry_run = Body::Json(object(&json!({ "name": "tried" })));
     let dry_run = Call::of("POST", format!("{OBJECTS}?dryRun=All")).with_body(dry_run);
-    server.wait_for("the kind", || (server.call(&dry_run).0 == 201).then_some(()));
+    server.repeat(&dry_run, |status, _| status == 201);
 }
 
 fn object(metadata: &Value) -> Value {
@@ -61,8 +61,8 @@ fn the_cleanup_of_a_deleted_crd_spares_objects_of_its_successor() {
     server.create(OBJECTS, object(&json!({ "name": "held", "finalizers": ["example.com/x"] })));
     let crd = format!("{CRDS}/{NAME}");
     server.delete(&crd, "Background");
-    server.wait_for("the cleanup", || {
-        server.get(&format!("{OBJECTS}/held"))?["metadata"].get("deletionTimestamp").map(drop)
+    server.wait_for_object(&format!("{OBJECTS}/held"), |held| {
+        held["metadata"]["deletionTimestamp"].is_string()
     });
     assert_eq!(server.patch(&crd, json!({ "metadata": { "finalizers": null } })).0, 200);
     define(&server);

@@ -3,12 +3,11 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::MetadataExt as _;
-use std::time::Duration;
 
 use e2e::case::{Body, Call, Sender};
-use e2e::clock::poll;
 use e2e::http::{Introduction, Timeouts, read_response};
 use e2e::server::{Backend, Launch, Server};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -39,13 +38,8 @@ impl Scraped {
     }
 
     fn wait_for(&self, start: &str) -> f64 {
-        eventually(start, || self.value(start))
+        wait_for(start).until(|| self.value(start), Option::is_some).unwrap()
     }
-}
-
-fn eventually<T>(what: &str, attempt: impl FnMut() -> Option<T>) -> T {
-    let found = poll(Duration::from_secs(60), Duration::from_millis(50), attempt);
-    found.unwrap_or_else(|| panic!("{what} never came"))
 }
 
 #[test]
@@ -96,9 +90,8 @@ fn the_rules_of_a_crd_are_timed() {
     }});
     assert_eq!(server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd), 201);
     let thing = json!({"apiVersion": "example.com/v1", "kind": "Thing", "metadata": {"name": "a"}});
-    let create =
-        || (server.create("/apis/example.com/v1/things", thing.clone()) == 201).then_some(());
-    eventually("the resource", create);
+    let create = || server.create("/apis/example.com/v1/things", thing.clone());
+    wait_for("the custom resource").until(create, |status| *status == 201);
     let [compilations, evaluations] = counts();
     assert!(compilations >= 2.0 && evaluations == 1.0, "{compilations} and {evaluations}");
 }
@@ -170,7 +163,7 @@ fn the_names_of_objects_do_not_become_labels() {
     }});
     assert_eq!(server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd), 201);
     let get = |path: &str| server.status(&Call::of("GET", format!("/apis/example.com/v1{path}")));
-    eventually("the resource", || (get("") == 200).then_some(()));
+    wait_for("the group's discovery").until(|| get(""), |status| *status == 200);
     // The path is authorized as the verb `proxy` on `made-up`, so no object is looked up.
     let call = Call::of("GET", "/apis/example.com/v1/proxy/made-up");
     let response = server.0.target().call(&call).unwrap();

@@ -5,6 +5,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use e2e::case::{Body, Call};
+use eventually::wait_for;
 use rcgen::{CertificateParams, KeyPair};
 use serde_json::{Value, json};
 
@@ -100,7 +101,7 @@ fn a_kubelet_asks_only_for_its_own_pods() {
     assert_eq!(create("a", own).0, 201);
 
     let get = |node, rest| as_node(node, Call::of("GET", format!("{REQUESTS}{rest}"))).0;
-    running.wait_for("access to its own request", || (get("a", "/a") == 200).then_some(()));
+    wait_for("access to the node's own request").until(|| get("a", "/a"), |status| *status == 200);
     let selector = "?fieldSelector=spec.nodeName=a";
     assert_eq!(
         [get("a", selector), get("a", ""), get("b", selector), get("b", "/a")],
@@ -176,10 +177,7 @@ fn a_decision_needs_the_permission_to_sign() {
         .with_header("Content-Type", "application/merge-patch+json")
         .with_header("Impersonate-User", "signer")
         .with_body(Body::Json(decided("Denied")));
-    let once_not = |code| {
-        running
-            .wait_for("the new role", || Some(running.call(&deny)).filter(|(got, _)| *got != code))
-    };
+    let once_not = |code| running.repeat(&deny, |status, _| status != code);
     grant("patch", "podcertificaterequests/status", "a");
     assert_rejected(once_not(403), 422, r#"User "signer" is not permitted to "sign""#);
     grant("sign", "signers", "example.com/*");

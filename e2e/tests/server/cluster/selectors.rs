@@ -82,7 +82,7 @@ fn a_version_that_is_not_stored_is_selected_by_its_own_fields() {
         "versions": [version("v1", ".spec.color"), version("v2", ".spec.size")] } });
     server.create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd);
     let selected = "/apis/example.test/v2/shirts?fieldSelector=spec.size%3D2";
-    server.wait_for("the CRD", || server.get(selected));
+    server.wait_until_found(selected);
     let mut watch = changes(&server, selected);
     for size in [1, 2] {
         let shirt = json!({ "apiVersion": "example.test/v1", "kind": "Shirt",

@@ -90,7 +90,7 @@ fn the_bootstrap_objects_exist_at_startup() {
     assert_eq!(endpoints["subsets"], subset);
     let slice = get("/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes");
     assert_eq!(slice["endpoints"][0]["addresses"], json!(["192.0.2.7"]));
-    server.wait_for("the claim", || server.get(&format!("{ADDRESSES}/10.0.0.1")));
+    server.wait_until_found(&format!("{ADDRESSES}/10.0.0.1"));
     let range = get("/apis/networking.k8s.io/v1/servicecidrs/kubernetes");
     assert_eq!(range["status"]["conditions"][0]["status"], "True");
     for path in [

@@ -1,19 +1,15 @@
 //! A test server with request helpers.
 
 use std::io::{BufRead as _, BufReader};
-use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::fresh::Fresh;
 use e2e::http::Timeouts;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 pub(crate) const NAMESPACES: &str = "/api/v1/namespaces";
 pub(crate) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
-
-/// The timeout of every wait. It is generous, and reached only if the test fails.
-const WAIT: Duration = Duration::from_secs(20);
 
 pub(crate) struct Running(Fresh);
 
@@ -73,14 +69,45 @@ impl Running {
         self.create(CONFIG_MAPS, json!({ "metadata": metadata }))
     }
 
-    pub(crate) fn wait_for<T>(&self, what: &str, attempt: impl FnMut() -> Option<T>) -> T {
-        let found = poll(WAIT, Duration::from_millis(10), attempt);
-        found.unwrap_or_else(|| panic!("{what} never came\n{}", self.0.log_tail()))
+    pub(crate) fn log_tail(&self) -> String {
+        self.0.log_tail()
     }
 
+    /// Repeats a request until its status and body are as expected, and returns them.
+    #[track_caller]
+    pub(crate) fn repeat(
+        &self,
+        call: &Call,
+        is_expected: impl Fn(u16, &Value) -> bool,
+    ) -> (u16, Value) {
+        wait_for(&format!("the expected response to {} {}", call.method, call.path))
+            .with_log(&|| self.log_tail())
+            .until(|| self.call(call), |(status, body)| is_expected(*status, body))
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_for_object(
+        &self,
+        path: &str,
+        is_expected: impl Fn(&Value) -> bool,
+    ) -> Value {
+        self.repeat(&Call::of("GET", path), |status, object| status == 200 && is_expected(object)).1
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_found(&self, path: &str) -> Value {
+        self.wait_for_object(path, |_| true)
+    }
+
+    #[track_caller]
+    pub(crate) fn wait_until_not_found(&self, path: &str) {
+        self.repeat(&Call::of("GET", path), |status, _| status == 404);
+    }
+
+    /// Waits until the ConfigMap `name` has been deleted.
+    #[track_caller]
     pub(crate) fn wait_until_gone(&self, name: &str) {
-        let path = format!("{CONFIG_MAPS}/{name}");
-        self.wait_for(&format!("the end of {name}"), || self.get(&path).is_none().then_some(()));
+        self.wait_until_not_found(&format!("{CONFIG_MAPS}/{name}"));
     }
 }
 

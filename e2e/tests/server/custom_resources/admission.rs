@@ -7,11 +7,11 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{PAUSE, Running, WAIT, WIDGETS, crd, version, widget};
+use super::support::{Running, WIDGETS, crd, version, widget};
 use super::webhook::Webhook;
 
 pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
@@ -100,11 +100,10 @@ pub(crate) fn retry_until(
     (method, path, body): (&str, &str, Value),
     is_expected: impl Fn(u16, &Value) -> bool,
 ) -> Value {
-    let found = poll(WAIT, PAUSE, || {
-        let (status, value) = running.call(method, path, Some(body.clone()));
-        is_expected(status, &value).then_some(value)
-    });
-    found.unwrap_or_else(|| panic!("{path}: {:?}", running.call(method, path, Some(body))))
+    let send = || running.call(method, path, Some(body.clone()));
+    wait_for(&format!("the expected response to {method} {path}"))
+        .until(send, |(status, value)| is_expected(*status, value))
+        .1
 }
 
 fn dry(path: &str) -> String {

@@ -2,10 +2,10 @@
 
 use std::sync::mpsc::{Receiver, channel};
 
-use e2e::clock::poll;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{PAUSE, Running, WAIT};
+use super::support::Running;
 use super::webhook::Webhook;
 
 const CORE: &str = "/api/v1/namespaces/default";
@@ -29,11 +29,11 @@ fn listen(running: &Running, kind: &str) -> (Webhook, Receiver<Value>) {
     });
     let path = format!("/apis/admissionregistration.k8s.io/v1/{kind}webhookconfigurations");
     running.call_ok("POST", &path, json!({ "metadata": { "name": "a" }, "webhooks": [hook] }));
-    let is_called = poll(WAIT, PAUSE, || {
+    let create = || {
         running.call_ok("POST", &format!("{CORE}/secrets?dryRun=All"), named());
-        requests.try_recv().ok()
-    });
-    assert!(is_called.is_some());
+        requests.try_recv()
+    };
+    wait_for("a call of the webhook").until(create, Result::is_ok).unwrap();
     (webhook, requests)
 }
 

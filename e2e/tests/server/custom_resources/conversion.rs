@@ -3,12 +3,10 @@
 use std::path::Path;
 
 use e2e::case::Call;
-use e2e::clock::poll;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{
-    CRDS, PAUSE, Running, WAIT, WIDGETS, condition, crd, version, widget, widgets,
-};
+use super::support::{CRDS, Running, WIDGETS, condition, crd, version, widget, widgets};
 use super::webhook::Webhook;
 
 pub(crate) fn start(pki: &Path) -> Webhook {
@@ -131,7 +129,8 @@ fn a_failed_conversion_for_an_admission_webhook_is_never_ignored() {
     });
     define(&running, &conversion(&webhook));
     let dry_run = || running.call("POST", &format!("{WIDGETS}?dryRun=All"), Some(widget("a")));
-    let until = |status| poll(WAIT, PAUSE, || Some(dry_run()).filter(|it| it.0 == status)).unwrap();
+    let until =
+        |status: u16| wait_for(&format!("the status {status}")).until(dry_run, |it| it.0 == status);
     for (kind, wraps) in [("mutating", 2), ("validating", 1)] {
         for policy in ["Ignore", "Fail"] {
             until(201);
@@ -244,10 +243,11 @@ fn a_crd_is_established_only_with_a_valid_ca_bundle_and_cannot_lose_it() {
     definition["spec"]["conversion"] = with_bundle(LINE_BREAK);
     running.call_ok("POST", CRDS, definition);
     running.until(&path, |_, crd| condition(crd, "Established") == "InvalidCABundle");
+    // A blank bundle counts as none. The condition may be written before the resource is served.
+    running.until(WIDGETS, |status, _| status == 200);
     let documents =
         || ["/apis/example.com/v1", "/openapi/v3/apis/example.com/v1"].map(|it| running.get(it).0);
     assert_eq!(documents(), [404, 404]);
-    assert_eq!(running.get(WIDGETS).0, 200, "a blank bundle counts as none");
 
     assert_eq!(change(with_bundle("eA==")).0, 200);
     let failure = running.until(WIDGETS, |status, _| status == 500);

@@ -49,9 +49,9 @@ fn a_terminating_crd_deletes_its_objects_and_rejects_creates() {
         running.merge(&format!("{WIDGETS}/held"), json!({ "metadata": { "finalizers": null } }));
     assert_eq!(status, 200);
     running.until(&path, |status, _| status == 404);
-    let (status, nothing) = running.get(WIDGETS);
-    assert_eq!((status, nothing), (404, json!("404 page not found\n")));
-    assert_eq!(running.get("/apis/example.com").0, 404);
+    let nothing = running.until(WIDGETS, |status, _| status == 404);
+    assert_eq!(nothing, "404 page not found\n");
+    running.until("/apis/example.com", |status, _| status == 404);
     // The name is free again, and no old objects remain.
     running.define(&widgets());
     assert_eq!(running.get(WIDGETS).1["items"], json!([]));

@@ -1,6 +1,7 @@
 //! Discovery, OpenAPI, encodings and error responses for custom resources.
 
 use e2e::case::{Body, Call};
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::support::{CRDS, PROTOBUF, Running, TABLE, WIDGETS, widget, widgets};
@@ -50,8 +51,10 @@ fn discovery_and_openapi_follow_crd_changes() {
 
     running.call("DELETE", &format!("{CRDS}/widgets.example.com"), None);
     running.until("/apis/example.com/v1", |status, _| status == 404);
-    assert_eq!(aggregated().0, before);
-    assert_eq!(hash("apis/example.com/v1"), None);
+    // The version's APIService is deleted a moment later.
+    wait_for("the earlier discovery").until(|| aggregated().0, |etag| *etag == before);
+    wait_for("the end of the OpenAPI document")
+        .until(|| hash("apis/example.com/v1"), Option::is_none);
 }
 
 #[test]

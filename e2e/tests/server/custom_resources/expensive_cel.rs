@@ -1,13 +1,13 @@
 //! Expensive CEL expressions do not block other requests.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 
 use e2e::case::Call;
-use e2e::clock::poll;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::policies::{MAPS, binding, define, deny_marked, map, policy};
-use super::support::{PAUSE, Running, WAIT, WIDGETS, crd, version, widget};
+use super::support::{Running, WIDGETS, crd, version, widget};
 
 /// The maximum number of the server's connection threads.
 const WORKERS_MAX: usize = 8;
@@ -25,22 +25,24 @@ fn executing(running: &Running) -> usize {
     metrics.lines().find_map(|line| line.split_once(series)?.1.parse().ok()).unwrap()
 }
 
-/// Whether the metrics ever show more concurrent writes than the server has threads. If each write
+/// Waits until the metrics show more concurrent writes than the server has threads. If each write
 /// blocked its thread, the server could neither start that many nor serve the metrics.
-fn responds_during_writes(running: &Running, collection: &str, object: &Value) -> bool {
-    let (path, is_over) = (format!("{collection}?dryRun=All"), AtomicBool::new(false));
+fn assert_responds_during_writes(running: &Running, collection: &str, object: &Value) {
+    let path = format!("{collection}?dryRun=All");
     std::thread::scope(|scope| {
+        // The writers end when this is dropped, also by a timeout's panic.
+        let is_waiting = Arc::new(());
         for _ in 0..2 * WORKERS_MAX {
-            scope.spawn(|| {
-                while !is_over.load(Ordering::Relaxed) {
-                    running.call_ok("POST", &path, object.clone());
+            let (path, is_waiting) = (&path, Arc::downgrade(&is_waiting));
+            scope.spawn(move || {
+                while is_waiting.strong_count() > 0 {
+                    running.call_ok("POST", path, object.clone());
                 }
             });
         }
-        let observed = poll(WAIT, PAUSE, || (executing(running) > WORKERS_MAX + 1).then_some(()));
-        is_over.store(true, Ordering::Relaxed);
-        observed.is_some()
-    })
+        wait_for("more executing requests than threads")
+            .until(|| executing(running), |count| *count > WORKERS_MAX + 1);
+    });
 }
 
 #[test]
@@ -48,7 +50,7 @@ fn other_requests_are_served_while_crd_rules_are_evaluated() {
     let running = Running::new();
     let size = json!({ "type": "integer", "x-kubernetes-validations": [{ "rule": costly() }] });
     running.define(&crd("widgets", "Widget", &[version("v1", &json!({ "size": size }))]));
-    assert!(responds_during_writes(&running, WIDGETS, &widget("a")));
+    assert_responds_during_writes(&running, WIDGETS, &widget("a"));
 }
 
 #[test]
@@ -58,5 +60,5 @@ fn other_requests_are_served_while_a_policy_is_evaluated() {
     let bound = json!({ "policyName": "costly", "validationActions": ["Deny"] });
     define(&running, policy("costly", &spec), &[binding("costly", &bound)]);
     deny_marked(&running);
-    assert!(responds_during_writes(&running, MAPS, &map("a", &json!({}))));
+    assert_responds_during_writes(&running, MAPS, &map("a", &json!({})));
 }

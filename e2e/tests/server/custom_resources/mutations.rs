@@ -1,11 +1,11 @@
 //! MutatingAdmissionPolicies and the CEL `authorizer`. The expected responses are those of
 //! kube-apiserver 1.37.2.
 
-use e2e::clock::poll;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::policies::{GROUP, MAPS, binding, map, policy};
-use super::support::{PAUSE, Running, WAIT};
+use super::support::Running;
 
 fn apply(expression: &str) -> Value {
     json!({ "patchType": "ApplyConfiguration", "applyConfiguration": { "expression": expression } })
@@ -41,11 +41,10 @@ fn remove(running: &Running, name: &str) {
 fn try_create(running: &Running) -> (u16, Value) {
     let body = map("a", &json!({ "k": "v" }));
     let path = format!("{MAPS}?dryRun=All");
-    let found = poll(WAIT, PAUSE, || {
-        let (status, value) = running.call("POST", &path, Some(body.clone()));
-        (status != 201 || value["data"] != body["data"]).then_some((status, value))
-    });
-    found.unwrap_or_else(|| panic!("nothing was changed or refused"))
+    wait_for("a mutation or a rejection").until(
+        || running.call("POST", &path, Some(body.clone())),
+        |(status, value)| *status != 201 || value["data"] != body["data"],
+    )
 }
 
 /// Like [`try_create`], under a temporary policy with these mutations.
@@ -53,14 +52,12 @@ fn changed_by(running: &Running, mutations: &[Value], spec: &Value) -> (u16, Val
     define(running, "p", mutations, spec, &json!({}));
     let response = try_create(running);
     remove(running, "p");
-    // Wait until the policy is no longer in effect.
     let body = map("b", &json!({ "k": "v" }));
     let path = format!("{MAPS}?dryRun=All");
-    let gone = poll(WAIT, PAUSE, || {
-        let (status, value) = running.call("POST", &path, Some(body.clone()));
-        (status == 201 && value["data"] == body["data"]).then_some(())
-    });
-    assert!(gone.is_some());
+    wait_for("the policy to have no effect").until(
+        || running.call("POST", &path, Some(body.clone())),
+        |(status, value)| *status == 201 && value["data"] == body["data"],
+    );
     response
 }
 

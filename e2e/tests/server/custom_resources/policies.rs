@@ -1,10 +1,10 @@
 //! ValidatingAdmissionPolicies and their bindings.
 
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
-use super::support::{PAUSE, Running, WAIT};
+use super::support::Running;
 
 pub(crate) const MAPS: &str = "/api/v1/namespaces/default/configmaps";
 pub(crate) const GROUP: &str = "/apis/admissionregistration.k8s.io/v1";
@@ -38,11 +38,8 @@ pub(crate) fn map(name: &str, data: &Value) -> Value {
 
 fn rejected(running: &Running, body: &Value) -> Value {
     let path = format!("{MAPS}?dryRun=All");
-    let found = poll(WAIT, PAUSE, || {
-        let (status, value) = running.call("POST", &path, Some(body.clone()));
-        (status >= 400).then_some(value)
-    });
-    found.unwrap_or_else(|| panic!("{body} is let through"))
+    let create = || running.call("POST", &path, Some(body.clone()));
+    wait_for(&format!("the rejection of {body}")).until(create, |(status, _)| *status >= 400).1
 }
 
 /// Creates a policy that denies ConfigMaps named `marker`, and waits until it is in effect.

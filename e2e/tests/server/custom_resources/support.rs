@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch, Server, Signal};
+use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
 pub(crate) const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 pub(crate) const WIDGETS: &str = "/apis/example.com/v1/namespaces/default/widgets";
 pub(crate) const WAIT: Duration = Duration::from_secs(20);
-pub(crate) const PAUSE: Duration = Duration::from_millis(10);
 pub(crate) const TABLE: &str = "application/json;as=Table;v=v1;g=meta.k8s.io";
 pub(crate) const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
@@ -87,12 +86,12 @@ impl Running {
     }
 
     /// Repeats a GET until the response satisfies `is_expected`, and returns its body.
+    #[track_caller]
     pub(crate) fn until(&self, path: &str, is_expected: impl Fn(u16, &Value) -> bool) -> Value {
-        let found = poll(WAIT, PAUSE, || {
-            let (status, value) = self.get(path);
-            is_expected(status, &value).then_some(value)
-        });
-        found.unwrap_or_else(|| panic!("{path}: {:?}\n{}", self.get(path), self.server.log_tail()))
+        wait_for(&format!("the expected response to GET {path}"))
+            .with_log(&|| self.server.log_tail())
+            .until(|| self.get(path), |(status, value)| is_expected(*status, value))
+            .1
     }
 
     pub(crate) fn define(&self, crd: &Value) -> Value {

@@ -35,8 +35,9 @@ fn each_version_has_its_own_schema_and_can_be_removed() {
         running.merge(&definition_path, json!({ "spec": { "versions": [version("v1", &new)] } }));
     assert_eq!(status, 200);
     running.until(beta_path, |status, _| status == 404);
-    let (_, group) = running.get("/apis/example.com");
-    assert_eq!(group["versions"].as_array().unwrap().len(), 1);
+    running.until("/apis/example.com", |_, group| {
+        group["versions"].as_array().is_some_and(|versions| versions.len() == 1)
+    });
 }
 
 #[test]

@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use e2e::binary;
 use e2e::case::Call;
-use e2e::clock::poll;
 use e2e::server::{Backend, Launch};
+use eventually::wait_for;
 
 use checker::Checker;
 use kind::Kind;
@@ -69,13 +69,15 @@ fn nothing_is_lost_whatever_is_written() {
     }
     for (kind, (checker, stream)) in &mut followed {
         // The server may still have a status to write.
-        let agreed = poll(Duration::from_secs(30), Duration::from_millis(50), || {
+        let compare = || {
             done += 1;
             checker.round(Vec::new(), stream.read_to(worker::mark(&target, *kind, done)));
             let list = target.call(&Call::of("GET", kind.path())).unwrap();
-            checker.agrees(&serde_json::from_slice(&list.body).unwrap()).then_some(())
-        });
-        assert!(agreed.is_some(), "a list of {kind:?} is not what the watch showed");
+            let list: serde_json::Value = serde_json::from_slice(&list.body).unwrap();
+            (checker.agrees(&list), list)
+        };
+        wait_for(&format!("a list of {kind:?} that agrees with the watch"))
+            .until(compare, |(agrees, _)| *agrees);
     }
     let mut tally = Tally::default();
     workers.iter().for_each(|worker| tally.add(&worker.tally));

@@ -1,8 +1,7 @@
 //! Who may write which part of a ResourceClaim's status.
 
-use std::time::Duration;
-
 use e2e::case::{Body, Call, Sender};
+use eventually::wait_for;
 use serde_json::json;
 
 use super::{send, start};
@@ -43,17 +42,11 @@ fn allocations_and_devices_need_permissions_of_their_own_from_1_36() {
                         .with_header("Content-Type", "application/merge-patch+json")
                         .with_body(Body::Json(patch.clone()))
                         .sent_by(Sender::Named("alice".to_owned()));
-                    let authorized = || {
-                        Some(server.target().call(&call).unwrap().head.status)
-                            .filter(|code| *code != 403)
-                    };
-                    let code = e2e::clock::poll(
-                        Duration::from_secs(60),
-                        Duration::from_millis(20),
-                        authorized,
-                    );
+                    let status = || server.target().call(&call).unwrap().head.status;
+                    let code =
+                        wait_for("the role to take effect").until(status, |code| *code != 403);
                     assert_eq!(send(server.target(), "PATCH", &path, &patch).0, 200);
-                    code.unwrap()
+                    code
                 });
         assert_eq!(codes, expected, "{release} {granted}");
     }

@@ -4,6 +4,7 @@ use std::process::Command;
 
 use e2e::diff;
 use e2e::server::{Backend, Launch};
+use eventually::wait_for;
 use serde_json::json;
 
 use super::{get, send, start};
@@ -38,10 +39,9 @@ fn a_policy_acts_when_only_its_beta_version_is_served() {
     let policy = post(&format!("{BETA}/mutatingadmissionpolicies"), spec);
     assert_eq!(policy["apiVersion"], "admissionregistration.k8s.io/v1beta1", "{policy}");
     post(&format!("{BETA}/mutatingadmissionpolicybindings"), json!({"policyName": "a"}));
-    let label =
-        || post("/api/v1/namespaces?dryRun=All", json!({}))["metadata"]["labels"].get("b").cloned();
-    let [limit, pause] = [60_000, 20].map(std::time::Duration::from_millis);
-    assert_eq!(e2e::clock::poll(limit, pause, label).unwrap(), "c");
+    let labels = || post("/api/v1/namespaces?dryRun=All", json!({}))["metadata"]["labels"].take();
+    let labels = wait_for("the policy's label").until(labels, |it| it.get("b").is_some());
+    assert_eq!(labels["b"], "c");
 }
 
 #[test]

@@ -3,12 +3,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::Duration;
 
 use e2e::case::{Body, Call};
-use e2e::clock::poll;
 use e2e::internal::Oracle;
 use e2e::target::Target;
+use eventually::wait_for;
 use serde_json::{Value, json};
 
 use super::{send, start};
@@ -36,11 +35,8 @@ fn crd(group: &str, spec: &Value) -> Value {
 
 /// Repeats a request until its CRD is served. Until then its OpenAPI document may be empty.
 fn served(target: &Target, method: &str, path: &str, body: &Value) -> (u16, Value) {
-    let attempt = || {
-        Some(send(target, method, path, body))
-            .filter(|(code, body)| *code != 404 && !body.is_null())
-    };
-    poll(Duration::from_secs(60), Duration::from_millis(20), attempt).unwrap()
+    wait_for(&format!("{path} to be served"))
+        .until(|| send(target, method, path, body), |(code, body)| *code != 404 && !body.is_null())
 }
 
 fn create(target: &Target, group: &str, spec: &Value) -> (u16, Value) {

@@ -5,10 +5,8 @@
 //! 1.33 and 1.34 were checked against kube-apiserver; the others follow Kubernetes' source and notes. `"absent"`
 //! stands for a release without the resource. `apiserver`'s test `gates` wants a line for each acting gate.
 
-use std::time::Duration;
-
-use e2e::clock::poll;
 use e2e::target::Target;
+use eventually::wait_for;
 use serde_json::Value;
 
 use super::{send, start};
@@ -28,11 +26,10 @@ fn result(target: &Target, case: &Value) -> Value {
         assert!(code < 300, "{}: {body}", case["name"]);
         let (method, path) = (step[0].as_str().unwrap(), step[1].as_str().unwrap());
         // A CRD takes a moment to be served.
-        let attempt = || {
-            Some(send(target, method, path, &step[2]))
-                .filter(|(code, _)| (*code, method) != (404, "POST"))
-        };
-        (code, body) = poll(Duration::from_secs(60), Duration::from_millis(20), attempt).unwrap();
+        (code, body) = wait_for(&format!("{path} to be served")).until(
+            || send(target, method, path, &step[2]),
+            |(code, _)| (*code, method) != (404, "POST"),
+        );
     }
     let Some(pointer) = case["pointer"].as_str() else { return code.into() };
     assert_eq!(code >= 300, pointer.starts_with("/details"), "{}: {body}", case["name"]);
