@@ -4,6 +4,8 @@
 
 #![deny(rustdoc::broken_intra_doc_links)]
 
+#[cfg(test)]
+mod added_field;
 #[doc = include_str!("members.md")]
 pub mod members {}
 mod paths;

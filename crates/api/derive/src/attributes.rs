@@ -14,6 +14,8 @@ pub(crate) struct Container {
     pub(crate) atomic: bool,
     pub(crate) unions: Vec<TokenStream>,
     pub(crate) tags: Vec<SpannedTag>,
+    /// Another struct, whose fields follow those of this one in the table.
+    pub(crate) added_fields: Option<syn::Path>,
     camel_case: bool,
 }
 
@@ -24,6 +26,7 @@ impl Container {
         let mut atomic = false;
         let mut unions = Vec::new();
         let mut tags = Vec::new();
+        let mut added_fields = None;
         for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident("k8s")) {
             attribute.parse_nested_meta(|meta| {
                 if meta.path.is_ident("package") {
@@ -36,9 +39,12 @@ impl Container {
                     unions.push(union(&meta)?);
                 } else if meta.path.is_ident("validate") {
                     tags.extend(validate::parse_tags(&meta)?);
+                } else if meta.path.is_ident("added_fields") {
+                    added_fields = Some(meta.value()?.parse()?);
                 } else {
-                    return Err(meta
-                        .error("a struct takes package, name, atomic, union(…) and validate(…)"));
+                    return Err(meta.error(
+                        "a struct takes package, name, atomic, added_fields, union(…) and validate(…)",
+                    ));
                 }
                 Ok(())
             })?;
@@ -53,6 +59,7 @@ impl Container {
             atomic,
             unions,
             tags,
+            added_fields,
             camel_case: is_camel_case(ident, attributes)?,
         })
     }

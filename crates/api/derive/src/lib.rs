@@ -17,7 +17,9 @@ use attributes::{Container, FieldAttributes};
 /// Describes a struct to everything that handles objects. See `api::schema`.
 ///
 /// On the struct: `package = "io.k8s.api.x.v1"` (required), `name = "X"`, `atomic`,
-/// `union(discriminator = "type", member = "Value", …)`.
+/// `union(discriminator = "type", member = "Value", …)`, and `added_fields = Other`, which appends
+/// the fields of another `Schema` struct to the table. That is how a type gains a field on the wire
+/// while its Rust struct stays as it was released.
 /// On a field: `number = N`, `required`, `default = LITERAL`, one of `optional`, `omit_zero`,
 /// `always`, `nullable` where the type's own rule is not right, `list_type = "atomic|set|map"`,
 /// `list_map_key = "name"`, `patch_merge`, `patch_merge_key = "name"`, `values("A", "B")`,
@@ -47,6 +49,14 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
     let tagged: Vec<_> = fields.iter().map(FieldAttributes::tagged).collect();
     validate::check(&container.openapi_name, input.ident.span(), &container.tags, &tagged)?;
     let fields = fields.iter().map(FieldAttributes::tokens);
+    let fields = match &container.added_fields {
+        None => quote!(::std::vec![#(#fields),*]),
+        Some(other) => quote! {
+            <#other as ::api::schema::Described>::type_def()
+                .into_iter()
+                .fold(::std::vec![#(#fields),*], |own, other| [own, other.fields.clone()].concat())
+        },
+    };
     let rules = validate::tokens(&container.tags);
 
     let ident = &input.ident;
@@ -61,7 +71,7 @@ fn expand(input: &DeriveInput) -> syn::Result<TokenStream> {
                                 name: ::std::string::String::from(#name),
                                 openapi_name: ::std::string::String::from(#openapi_name),
                                 description: ::std::string::String::from(#description),
-                                fields: ::std::vec![#(#fields),*],
+                                fields: #fields,
                                 atomic: #atomic,
                                 open: false,
                                 unions: ::std::vec![#(#unions),*],
