@@ -2,7 +2,7 @@
 //!
 //! Targets: below 1 µs with the default FlowSchemas, below 3 µs with 100.
 
-#![expect(clippy::disallowed_methods, reason = "benchmarks may use the released shorthands")]
+#![expect(deprecated, reason = "benchmarks may assume the default Kubernetes version")]
 #![expect(clippy::expect_used, clippy::panic, reason = "a benchmark that cannot run should say so")]
 
 use std::future::Future;

@@ -14,6 +14,7 @@ use api::flowcontrol::v1::{
 use api::meta::ObjectMeta;
 use features::{Change, Release};
 
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{flow_schemas, is_obsolete_flow_schema};
 use crate::config::EXEMPT;
 
@@ -148,6 +149,13 @@ impl<Spec: BootstrapSpec> BootstrapObject<Spec> {
     }
 }
 
+/// Whether a stored FlowSchema was a bootstrap object of another version and has to be deleted.
+#[must_use]
+pub fn is_obsolete_flow_schema_in(release: Release, metadata: &ObjectMeta) -> bool {
+    autoupdate(metadata) == Some(true)
+        && flow_schemas_in(release).all(|object| object.name != metadata.name)
+}
+
 /// Whether a stored priority level is another version's bootstrap object and must be deleted.
 #[must_use]
 pub fn is_obsolete_priority_level(metadata: &ObjectMeta) -> bool {
@@ -164,7 +172,7 @@ pub(crate) fn autoupdate(metadata: &ObjectMeta) -> Option<bool> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::test_support::{Json, vectors};

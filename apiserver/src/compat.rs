@@ -1,4 +1,4 @@
-//! Module paths of earlier releases, and released functions that `clippy.toml` bans. Code in this
+//! Module paths of earlier releases, and deprecated functions. Code in this
 //! crate does not use them, and `cargo doc` hides them.
 
 #![expect(missing_docs, reason = "the modules only re-export")]
@@ -85,6 +85,10 @@ impl FeatureGates {
     /// # Errors
     ///
     /// kube-apiserver's error message.
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `apiserver::options::parse`"
+    )]
     pub fn parse<'a>(values: impl IntoIterator<Item = &'a str>) -> Result<Self, String> {
         let features = Features::from_flag(Release::default(), values);
         features.map(|features| Self { features }).map_err(|error| error.to_string())
@@ -95,6 +99,10 @@ impl Counting {
     /// Creates empty storage for the metrics of the default release.
     #[must_use]
     #[expect(clippy::new_without_default, reason = "it is made once, on purpose")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `apiserver::metrics::Counting::of`"
+    )]
     pub fn new() -> Self {
         Self::of(Release::default())
     }

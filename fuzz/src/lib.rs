@@ -2,7 +2,7 @@
 //!
 //! A target is a file in `targets`; `fuzz/run` builds and runs them.
 
-#![allow(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![allow(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 pub mod kinds;
 pub mod seeds;

@@ -1,4 +1,4 @@
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use super::*;
 use crate::test_support::{Json, vectors};

@@ -47,7 +47,7 @@ impl LastRequest {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use apf::controller::{FlowController, Options};
     use apf::digest::{RequestDigest, Target};

@@ -1,6 +1,6 @@
 //! Connections as clients see them: over sockets, and over pipes in virtual time.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod certificates;
 mod http;

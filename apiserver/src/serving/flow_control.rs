@@ -168,6 +168,7 @@ impl FlowControl {
     /// Waits until a removed priority level becomes idle. The configuration must then be digested
     /// again, although no object changed.
     #[doc(hidden)]
+    #[deprecated(since = "0.1.5", note = "use `apf::controller::FlowController::unwanted_level_idle`")]
     pub async fn wants_digest(&self) {
         match &self.limiter {
             Limiter::Levels(controller) => controller.unwanted_level_idle().await,

@@ -101,7 +101,7 @@ impl ObjectStatisticsSource for ObjectCounts {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
     use storage::Backend;

@@ -53,7 +53,7 @@ struct Gateway {
 }
 
 impl Gateway {
-    #[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+    #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
     fn start() -> Option<Self> {
         let path = std::env::var_os("PATH")?;
         std::env::split_paths(&path).find(|directory| directory.join("kubectl").is_file())?;

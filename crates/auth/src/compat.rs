@@ -1,4 +1,4 @@
-//! Released functions that the product does not call; `clippy.toml` bans them.
+//! Deprecated items, which are kept for programs that were written against a release.
 
 use features::Features;
 use serde_json::Value;
@@ -9,6 +9,10 @@ use crate::authorize::rbac::bootstrap::{BootstrapError, objects_for, policy_ment
 use crate::request_info::{MutatingKind, RequestInfo};
 
 /// [`objects_for`] for the default release.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`"
+)]
 pub fn objects() -> impl Iterator<Item = Result<Value, BootstrapError>> {
     objects_for(Features::default())
 }
@@ -17,12 +21,20 @@ pub fn objects() -> impl Iterator<Item = Result<Value, BootstrapError>> {
 ///
 /// # Errors
 /// [`BootstrapError`] if the data is broken.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`"
+)]
 pub fn policy() -> Result<PolicyObjects, BootstrapError> {
     policy_mentioning("", &Features::default())
 }
 
 impl NodeAuthorizer {
     /// [`Self::for_features`] for the default release.
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `auth::authorize::node::NodeAuthorizer::for_features`"
+    )]
     pub fn try_new() -> Result<Self, BootstrapError> {
         Self::for_features(&Features::default())
     }
@@ -31,6 +43,7 @@ impl NodeAuthorizer {
 impl RequestInfo {
     /// The in-flight limit that the request counts against.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `apf::digest::RequestKind::of_verb`")]
     pub fn mutating_kind(&self) -> MutatingKind {
         match self.verb.as_str() {
             "get" | "list" | "watch" => MutatingKind::ReadOnly,

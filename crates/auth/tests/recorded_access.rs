@@ -1,7 +1,7 @@
 //! Recorded requests, from their headers to the decision: authentication, impersonation and
 //! authorization together must allow the same requests and deny the others with the same messages.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "a panic fails the test, which is what it is for")]
 
 use std::collections::BTreeMap;

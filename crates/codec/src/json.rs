@@ -12,6 +12,7 @@ use validation::text::json_escape;
 pub use members::Members;
 pub(crate) use members::Name;
 
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::push_string;
 
 /// Compact JSON without a newline at the end.

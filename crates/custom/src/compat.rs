@@ -1,5 +1,4 @@
-//! Paths of release 0.1.0 whose items now live in `expressions`, and released functions that the
-//! product does not call; `clippy.toml` bans those.
+//! Paths of release 0.1.0 whose items now live in `expressions`, and deprecated functions.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +20,28 @@ pub mod cel {
 
 /// [`unrecognized_formats_in`] for the default release.
 #[must_use]
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `custom::definition::unrecognized_formats_in`"
+)]
 pub fn unrecognized_formats(definition: &Value) -> BTreeSet<&str> {
     unrecognized_formats_in(definition, Release::default())
 }
 
 /// [`validate_create_in`] for the default release.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `custom::definition::validate_create_in`"
+)]
 pub fn validate_create(definition: &Value, errors: &mut ErrorList) {
     validate_create_in(errors, definition, Release::default());
 }
 
 /// [`validate_update_in`] for the default release.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `custom::definition::validate_update_in`"
+)]
 pub fn validate_update(definition: &Value, old: &Value, errors: &mut ErrorList) {
     validate_update_in(errors, definition, old, Release::default());
 }
@@ -43,6 +54,10 @@ impl Definition {
     ///
     /// If it has no spec, or a schema or rule does not compile. [`validate_create`] rejects such a
     /// CRD.
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `custom::Definition::parse_valid_in`"
+    )]
     pub fn parse(definition: &Value) -> Result<Self, DefinitionError> {
         let definition = Self::parse_valid_in(definition, Release::default())?;
         for Version { name, schema, .. } in &definition.versions {
@@ -53,6 +68,10 @@ impl Definition {
     }
 
     /// [`Self::parse_valid_in`] for the default release.
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `custom::Definition::parse_valid_in`"
+    )]
     pub fn parse_valid(definition: &Value) -> Result<Self, DefinitionError> {
         Self::parse_valid_in(definition, Release::default())
     }

@@ -19,6 +19,7 @@ pub mod schema;
 
 #[doc(hidden)]
 pub use compat::{admission, authentication, cel, label_problem};
+#[expect(deprecated, reason = "released paths")]
 pub use definition::{
     Definition, DefinitionError, Version, validate_create, validate_status_update, validate_update,
 };

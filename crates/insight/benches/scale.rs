@@ -5,6 +5,7 @@
 
 #![expect(clippy::print_stdout, clippy::unwrap_used, reason = "a benchmark")]
 #![expect(clippy::disallowed_methods, reason = "it measures real time")]
+#![expect(deprecated, reason = "benchmarks may assume the default Kubernetes version")]
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, BufWriter, Write};

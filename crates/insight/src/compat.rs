@@ -1,4 +1,4 @@
-//! Released functions that the product does not call; `clippy.toml` bans them.
+//! Deprecated items, which are kept for programs that were written against a release.
 
 use features::Release;
 
@@ -9,6 +9,10 @@ use crate::{Configuration, Objects};
 impl Objects {
     /// [`Self::bootstrap_in`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `insight::Objects::bootstrap_in`"
+    )]
     pub fn bootstrap() -> Self {
         Self::bootstrap_in(Release::default())
     }
@@ -19,6 +23,7 @@ impl Objects {
 /// # Errors
 ///
 /// [`TooLarge`]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `insight::lint::lint_in`")]
 pub fn lint(
     configuration: &Configuration,
     before: &Configuration,

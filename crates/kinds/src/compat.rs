@@ -1,6 +1,6 @@
-//! Released functions that the product does not call; `clippy.toml` bans them.
+//! Deprecated items, which are kept for programs that were written against a release.
 
-#![expect(clippy::disallowed_methods, reason = "they call each other")]
+#![expect(deprecated, reason = "they call each other")]
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -23,6 +23,7 @@ use crate::traits::Traits;
 
 /// The reason why an object must not be deleted, with the default admission plugins.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::deletion_refusal`")]
 pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
     match (group, kind) {
         ("", "Namespace") => crate::internal::namespace_refusal(name),
@@ -61,30 +62,35 @@ impl BuiltInKind {
 
     /// Whether a write to the main resource also writes the status.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
     pub fn main_writes_status(&self) -> bool {
         Traits::of(self).main_writes_status
     }
 
     /// Whether the other versions cannot express all of the storage version exactly.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
     pub fn has_lossy_conversion(&self) -> bool {
         self.row.traits.has_lossy_conversion
     }
 
     /// Whether an empty list or map in place of an absent one counts as a change.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
     pub fn tells_empty_from_absent(&self) -> bool {
         self.row.traits.tells_empty_from_absent
     }
 
     /// Whether an apply to the status creates a missing object.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
     pub fn is_created_by_status_apply(&self) -> bool {
         Traits::of(self).is_created_by_status_apply
     }
 
     /// Whether the first delete only sets the deletionTimestamp.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
     pub fn marks_first(&self) -> bool {
         self.row.traits.marks_first
     }
@@ -107,6 +113,7 @@ pub struct Write<'a> {
 
 /// [`BuiltInKind::validate`] for the default release.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::validate`")]
 pub fn validate(write: Write<'_>, context: Context<'_>) -> ErrorList {
     let Write { group, kind, subresource, object, old } = write;
     BuiltInKind::by_name(group, kind, object).validate(subresource, object, old, context)
@@ -118,24 +125,28 @@ fn with_default_gates(write: Write<'_>) -> ErrorList {
 
 /// [`validate`] for a new object, with the default feature gates.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::validate`")]
 pub fn validate_create(group: &str, kind: &str, object: &Value) -> ErrorList {
     with_default_gates(Write { group, kind, subresource: "", object, old: None })
 }
 
 /// [`validate`] for an update, with the default feature gates.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::validate`")]
 pub fn validate_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     validate_part_update((group, kind, ""), object, old)
 }
 
 /// [`validate`] for a status update, with the default feature gates.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::validate`")]
 pub fn validate_status_update(group: &str, kind: &str, object: &Value, old: &Value) -> ErrorList {
     validate_part_update((group, kind, "status"), object, old)
 }
 
 /// [`validate`] for a subresource update, with the default feature gates.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::validate`")]
 pub fn validate_part_update(
     (group, kind, subresource): (&str, &str, &str),
     object: &Value,
@@ -146,18 +157,27 @@ pub fn validate_part_update(
 
 /// [`BuiltInKind::warnings`] for the default release.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::warnings`")]
 pub fn warnings_of(group: &str, kind: &str, object: &Value, old: Option<&Value>) -> Vec<String> {
     BuiltInKind::by_name(group, kind, object).warnings(object, old)
 }
 
 /// [`BuiltInKind::early_warnings`] for the default release.
 #[must_use]
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::early_warnings`"
+)]
 pub fn before_creation(group: &str, kind: &str, object: &Value) -> Vec<String> {
     BuiltInKind::by_name(group, kind, object).early_warnings(object)
 }
 
 /// All of a pod's violations of a standard in the default release.
 #[must_use]
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `kinds::admission::pod_security::check_in`"
+)]
 pub fn check(standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
     check_in(Release::default(), standard, pod)
 }
@@ -165,18 +185,30 @@ pub fn check(standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
 impl PodSecurity {
     /// [`Self::pod_in`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `kinds::admission::pod_security::PodSecurity::pod_in`"
+    )]
     pub fn pod(&self, place: Place<'_>, pod: &Value, old: Option<&Value>) -> Verdict {
         self.pod_in(Release::default(), place, pod, old)
     }
 
     /// [`Self::template_in`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `kinds::admission::pod_security::PodSecurity::template_in`"
+    )]
     pub fn template(&self, place: Place<'_>, kind: &str, object: &Value) -> Verdict {
         self.template_in(Release::default(), place, kind, object)
     }
 
     /// [`Self::existing_in`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `kinds::admission::pod_security::PodSecurity::existing_in`"
+    )]
     pub fn existing(
         &self,
         namespace: &str,
@@ -189,11 +221,16 @@ impl PodSecurity {
 }
 
 /// [`BuiltInKind::fill`] for the default release.
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::fill`")]
 pub fn fill(group: &str, kind: &str, object: &mut Value) {
     BuiltInKind::by_name(group, kind, object).fill(object);
 }
 
 /// [`BuiltInKind::prepare_create`] for the default release.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_create`"
+)]
 pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
     let kind = BuiltInKind::by_name(group, kind, object);
     kind.prepare_create(object);
@@ -201,6 +238,10 @@ pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
 }
 
 /// [`BuiltInKind::prepare_update`] for the default release.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_update`"
+)]
 pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
     let kind = BuiltInKind::by_name(group, kind, object);
     kind.prepare_update(object, old);
@@ -209,6 +250,10 @@ pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) 
 
 /// Prepares a subresource update for validation, and returns whether it may have changed the
 /// object. `now` is an RFC 3339 timestamp.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_subresource`"
+)]
 pub fn prepare_part_update(
     (group, kind, subresource): (&str, &str, &str),
     object: &mut Value,
@@ -225,6 +270,7 @@ pub fn prepare_part_update(
 /// The metadata fields that a status update also changes. By default, that is all client-set fields
 /// in the oldest API groups, and none in the others.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
     groups::find(group, kind)
         .map_or(Traits::PLAIN, |kind| kind.traits)
@@ -233,12 +279,14 @@ pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] 
 
 /// Whether an update may leave out `metadata.resourceVersion`.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn allows_unconditional_update(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_none_or(|kind| kind.traits.allows_unconditional_update)
 }
 
 /// Whether an update of an object that does not exist creates it.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.allows_create_on_update)
 }
@@ -246,24 +294,28 @@ pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
 /// Whether deleting without a propagation policy adds the `orphan` finalizer, so that the object's
 /// dependents outlive it.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn orphans_dependents(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.orphans_by_default)
 }
 
 /// Whether the status that a client sends on create is passed to [`prepare_create`].
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn keeps_status_on_create(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.keeps_status_on_create)
 }
 
 /// Whether the server names an object that has neither `name` nor `generateName`.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
 pub fn generates_name(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.generates_name)
 }
 
 /// [`table::in_release`] for the default release.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "assumes Kubernetes 1.37; use `kinds::table::in_release`")]
 pub fn table_of(group: &str, plural: &str) -> &'static Table {
     table::in_release(group, plural, Release::default())
 }

@@ -11,6 +11,7 @@ use crate::BuiltInKind;
 use crate::common::Errors;
 use crate::common::checks::is_strictly_same;
 use crate::common::retired;
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{
     allows_create_on_update, allows_unconditional_update, fill, generates_name,
     keeps_status_on_create, metadata_with_status, orphans_dependents, prepare_create,
@@ -181,7 +182,7 @@ pub fn etcd_folder(group: &str, kind: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 

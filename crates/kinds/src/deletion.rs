@@ -2,6 +2,7 @@
 
 use serde_json::Value;
 
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::refusal;
 use crate::groups;
 pub use crate::groups::apiextensions::CLEANUP;
@@ -56,7 +57,7 @@ mod tests {
     }
 
     #[test]
-    #[expect(clippy::disallowed_methods, reason = "it is the released function")]
+    #[expect(deprecated, reason = "released functions keep working")]
     fn some_namespaces_cannot_be_deleted() {
         assert!(refusal("", "Namespace", "default").is_some());
         assert_eq!(refusal("", "Namespace", "mine"), None);

@@ -13,6 +13,7 @@ use validation::flowcontrol::Context;
 
 use crate::BuiltInKind;
 use crate::common::{Errors, metadata};
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{
     Write, validate, validate_create, validate_part_update, validate_status_update, validate_update,
 };
@@ -150,7 +151,7 @@ fn validate_object_update(errors: &mut Errors, kind: &Kind, object: &Value, old:
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 

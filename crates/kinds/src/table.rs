@@ -8,6 +8,7 @@ use serde_json::Value;
 
 pub use crate::common::cells::{GENERIC, NONE, PLAIN, age_of, cell};
 pub use crate::common::fields::age;
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::table_of as of;
 #[doc(hidden)]
 pub use crate::groups::core::pod::table::row_conditions as pod_row_conditions;

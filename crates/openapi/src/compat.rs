@@ -1,4 +1,4 @@
-//! Released functions that the product does not call; `clippy.toml` bans them.
+//! Deprecated items, which are kept for programs that were written against a release.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +11,10 @@ use crate::resource::{Group, GroupVersion, Resource, Version};
 impl RecordedVersion {
     /// [`Self::resources_in`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `openapi::recorded::RecordedVersion::resources_in`"
+    )]
     pub fn resources(&self) -> Vec<Resource> {
         self.resources_in(Release::default())
     }
@@ -18,6 +22,10 @@ impl RecordedVersion {
 
 /// All built-in groups with their resources in the default release, in discovery order.
 #[must_use]
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `openapi::recorded::RecordedVersion::resources_in`"
+)]
 pub fn groups() -> Vec<Group> {
     let mut groups: Vec<Group> = Vec::new();
     for recorded in group_versions() {
@@ -34,6 +42,10 @@ pub fn groups() -> Vec<Group> {
 
 /// [`tag_options_for`] the default feature gates.
 #[must_use]
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `openapi::recorded::tag_options_for`"
+)]
 pub fn tag_options() -> BTreeMap<String, bool> {
     tag_options_for(&Features::default())
 }
@@ -43,6 +55,10 @@ impl Version {
     /// changed resource always gets a new `TypeDef`.
     #[must_use]
     #[doc(hidden)]
+    #[deprecated(
+        since = "0.1.5",
+        note = "compare the items of `openapi::resource::Version::resources`"
+    )]
     pub fn is_same_as(&self, other: &Self) -> bool {
         self.resources.len() == other.resources.len()
             && self.resources.iter().zip(&other.resources).all(|(one, other)| {

@@ -16,8 +16,10 @@ use features::Release;
 
 use crate::resource::{GroupVersion, Resource};
 
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::groups;
 #[doc(hidden)]
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::tag_options;
 pub use tags::tag_options_for;
 

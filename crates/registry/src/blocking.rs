@@ -1,20 +1,10 @@
 //! CPU-bound work that blocks a thread, such as compiling expressions.
-//!
-//! The server itself decides in `work` what is long. The thresholds here and [`drive`] are kept for
-//! released programs.
-
-use std::future::poll_fn;
-use std::pin::Pin;
-use std::task::Poll;
 
 use tokio::sync::Semaphore;
 
+#[expect(deprecated, reason = "released paths")]
+pub use crate::compat::{LONG_BYTES_MIN, LONG_OBJECTS_MIN, drive};
 use crate::work::{self, Cost};
-
-/// The JSON size from which work counts as long: a few milliseconds.
-pub const LONG_BYTES_MIN: usize = 256 * 1024;
-/// The object count from which work counts as long.
-pub const LONG_OBJECTS_MIN: usize = 200;
 
 /// Runs `work` on this thread. If it is long, the thread's other tasks move to another one, so that
 /// on two cores they need not wait for a list to be encoded.
@@ -29,27 +19,9 @@ pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
     if work::has_turn() {
         return expressions();
     }
-    // Not shared with `drive`: a driven future holding a permit could deadlock on a second one.
     static PERMITS: Semaphore = Semaphore::const_new(2);
     let _permit = PERMITS.acquire().await;
     run(true, expressions)
-}
-
-/// Awaits a future whose polls may block, such as the write of a large object. At most two are
-/// polled at a time, since a poll may need a hundred times the object's size in memory.
-pub async fn drive<F: Future>(mut future: Pin<&mut F>) -> F::Output {
-    static PERMITS: Semaphore = Semaphore::const_new(2);
-    loop {
-        let mut permit = Some(PERMITS.acquire().await);
-        let step = poll_fn(|context| match permit.take() {
-            Some(_permit) => run(true, || future.as_mut().poll(context)).map(Some),
-            // Woken for the next poll.
-            None => Poll::Ready(None),
-        });
-        if let Some(output) = step.await {
-            return output;
-        }
-    }
 }
 
 #[cfg(test)]
@@ -81,6 +53,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
+    #[expect(deprecated, reason = "released functions keep working")]
     async fn pending_futures_hold_no_permit() {
         let (begin, second) = (tokio::time::Instant::now(), std::time::Duration::from_secs(1));
         let wait =

@@ -209,7 +209,7 @@ impl Catalog {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use storage::Key;
     use storage::cache::Freshness;

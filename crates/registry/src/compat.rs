@@ -1,16 +1,25 @@
-//! Released functions that the product does not call; `clippy.toml` bans them.
+//! Deprecated items, which are kept for programs that were written against a release.
+
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::Poll;
 
 use custom::DefinitionError;
 use features::{Features, Release};
 use serde_json::Value;
+use tokio::sync::Semaphore;
 
-use crate::RuntimeConfig;
 use crate::resources::Resources;
 use crate::resources::custom::Compiled;
+use crate::{RuntimeConfig, blocking};
 
 impl Resources {
     /// [`Self::for_features`] for the default release.
     #[must_use]
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `registry::resources::Resources::for_features`"
+    )]
     pub fn built_in(config: &RuntimeConfig) -> Self {
         Self::for_features(Features::default(), config)
     }
@@ -18,7 +27,36 @@ impl Resources {
 
 impl Compiled {
     /// [`Self::in_release`] for the default release.
+    #[deprecated(
+        since = "0.1.5",
+        note = "assumes Kubernetes 1.37; use `registry::resources::custom::Compiled::in_release`"
+    )]
     pub fn new(crd: &Value) -> Result<Self, DefinitionError> {
         Self::in_release(crd, Release::default())
+    }
+}
+
+/// The JSON size from which work counts as long: a few milliseconds.
+#[deprecated(since = "0.1.5", note = "pass your own estimate to `registry::blocking::run`")]
+pub const LONG_BYTES_MIN: usize = 256 * 1024;
+/// The object count from which work counts as long.
+#[deprecated(since = "0.1.5", note = "pass your own estimate to `registry::blocking::run`")]
+pub const LONG_OBJECTS_MIN: usize = 200;
+
+/// Awaits a future whose polls may block, such as the write of a large object. At most two are
+/// polled at a time, since a poll may need a hundred times the object's size in memory.
+#[deprecated(since = "0.1.5", note = "call `registry::blocking::run` for the part that blocks")]
+pub async fn drive<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+    static PERMITS: Semaphore = Semaphore::const_new(2);
+    loop {
+        let mut permit = Some(PERMITS.acquire().await);
+        let step = poll_fn(|context| match permit.take() {
+            Some(_permit) => blocking::run(true, || future.as_mut().poll(context)).map(Some),
+            // Woken for the next poll.
+            None => Poll::Ready(None),
+        });
+        if let Some(output) = step.await {
+            return output;
+        }
     }
 }

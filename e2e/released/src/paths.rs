@@ -1,6 +1,6 @@
 //! Every path that 0.1.0 exported, listed from its rustdoc output. Lines are never removed.
 
-#![expect(unused_imports, reason = "that they resolve is the test")]
+#![expect(unused_imports, deprecated, reason = "that they resolve is the test")]
 
 use apf::allocation::{Allocation as _, AllocationError as _, Item as _, allocate as _};
 use apf::bootstrap::{

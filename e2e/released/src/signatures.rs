@@ -187,6 +187,24 @@ fn describe(item: Item<'_>, path: &str, render: &Renderer<'_>, lines: &mut BTree
 /// `e2e/released/signatures` runs this.
 #[test]
 #[ignore = "needs rustdoc's JSON"]
+fn every_deprecated_item_names_a_public_replacement() {
+    let directory = std::env::var_os("RUSTDOC_JSON").unwrap();
+    let workspace = Workspace::read(directory.as_ref());
+    let lines = workspace.lines(&BTreeSet::new());
+    let released = workspace.lines(&include_str!("signatures.txt").lines().collect());
+    let public = paths_of(lines.iter().chain(&released).map(String::as_str));
+    let items = workspace.0.values().flat_map(|home| home["index"].as_object().unwrap().values());
+    let notes: Vec<_> = items.filter_map(|item| item["deprecation"]["note"].as_str()).collect();
+    assert!(notes.len() > 60, "only {} deprecated items were found", notes.len());
+    for note in notes {
+        let replacement = note.split('`').nth(1).unwrap_or_default();
+        assert!(public.contains(replacement), "this note names no public item: {note}");
+    }
+}
+
+/// `e2e/released/signatures` runs this.
+#[test]
+#[ignore = "needs rustdoc's JSON"]
 fn every_released_signature_is_unchanged_and_no_other_is_public() {
     let directory = std::env::var_os("RUSTDOC_JSON").unwrap();
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/signatures.txt");

@@ -1,4 +1,4 @@
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

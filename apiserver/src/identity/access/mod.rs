@@ -393,6 +393,10 @@ pub struct Issued {
 /// # Errors
 ///
 /// If the default ones cannot be read.
+#[deprecated(
+    since = "0.1.5",
+    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`"
+)]
 pub fn default_policy() -> impl Iterator<Item = Result<Value, BootstrapError>> {
     bootstrap::objects_for(Features::default()).chain(kubeconfig_policy().map(Ok))
 }
@@ -425,7 +429,7 @@ pub(crate) fn kubeconfig_policy() -> [Value; 4] {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use auth::User;
     use auth::authorize::rbac::{PolicyObjects, RbacIndex};

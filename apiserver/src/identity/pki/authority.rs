@@ -57,6 +57,7 @@ impl Authority {
     /// # Errors
     ///
     /// See [`Error`]. A broken authority is an error and not replaced, since clients trust it.
+    #[deprecated(since = "0.1.5", note = "use `apiserver::pki::Pki::prepare`")]
     pub fn load_or_make(directory: &Path) -> Result<Self, Error> {
         let files = store::PairFiles::new(directory, AUTHORITY);
         let pair = match files.load()? {
@@ -97,6 +98,7 @@ impl Authority {
     /// # Errors
     ///
     /// See [`Error`].
+    #[deprecated(since = "0.1.5", note = "use `apiserver::pki::Pki::prepare`")]
     pub fn load_or_issue(
         &self,
         directory: &Path,
@@ -208,7 +210,7 @@ fn set_validity(params: &mut CertificateParams, now: i64) {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
 

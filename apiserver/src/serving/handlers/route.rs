@@ -208,7 +208,7 @@ fn within(resource: &Resource, subresource: &str) -> Option<Kind> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use registry::RuntimeConfig;

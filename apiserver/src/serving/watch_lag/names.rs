@@ -48,7 +48,7 @@ pub(super) fn is_name_of(name: &str, resource: &Resource) -> bool {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use registry::RuntimeConfig;
 

@@ -93,7 +93,8 @@ pub struct Counting {
 
 impl Counting {
     /// Creates empty storage for the metrics of a release.
-    pub(crate) fn of(release: Release) -> Self {
+    #[must_use]
+    pub fn of(release: Release) -> Self {
         Self { families: Arc::new(Families::of(release)), flows: Arc::default() }
     }
 

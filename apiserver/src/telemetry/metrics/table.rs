@@ -434,7 +434,7 @@ const SERVER: &[Metric] = &[
 ];
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::Value;
 

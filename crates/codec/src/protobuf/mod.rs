@@ -132,6 +132,7 @@ pub fn seal_list(
 
 /// A Status in its envelope.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `codec::protobuf::known::write`")]
 pub fn encode_status(status: &Status) -> Vec<u8> {
     let mut raw = Vec::new();
     // A Status holds only strings and numbers, so serializing it cannot fail.

@@ -111,7 +111,7 @@ fn needs_long_fill(catalog: &Catalog, stored: &Arc<Resource>) -> bool {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use registry::RuntimeConfig;
     use registry::documents::AboutServer;

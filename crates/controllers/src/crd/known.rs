@@ -303,7 +303,7 @@ async fn compile(name: &str, value: Value, catalog: &Catalog) -> Option<Arc<Comp
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use storage::Backend;
     use storage::memory::Memory;

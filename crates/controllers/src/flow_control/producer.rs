@@ -11,7 +11,7 @@ use api::status::Status;
 use features::Release;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::Client;
 use crate::client::ResourceClient;
@@ -51,7 +51,7 @@ impl Bootstrapped for FlowSchema {
     }
 
     fn is_obsolete(metadata: &ObjectMeta, release: Release) -> bool {
-        apf::internal::is_obsolete_flow_schema_in(release, metadata)
+        bootstrap::is_obsolete_flow_schema_in(release, metadata)
     }
 }
 
@@ -152,23 +152,23 @@ async fn restore<T: Bootstrapped>(
     else {
         return Ok(());
     };
-    let mut value = resource_client.canonical(found)?;
-    if let Some(spec) = spec {
-        value["spec"] = serde_json::to_value(spec).map_err(|e| Status::other(e.to_string()))?;
-        value = resource_client.canonical(&value)?;
-    }
-    if let Some(autoupdate) = autoupdate {
-        let mut annotations = value["metadata"]["annotations"].take();
-        if !annotations.is_object() {
-            annotations = json!({});
+    let spec = spec.map(serde_json::to_value).transpose();
+    let spec = spec.map_err(|error| Status::other(error.to_string()))?;
+    // This edits the stored JSON instead of `found`, because a Rust struct may lack newer fields.
+    let propose = |live: &Value| {
+        let mut object = live.clone();
+        // The decision was made on `found`, so the update must conflict if that has changed.
+        let version = &found.metadata().resource_version;
+        metadata::set(&mut object, "resourceVersion", json!(version));
+        if let Some(spec) = &spec {
+            object["spec"] = spec.clone();
         }
-        annotations[AUTOUPDATE_ANNOTATION] = json!(autoupdate.to_string());
-        metadata::set(&mut value, "annotations", annotations);
-        value = resource_client.canonical(&value)?;
-    }
+        if let Some(autoupdate) = autoupdate {
+            object["metadata"]["annotations"][AUTOUPDATE_ANNOTATION] = json!(autoupdate.to_string());
+        }
+        Ok(UpdatedObject { object: resource_client.canonical(&object)?, applied: false, uid: None })
+    };
     let context = resource_client.context(FIELD_MANAGER, "", object.name, Subresource::NONE);
-    let propose =
-        |_live: &_| Ok(UpdatedObject { object: value.clone(), applied: false, uid: None });
     match context.update(propose).await {
         Ok(_) => Ok(()),
         // Updated or deleted meanwhile; the next pass checks it again.

@@ -89,7 +89,7 @@ pub(super) async fn create_in_new_store(client: &Client, required: &[SystemObjec
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use std::sync::Arc;
 

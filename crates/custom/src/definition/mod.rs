@@ -35,6 +35,7 @@ pub use version_order::version_order;
 
 #[doc(hidden)]
 pub use crate::compat::label_problem;
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{unrecognized_formats, validate_create, validate_update};
 use crate::float::truncate;
 use crate::schema::{Schema, SchemaError};

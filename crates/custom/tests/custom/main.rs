@@ -1,7 +1,7 @@
 //! Structural schemas against random inputs and what kube-apiserver answered.
 
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod properties;
 mod recorded;

@@ -19,6 +19,8 @@ mod subjects;
 mod ties;
 mod values;
 
+pub use self::run::lint_in;
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::lint;
 pub use report::{Finding, LevelSeats, Report, Witness};
 pub use rule::{Policy, Rule, Severity, UnknownRule};

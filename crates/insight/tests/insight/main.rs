@@ -1,7 +1,7 @@
 //! The reports against kube-apiserver's recordings (`../data`), and against the server's own
 //! flow control.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![expect(clippy::unwrap_used, reason = "all of this is tests")]
 
 mod controller;

@@ -80,7 +80,7 @@ static KINDS: &[&[Kind]] = &[
 ];
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use std::collections::BTreeSet;
 

@@ -161,7 +161,7 @@ pub(crate) fn family_of(address: &str) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
 

@@ -1,7 +1,7 @@
 //! The built-in kinds against their type tables and what kube-apiserver answered.
 
 #![expect(clippy::unwrap_used, clippy::panic, reason = "all of this is tests")]
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod creates;
 mod field_names;

@@ -21,7 +21,9 @@ pub use fields::field_set;
 pub use merge::merge;
 pub use named::{with_named_fields, with_whole_atomics};
 pub(crate) use node::Scope;
-pub use prune::{extract, remove};
+#[expect(deprecated, reason = "released paths")]
+pub use prune::extract;
+pub use prune::remove;
 pub use spelling::with_sent_quantities;
 pub(crate) use validate::are_valid;
 pub use validate::{Duplicates, Invalid, validate};

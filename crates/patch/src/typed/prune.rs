@@ -16,6 +16,7 @@ pub fn remove(type_def: &TypeDef, value: &Value, fields: &FieldSet) -> Value {
 /// Keeps only `fields` and the key fields of enclosing list items. A field without children in the
 /// set is kept whole.
 #[must_use]
+#[deprecated(since = "0.1.5", note = "use `patch::typed::remove` with the other fields")]
 pub fn extract(type_def: &TypeDef, value: &Value, fields: &FieldSet) -> Value {
     walked(Node::Struct(type_def), value, fields, Kept::Fields)
 }
@@ -103,7 +104,7 @@ fn with_key(element: &PathElement, item: Value) -> Value {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use api::flowcontrol::v1::FlowSchema;
     use api::schema::Described;

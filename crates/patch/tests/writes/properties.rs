@@ -1,6 +1,6 @@
 //! Property tests over random objects and writes.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use super::server::{GROUP_VERSION, Kind, Server, Target, Write};
 use api::decode::{Tree, decode_value};

@@ -192,7 +192,7 @@ fn drop_shard_selector(document: &mut Value) {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use openapi::{recorded, v2};
 

@@ -249,6 +249,7 @@ impl Object {
     /// Its JSON as a list item in the storage version. Built-in kinds omit `kind` and `apiVersion`
     /// there. The object keeps this copy; [`Self::push_item_json`] and [`Self::parse`] need none.
     #[must_use]
+    #[deprecated(since = "0.1.5", note = "use `registry::objects::Object::push_item_json`")]
     pub fn item_json(&self) -> &Bytes {
         self.item.get_or_init(|| self.with_head("{").into())
     }

@@ -53,6 +53,7 @@ impl WriteContext<'_> {
 
     /// Like [`Self::authorize_create`], but it cannot wait for a webhook.
     #[doc(hidden)]
+    #[deprecated(since = "0.1.5", note = "use `registry::write::WriteContext::authorize_create`")]
     pub fn check_may_create(&self) -> Result<(), Status> {
         self.check_create(&*self.registry.authorizer)
     }

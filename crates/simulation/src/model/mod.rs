@@ -1,6 +1,6 @@
 //! Runs all controllers against a small model of the server, one write at a time in a seeded order.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 mod evictions;
 mod large;

@@ -3,7 +3,7 @@
 use std::io::Read;
 use std::path::PathBuf;
 
-use insight::internal::lint_in;
+use insight::lint::lint_in;
 use insight::lint::{Policy, Rule};
 use insight::{Configuration, Objects};
 

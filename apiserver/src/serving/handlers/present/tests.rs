@@ -140,7 +140,7 @@ async fn check_generated(store: &ObjectStore, versions: &[Arc<Resource>], count:
 #[tokio::test]
 async fn rows_and_metadata_from_text_equal_those_from_whole_objects() {
     let backend: Arc<dyn Backend> = Arc::new(Memory::new());
-    #[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+    #[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
     let resources = Resources::built_in(&RuntimeConfig::default());
     let (stores, opener) = Stores::open(&backend, &resources).await.unwrap();
     for store in stores.iter() {

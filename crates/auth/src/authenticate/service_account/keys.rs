@@ -150,6 +150,7 @@ pub fn public_keys(text: &[u8]) -> Result<Vec<PublicKey>, KeyError> {
 ///
 /// # Errors
 /// [`KeyError`]
+#[deprecated(since = "0.1.5", note = "use `auth::authenticate::service_account::public_keys`")]
 pub fn read_public_keys(path: &Path) -> Result<Vec<PublicKey>, KeyError> {
     public_keys(&read(path)?)
 }

@@ -14,6 +14,8 @@ mod verify;
 pub use claims::ObjectRef;
 pub use discovery::{JsonWebKey, JsonWebKeySet, OpenIdConfiguration};
 pub use issue::{BoundObject, IssueError, TokenIssuer, TokenSpec};
-pub use keys::{KeyAlgorithm, KeyError, PublicKey, SigningKey, public_keys, read_public_keys};
+#[expect(deprecated, reason = "released paths")]
+pub use keys::read_public_keys;
+pub use keys::{KeyAlgorithm, KeyError, PublicKey, SigningKey, public_keys};
 pub use legacy::{INVALID_SINCE, LegacyTokens, SecretClaims, TokenSecret, TokenSecrets};
 pub use verify::{LiveObject, ObjectKind, ObjectLookup, ServiceAccountTokens};

@@ -10,6 +10,7 @@ use features::Features;
 use serde_json::{Map, Value, json};
 
 use super::objects::{ObjectError, PolicyObjects};
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{objects, policy};
 
 const POLICY: &str = include_str!("../../../data/bootstrap-policy.jsonl");

@@ -44,7 +44,8 @@ impl Check {
 }
 
 /// Returns all of a pod's violations of a standard.
-pub(crate) fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
+#[must_use]
+pub fn check_in(release: Release, standard: Standard, pod: Pod<'_>) -> Vec<Finding> {
     let minor = release.cap(match standard.version {
         Version::Minor(minor) => minor,
         Version::Latest => u64::MAX,

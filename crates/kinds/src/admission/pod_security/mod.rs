@@ -11,8 +11,9 @@ mod plugin;
 mod pod;
 mod policy;
 
+#[expect(deprecated, reason = "released paths")]
 pub use crate::compat::check;
-pub(crate) use check::check_in;
+pub use check::check_in;
 pub use check::{Finding, details, reasons};
 pub use existing::first_of_each;
 pub use level::{Level, NoLevel, NoVersion, Standard, Version};

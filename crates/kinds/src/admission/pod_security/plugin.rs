@@ -247,7 +247,7 @@ fn is_significant(pod: &Value, old: &Value) -> bool {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 

@@ -341,7 +341,7 @@ fn match_template(errors: &mut Errors, selected: &Value, template: &Value, path:
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::common::testing::messages;

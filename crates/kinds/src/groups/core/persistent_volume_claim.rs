@@ -339,7 +339,7 @@ fn persistent_volume_claim(object: &Value, now: Timestamp) -> Vec<Value> {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::common::testing::{messages, some_cells};

@@ -1,6 +1,6 @@
 //! Serving the stored bytes must give the same result as serving a parsed object.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 
 use api::meta::ObjectMeta;
 use serde_json::json;

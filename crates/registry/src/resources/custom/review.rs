@@ -143,6 +143,10 @@ impl Reviewed {
     /// # Errors
     ///
     /// `ReviewError`
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `registry::resources::Reviewed::to_served`, which also applies defaults"
+    )]
     pub async fn only_converted(
         &self,
         services: &dyn Services,

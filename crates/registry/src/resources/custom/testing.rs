@@ -1,6 +1,6 @@
 //! A CRD for tests.
 
-#![expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#![expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 #![allow(clippy::unwrap_used, missing_docs, reason = "only tests enable this module")]
 
 use std::sync::Arc;

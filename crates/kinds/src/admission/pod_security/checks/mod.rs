@@ -176,7 +176,7 @@ fn forbidden_values<'a>(
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 

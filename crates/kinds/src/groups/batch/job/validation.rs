@@ -182,7 +182,7 @@ fn validate_template_change(errors: &mut Errors, job: &Value, old: &Value, path:
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use serde_json::json;
 

@@ -224,7 +224,7 @@ pub(crate) fn put_back(spec: &mut Value, old: &Value, field: &str) {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::common::testing::messages;

@@ -341,7 +341,7 @@ fn validate_policies(errors: &mut Errors, spec: &Value, path: &Path) {
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "tests may use the released shorthands")]
+#[expect(deprecated, reason = "tests may assume the default Kubernetes version")]
 mod tests {
     use super::*;
     use crate::common::testing::messages;
