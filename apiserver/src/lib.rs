@@ -18,6 +18,7 @@
 //! | serve your cluster's release | [`TestServerBuilder::kubernetes_version`], [`TestServerBuilder::feature_gate`] |
 //! | let workloads roll out | [`TestServerBuilder::simulate_nodes`] |
 //! | make requests fail, or watches lag | [`TestServerBuilder::enable_rehearsal`]; [`TestServerBuilder::flag`] with `--watch-lag=300ms` |
+//! | find out why a start failed | [`TestServerBuilder::try_start`], which returns a [`StartError`] |
 //! | start it from a test that is not async | [`TestServerBuilder::start_blocking`] |
 //!
 //! With the feature `kube` it hands out kube-rs clients, of the administrator or of any user:
@@ -43,5 +44,6 @@ mod telemetry;
 #[doc(hidden)]
 pub use compat::*;
 pub use settings::config::ManifestSource;
+pub use start::StartError;
 pub use start::load::{Location, ManifestError, ManifestFault};
 pub use start::test_server::{Error, TestServer, TestServerBuilder};

@@ -1,5 +1,6 @@
 //! Items for the other crates of the workspace. They may change in any commit.
 
+pub use crate::etcd::open_error::{ForeignData, OpenError};
 pub use crate::ticks::{next_tick, tick_after};
 
 /// How many changes a cache has received from its backend.
@@ -26,8 +27,17 @@ pub const RESERVE: crate::Fence = crate::Fence { name: "reserve", seen: crate::R
 /// # Errors
 ///
 /// If etcd is unavailable.
-pub async fn is_empty_prefix(settings: &crate::etcd::Settings) -> Result<bool, crate::Error> {
-    crate::etcd::is_empty(settings).await
+pub async fn is_empty_prefix(settings: &crate::etcd::Settings) -> Result<bool, OpenError> {
+    Ok(crate::etcd::is_empty(settings).await?)
+}
+
+/// [`crate::etcd::Etcd::open`], with an error that tells its causes apart.
+///
+/// # Errors
+///
+/// [`OpenError`]
+pub async fn open_etcd(settings: &crate::etcd::Settings) -> Result<crate::etcd::Etcd, OpenError> {
+    crate::etcd::Etcd::try_open(settings).await
 }
 
 /// A store in memory with these entries and their revisions, and without a limit on its size.

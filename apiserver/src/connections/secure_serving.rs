@@ -1,39 +1,17 @@
-//! What is served with: from flags and files to a socket, and from changed files to what
-//! connections see.
+//! The server's TLS settings, which are made from flags and certificates, and reloaded when the files change.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use controllers::system_objects::TrustedCas;
 use tokio::sync::watch;
 
-use crate::connections::{Authorities, Listener, Reloader, Tls, TlsError};
+use crate::connections::{Authorities, Reloader, Tls, TlsError};
 use crate::identity::pki::{self, Pki, Reloadable};
 use crate::settings::config::Settings;
 use https::crypto;
 
 /// How often the files are looked at. kube-apiserver is told of changes, and looks each minute.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
-
-/// Binds the address of the flags.
-///
-/// # Errors
-///
-/// One line for people.
-pub(crate) fn listen(settings: &Settings, pki: &Pki) -> Result<Listener, String> {
-    let config = &settings.config;
-    let tls = tls(settings, pki).map_err(|error| error.to_string())?;
-    let address = SocketAddr::new(config.bind_address, config.secure_port);
-    let listener = Listener::bind(address, tls)
-        .map_err(|error| format!("cannot listen on {address}: {error}"))?;
-    Ok(listener.with_bounds(config.connections))
-}
-
-/// Serves with other certificates from now on.
-pub(crate) fn replace(listener: &Listener, settings: &Settings, pki: &Pki) -> Result<(), String> {
-    listener.reloader().replace(tls(settings, pki).map_err(|error| error.to_string())?);
-    Ok(())
-}
 
 /// The TLS settings of the flags and certificates.
 pub(crate) fn tls(settings: &Settings, pki: &Pki) -> Result<Tls, TlsError> {

@@ -7,9 +7,9 @@ use std::{fs, io};
 
 use features::Release;
 use serde_json::{Map, Value};
-use storage::etcd::{Etcd, Waiting};
+use storage::etcd::Waiting;
 use storage::fault::Faults;
-use storage::internal::is_empty_prefix;
+use storage::internal::{ForeignData, OpenError, is_empty_prefix, open_etcd};
 use storage::{At, Backend, BackendKind, Change, Key};
 
 use crate::identity::pki::ClusterKeys;
@@ -41,8 +41,11 @@ const ETCD_TRIES: u32 = 5;
 pub(crate) enum Error {
     #[error(transparent)]
     Store(#[from] storage::Error),
-    #[error("{0}")]
-    Unavailable(String),
+    #[error(transparent)]
+    Etcd(#[from] OpenError),
+    /// The usual advice to choose another prefix would leave the running nodes with an empty cluster.
+    #[error("{0}: only a new cluster can use this server, so put kube-apiserver back in this one")]
+    ExistingCluster(ForeignData),
     #[error(transparent)]
     Flags(#[from] outgoing::Error),
     #[error("the store in {} cannot be used: {}", .0.display(), .1)]
@@ -54,14 +57,11 @@ pub(crate) enum Error {
 }
 
 impl Error {
-    /// Replaces the advice for a prefix with kube-apiserver's data. Under another prefix, the
-    /// running nodes would find an empty cluster.
+    /// The error with the advice that fits cluster mode.
     pub(crate) fn in_real_cluster(self) -> Self {
-        match self.to_string().strip_suffix("choose another with --etcd-prefix") {
-            Some(cause) => Self::Unavailable(format!(
-                "{cause}only a new cluster can use this server, so put kube-apiserver back in this one"
-            )),
-            None => self,
+        match self {
+            Self::Etcd(OpenError::Foreign(data)) => Self::ExistingCluster(data),
+            other => other,
         }
     }
 }
@@ -87,7 +87,7 @@ impl Store {
             None => Place::Local(config.storage_backend, config.data_dir.join(OBJECTS)),
         };
         let exists = match &place {
-            Place::Etcd(settings) => !patiently(|| is_empty_prefix(settings)).await?,
+            Place::Etcd(settings) => !with_retries(|| is_empty_prefix(settings)).await?,
             Place::Local(BackendKind::Memory, _) => true,
             Place::Local(BackendKind::Sled, directory) => {
                 let exists = fs::read_dir(directory).is_ok_and(|mut files| files.next().is_some());
@@ -120,7 +120,7 @@ impl Store {
         let backend = match (&self.opened, &self.place) {
             (Some(opened), _) => Arc::clone(opened),
             (None, Place::Etcd(settings)) => {
-                let mut etcd = patiently(|| Etcd::open(settings)).await?;
+                let mut etcd = with_retries(|| open_etcd(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
                 Arc::new(etcd)
             }
@@ -140,33 +140,33 @@ async fn open_local(kind: BackendKind, directory: PathBuf) -> Result<Arc<dyn Bac
     Ok(opened.await??)
 }
 
-async fn patiently<T, F>(ask_etcd: impl Fn() -> F) -> Result<T, Error>
+/// Repeats a call to etcd a few times while etcd is unavailable.
+async fn with_retries<T, F>(ask_etcd: impl Fn() -> F) -> Result<T, OpenError>
 where
-    F: Future<Output = Result<T, storage::Error>>,
+    F: Future<Output = Result<T, OpenError>>,
 {
     let mut tries = 1;
     loop {
         match Box::pin(ask_etcd()).await {
-            Err(storage::Error::ReadOnly(why)) if tries == ETCD_TRIES => {
-                return Err(Error::Unavailable(why));
+            Err(OpenError::Unavailable(why)) if tries < ETCD_TRIES => {
+                tracing::warn!(why, "waiting for etcd");
             }
-            Err(storage::Error::ReadOnly(why)) => tracing::warn!(why, "waiting for etcd"),
-            answer => return Ok(answer?),
+            answer => return answer,
         }
         tries += 1;
     }
 }
 
-/// Notes in a new store when and by whom it was made. So that no state that clients can ask for
-/// is empty: as on kube-apiserver, a watch from the very first revision is too old.
-/// Returns whether the store is new.
+/// Writes the installation note into a new store, and returns whether the store is new. The note
+/// also uses up a revision, so that a watch from the very first one is too old, as on kube-apiserver.
 pub(crate) async fn note_installation(
     backend: &dyn Backend,
     now: i64,
     release: Release,
 ) -> Result<bool, Error> {
-    // A shared store has its cluster keys by now.
-    let is_new = backend.status().keys <= backend.is_shared().into();
+    // A new store on etcd already has one entry, the keys that its replicas share.
+    let entries_when_new = usize::from(backend.is_shared());
+    let is_new = backend.status().keys <= entries_when_new;
     if is_new {
         let note = serde_json::json!({
             "version": env!("CARGO_PKG_VERSION"),
@@ -181,7 +181,7 @@ pub(crate) async fn note_installation(
 
 /// Adds a release to the installation note, and returns whether another one has used the store.
 pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> bool {
-    // A store without the field is from before there was a choice.
+    // A store without the field was written when only Kubernetes 1.37 could be served.
     let only_first = || BTreeSet::from(["1.37".to_owned()]);
     let mut releases = only_first();
     // After a failure the next start tries again.
@@ -202,13 +202,15 @@ pub(crate) async fn note_release(backend: &dyn Backend, release: Release) -> boo
     releases.len() > 1
 }
 
-/// Notes that this server `simulates` nodes, and returns whether any has on this store. It is not
-/// read from an object, because whoever may write that could then keep webhooks from being called.
+/// Notes whether this server simulates nodes, and returns whether any server on this store ever has.
+/// The fact is kept out of API objects, because a user who could set it could stop webhook calls.
 pub(crate) async fn note_simulation(backend: &dyn Backend, simulates: bool) -> Result<bool, Error> {
     let mut was_simulated = simulates;
     update_note(backend, |note| {
         was_simulated |= note.contains_key(SIMULATED);
-        note.extend(simulates.then(|| (SIMULATED.to_owned(), true.into())));
+        if simulates {
+            note.insert(SIMULATED.to_owned(), true.into());
+        }
     })
     .await?;
     if was_simulated && !simulates {
@@ -266,8 +268,8 @@ pub(crate) async fn cluster_keys(backend: &dyn Backend) -> Result<Option<Cluster
     Ok(stored.map(|stored| serde_json::from_slice(&stored.value)).transpose()?)
 }
 
-/// Deletes the published CAs if the store's generated CA is among them, because replicas only ever
-/// add to those. The start then publishes its own.
+/// Deletes the ConfigMap of trusted CAs if it lists the CA that a standalone server generated for this
+/// store. Replicas only add to that list, so the CA would stay trusted. The start then recreates it.
 pub(crate) async fn withdraw_generated_ca(backend: &dyn Backend) -> Result<(), Error> {
     let Some(keys) = cluster_keys(backend).await? else { return Ok(()) };
     let has_ca = |value: &[u8]| {

@@ -223,7 +223,8 @@ fn serve(
     // A real cluster has its own controllers, and a second thread would only be woken for nothing.
     builder.worker_threads(if settings.cluster_mode.is_some() { 1 } else { OWN_THREADS });
     until_stopped(builder, parent, async |shutdown| {
-        let ready = start::start_program(settings, shutdown, Arc::new(SystemClock)).await?;
+        let started = start::start_program(settings, shutdown, Arc::new(SystemClock)).await;
+        let ready = started.map_err(|error| error.to_string())?;
         tokio::spawn(return_free_memory());
         let lag = ready.server.watch_lag.clone();
         let warned = lag.and_then(|lag| Some((lag, Console::if_hidden(parent?)?)));

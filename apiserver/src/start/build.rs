@@ -1,5 +1,5 @@
-//! Builds a server on a store, and gives it its first objects. Nothing here reads a file, because
-//! the trial takes the same steps.
+//! Builds a server on a store, and gives it its first objects. The trial runs `build` and `populate`
+//! too, so neither may read a file: a pipe can be read only once.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -43,7 +43,7 @@ pub(super) fn url(address: SocketAddr) -> String {
     format!("https://{}", pki::reachable(address))
 }
 
-/// What a server is built from, besides what it writes to.
+/// What a server is built from, except the store and the logs.
 pub(super) struct Parts {
     pub(super) resources: Resources,
     pub(super) keys: TokenKeys,
@@ -57,7 +57,7 @@ pub(super) struct Parts {
     pub(super) clock: Arc<dyn Clock>,
     pub(super) address: SocketAddr,
     pub(super) strict_transport_security: Option<http::HeaderValue>,
-    /// Those besides the present one.
+    /// The runtimes of the connection threads. The runtime that runs the start is not among them.
     pub(super) runtimes: Vec<Handle>,
     pub(super) shutdown: Shutdown,
 }
@@ -70,7 +70,26 @@ pub(super) struct Logs {
     pub(super) write_record: Option<Arc<WriteRecord>>,
 }
 
-/// Notes the start in the store, and builds a server on it.
+impl Logs {
+    /// Creates the files. The audit policy is read first, so that a wrong one leaves no empty log.
+    pub(super) fn open(settings: &Settings, parts: &Parts) -> Result<Self, StartError> {
+        let webhook = settings.audit_webhook.as_ref();
+        let clock = Arc::clone(&parts.clock);
+        let audit =
+            Audit::open_with(&settings.config.audit, webhook, parts.counting.audit(), clock);
+        let mut logs = Self { audit: audit.map_err(StartError::file)?, ..Self::default() };
+        if let Some(path) = &settings.create_log {
+            logs.create_log = Some(CreateLog::open(path).map_err(StartError::file)?);
+        }
+        if let Some(directory) = &settings.write_record {
+            logs.write_record = Some(WriteRecord::open(directory).map_err(StartError::file)?);
+        }
+        Ok(logs)
+    }
+}
+
+/// Builds a server on a store: first the catalog of resources, then flow control, the metrics,
+/// authentication and authorization, and the registry.
 pub(super) async fn build(
     settings: &Settings,
     parts: Parts,
@@ -78,39 +97,34 @@ pub(super) async fn build(
     Logs { audit, create_log, write_record }: Logs,
 ) -> Result<Arc<Server>, StartError> {
     let Parts { resources, keys, admission, counting, clock, address, shutdown, .. } = parts;
-    let (config, features) = (&settings.config, settings.config.features());
+    let config = &settings.config;
+    let features = config.features();
     let now = clock.timestamp().unix_seconds();
-    // In a real cluster the clients are on other machines.
-    let advertised = config.advertise_address.filter(|_| settings.cluster_mode.is_some());
-    let published = advertised.map_or(address, |ip| SocketAddr::new(ip, address.port()));
+
+    let published = published_address(settings, address);
     let about_server = AboutServer::new(&keys, &url(published), pki::reachable(published))
         .with_keys_at(settings.jwks_uri.as_deref());
-    let is_new = store::note_installation(&*backend, now, features.release()).await?;
-    let has_other_releases = store::note_release(&*backend, features.release()).await;
-    let simulates = config.controllers.simulates();
-    let was_simulated =
-        store::note_simulation(&*backend, simulates).await.map_err(|error| error.to_string())?;
-    let catalog = Catalog::open(&backend, resources, about_server).await;
-    let catalog = catalog
-        .map_err(|error| error.to_string())?
-        .with_simulation(simulates)
-        .with_simulated_store(was_simulated)
-        .with_other_releases(has_other_releases || (!is_new && features.changes_fields()));
+    let catalog = open_catalog(config, &backend, resources, about_server, now).await?;
     let aggregator = Arc::new(parts.aggregator);
     let discovery = outgoing::AggregatedDiscovery(Arc::clone(&aggregator));
     let catalog = registry::internal::serving::with_discovery(catalog, Arc::new(discovery));
     let (catalog, faults) = with_faults(catalog, config, &clock).await?;
+
     let object_counts = Arc::new(ObjectCounts::new(&catalog, config.count_objects_period));
     let flow_control =
         FlowControl::new(config, Arc::clone(&object_counts) as _, &counting, &*clock);
-    let (in_flight, controller) = (flow_control.in_flight(), flow_control.controller());
+    let controller = flow_control.controller();
     let rehearsal = faults.map(|faults| Arc::new(faults.with(controller.cloned())));
-    let metrics =
-        counting.into_metrics(about(config, now), Arc::clone(in_flight), controller.cloned());
+    let in_flight = Arc::clone(flow_control.in_flight());
+    let metrics = counting.into_metrics(about(config, now), in_flight, controller.cloned());
     let metrics = Arc::new(metrics.started_at(clock.now()));
-    let (has_kubeconfig, tokens) = (settings.cluster_mode.is_none(), Arc::new(metrics.tokens()));
-    let mut access = Access::with(parts.access, config, &keys, &catalog, &tokens, has_kubeconfig);
+
+    let has_kubeconfig = settings.cluster_mode.is_none();
+    let token_metrics = Arc::new(metrics.tokens());
+    let mut access =
+        Access::with(parts.access, config, &keys, &catalog, &token_metrics, has_kubeconfig);
     access.authenticator.tokens.extend(parts.tokens);
+
     let dynamic = admission::internal::observed(parts.credentials, metrics.admission());
     let quota_locks =
         QuotaLocks::new(config.controllers.has(controllers::Controller::ResourceQuota));
@@ -131,6 +145,10 @@ pub(super) async fn build(
         hooks: Hooks::built_in(services.clone(), access.rbac.is_some())
             .with_pod_deletion_pause(settings.pod_deletion_pause),
     };
+
+    // If no flag names the Kubernetes version, the cluster's other components may have another one.
+    let may_be_skewed = settings.cluster_mode.is_some_and(|mode| !mode.names_release);
+    let skew = may_be_skewed.then(|| SkewWarning::new(features.release()));
     Ok(Arc::new(Server {
         runtimes: parts.runtimes.into_iter().chain([Handle::current()]).collect(),
         registry: Arc::new(registry),
@@ -142,10 +160,7 @@ pub(super) async fn build(
         ),
         create_log,
         write_record,
-        skew: settings
-            .cluster_mode
-            .filter(|mode| !mode.names_release)
-            .map(|_| SkewWarning::new(features.release())),
+        skew,
         admission,
         dynamic,
         services,
@@ -176,17 +191,47 @@ pub(super) async fn build(
     }))
 }
 
+/// The address that discovery gives to clients. In a real cluster they are on other machines.
+fn published_address(settings: &Settings, bound: SocketAddr) -> SocketAddr {
+    match settings.config.advertise_address {
+        Some(ip) if settings.cluster_mode.is_some() => SocketAddr::new(ip, bound.port()),
+        _ => bound,
+    }
+}
+
+/// Notes this start in the store, and opens a cache for each resource.
+async fn open_catalog(
+    config: &Config,
+    backend: &Arc<dyn Backend>,
+    resources: Resources,
+    about_server: AboutServer,
+    now: i64,
+) -> Result<Catalog, StartError> {
+    let features = config.features();
+    let simulates = config.controllers.simulates();
+    let is_new = store::note_installation(&**backend, now, features.release()).await?;
+    let has_other_releases = store::note_release(&**backend, features.release()).await;
+    let was_simulated = store::note_simulation(&**backend, simulates).await?;
+    // Objects that were stored under another version or other gates may have other fields.
+    let may_have_other_fields = has_other_releases || (!is_new && features.changes_fields());
+    let catalog = Catalog::open(backend, resources, about_server).await;
+    Ok(catalog
+        .map_err(StartError::store)?
+        .with_simulation(simulates)
+        .with_simulated_store(was_simulated)
+        .with_other_releases(may_have_other_fields))
+}
+
 /// Adds the kind Fault, if it is enabled.
 async fn with_faults(
     catalog: Catalog,
     config: &Config,
     clock: &Arc<dyn Clock>,
-) -> Result<(Arc<Catalog>, Option<rehearsal::Opened>), String> {
+) -> Result<(Arc<Catalog>, Option<rehearsal::Opened>), StartError> {
     if !config.rehearsal {
         return Ok((Arc::new(catalog), None));
     }
-    let faults =
-        rehearsal::Rehearsal::open(Arc::clone(clock)).await.map_err(|error| error.to_string())?;
+    let faults = rehearsal::Rehearsal::open(Arc::clone(clock)).await.map_err(StartError::store)?;
     Ok((Arc::new(catalog.with(Arc::clone(&faults.store))), Some(faults)))
 }
 
@@ -201,8 +246,9 @@ pub(super) async fn populate(
 ) -> Result<Option<EndpointReconciler>, StartError> {
     let loader = loader(server, &settings.config, administrator(pki)?);
     let endpoints = controllers.bootstrap(settings.keeps_endpoints, cas).await?;
-    // Before the manifests, which may be applied to such objects.
+    // Objects of early versions are migrated first, because a manifest may update one of them.
     migration::run(&*server.backend).await;
+    // Foundations are what other objects depend on, such as namespaces and CRDs.
     loader.apply(&plan.foundations).await?;
     controllers.start(settings.renews_identity).await?;
     controllers.expire_events(settings.event_ttl).await;
@@ -214,8 +260,10 @@ pub(super) async fn populate(
     Ok(endpoints)
 }
 
-pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, String> {
-    let holder = pki.administrator().ok_or("the administrator has no certificate")?;
+/// The identity under which manifests are applied.
+pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError> {
+    let missing = || StartError::certificate("the administrator has no certificate");
+    let holder = pki.administrator().ok_or_else(missing)?;
     Ok(Arc::new(ConnectionInfo::in_process(holder)))
 }
 

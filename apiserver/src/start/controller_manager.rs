@@ -8,23 +8,19 @@ use std::time::Duration;
 
 use auth::internal::issue_secret_token;
 use auth::user::ServiceAccountName;
-use controllers::flow_control::{EventCounter, consumer, producer};
-use controllers::internal::{
-    EndpointReconciler, OptionalObjects, bootstrap_policy, identity_name, start_identity,
-    start_simulation, start_system_objects,
-};
+use controllers::flow_control::EventCounter;
+use controllers::internal::{self, EndpointReconciler, OptionalObjects};
 use controllers::system_objects::{self, ClusterInfo, TrustedCas};
-use controllers::{
-    Client, api_service_availability, crd, dynamic_admission, event_expiry, leadership, node_graph,
-    rbac, token_use,
-};
+use controllers::{Client, event_expiry, leadership, node_graph, token_use};
 use features::Gate;
 use registry::resources::Resource;
 use simulation::internal::{Signed, Signer};
 use storage::BackendKind;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
+use super::StartError;
 use crate::data::store;
 use crate::identity::access;
 use crate::identity::pki::{self, Authority, Pki};
@@ -34,6 +30,14 @@ use crate::settings::config::{Config, OBJECTS};
 use crate::settings::files::outgoing;
 use crate::telemetry::metrics::{Endpoint, Files, Metrics};
 
+/// Whether a start is the real one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Run {
+    Real,
+    /// A trial must not call admission webhooks, aggregated servers or etcd.
+    Trial,
+}
+
 /// What the three steps share.
 pub(crate) struct ControllerManager<'a> {
     server: &'a Arc<Server>,
@@ -41,8 +45,7 @@ pub(crate) struct ControllerManager<'a> {
     client: Client,
     cluster: ClusterInfo<'a>,
     root_ca: &'a str,
-    /// Whether to keep from calling admission webhooks, aggregated servers and etcd.
-    is_trial: bool,
+    run: Run,
     signer: Option<Arc<dyn Signer>>,
 }
 
@@ -52,7 +55,7 @@ impl<'a> ControllerManager<'a> {
         config: &'a Config,
         pki: &'a Pki,
         port: u16,
-        is_trial: bool,
+        run: Run,
     ) -> Self {
         let front_proxy = config.front_proxy.as_ref().zip(pki.front_proxy_authorities.as_ref());
         let cluster = ClusterInfo {
@@ -67,21 +70,14 @@ impl<'a> ControllerManager<'a> {
             front_proxy: front_proxy.map(|(flags, ca)| (&flags.proxy, &*ca.text)),
         };
         let client = Client::new(Arc::clone(&server.registry), server.stop.clone());
-        Self {
-            server,
-            config,
-            client,
-            cluster,
-            root_ca: &pki.server_authority,
-            is_trial,
-            signer: None,
-        }
+        Self { server, config, client, cluster, root_ca: &pki.server_authority, run, signer: None }
     }
 
     /// Lets the simulation issue tokens, and certificates of this CA.
     pub(crate) fn signing_with(self, authority: Option<Arc<Authority>>) -> Self {
         let Some(authority) = authority else { return self };
-        let (server, root_ca) = (Arc::clone(self.server), self.root_ca.to_owned());
+        let server = Arc::clone(self.server);
+        let root_ca = self.root_ca.to_owned();
         Self { signer: Some(Arc::new(Keys { server, authority, root_ca })), ..self }
     }
 
@@ -90,45 +86,57 @@ impl<'a> ControllerManager<'a> {
         &self,
         keeps_endpoints: bool,
         cas: watch::Receiver<TrustedCas>,
-    ) -> Result<Option<EndpointReconciler>, String> {
-        // Spawned so that it can run in parallel.
+    ) -> Result<Option<EndpointReconciler>, StartError> {
+        // The default FlowSchemas do not depend on the other objects, so they are created in parallel.
         let client = self.client.clone();
-        let flow_control = tokio::spawn(async move { producer::start(&client).await });
+        let flow_control =
+            tokio::spawn(async move { internal::start_flow_control_producer(&client).await });
+
         // Some default roles are namespaced, so the namespaces come first.
         let has_kubeconfig = self.server.settings.cluster_mode.is_none();
         let keeps_account = has_kubeconfig && access::kubeconfig_account::is_created(self.config);
         let optional = OptionalObjects { keeps_endpoints, keeps_account };
-        let endpoints = start_system_objects(&self.client, &self.cluster, optional, cas).await?;
+        let started = internal::start_system_objects(&self.client, &self.cluster, optional, cas);
+        let endpoints = started.await.map_err(StartError::controller)?;
         if self.server.access.rbac.is_some() {
-            bootstrap_policy(&self.client, self.config.features()).await?;
-            if has_kubeconfig {
-                let policy = access::kubeconfig_policy().into_iter().map(Ok);
-                rbac::create_defaults(&self.client, policy).await?;
-            }
+            self.create_roles(has_kubeconfig).await.map_err(StartError::controller)?;
         }
-        flow_control.await.map_err(|error| error.to_string())??;
+        finished(flow_control).await?;
         self.server.health.set_bootstrapped();
         Ok(endpoints)
     }
 
+    /// Creates the default roles and bindings, and those for the users of the generated kubeconfig.
+    async fn create_roles(&self, has_kubeconfig: bool) -> Result<(), internal::Error> {
+        internal::bootstrap_policy(&self.client, self.config.features()).await?;
+        if has_kubeconfig {
+            let policy = access::kubeconfig_policy().into_iter().map(Ok);
+            internal::create_default_roles(&self.client, policy).await?;
+        }
+        Ok(())
+    }
+
     /// Serves the stored CRDs, and starts the controllers that write objects.
-    pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), String> {
-        let Self { server, config, client, cluster, root_ca, is_trial, .. } = self;
-        crd::start(client).await?;
+    pub(crate) async fn start(&self, renews_identity: bool) -> Result<(), StartError> {
+        let Self { server, config, client, cluster, root_ca, run, .. } = self;
+        internal::start_crds(client).await.map_err(StartError::controller)?;
         let needs = leadership::Needs {
             enabled: config.controllers.clone(),
             root_ca: (*root_ca).to_owned(),
             quota_locks: server.quota_locks.clone(),
         };
-        leadership::start(client, needs).await?;
+        internal::start_leadership(client, needs).await.map_err(StartError::controller)?;
         client.spawn(server.metrics.count_outages(&server.catalog));
-        if !is_trial {
-            api_service_availability::start(client, Arc::clone(&server.aggregator))?;
+        if *run == Run::Real {
+            internal::start_api_service_checks(client, Arc::clone(&server.aggregator))
+                .map_err(StartError::controller)?;
         }
         if config.features().on(Gate::APIServerIdentity) {
             let address = cluster.address.map(|address| SocketAddr::new(address, cluster.port));
             match pki::hostname() {
-                Some(hostname) => start_identity(client, hostname, address, renews_identity),
+                Some(hostname) => {
+                    internal::start_identity(client, hostname, address, renews_identity);
+                }
                 None => {
                     tracing::warn!("this machine has no host name, so there is no identity Lease");
                 }
@@ -148,8 +156,11 @@ impl<'a> ControllerManager<'a> {
 
     /// Starts the simulation, if any. It follows [`Self::enforce`], so that the pods of loaded
     /// workloads pass the loaded webhooks and policies.
-    pub(crate) async fn simulate(&self) -> Result<(), String> {
-        start_simulation(&self.client, &self.config.controllers, self.signer.clone(), rescale).await
+    pub(crate) async fn simulate(&self) -> Result<(), StartError> {
+        let signer = self.signer.clone();
+        let started =
+            internal::start_simulation(&self.client, &self.config.controllers, signer, rescale);
+        started.await.map_err(StartError::controller)
     }
 
     /// Starts removing expired Events. A TTL under one second disables this, as in kube-apiserver.
@@ -163,39 +174,57 @@ impl<'a> ControllerManager<'a> {
 
     /// Applies and watches the stored RBAC, flow control and admission configuration. This is the
     /// last step, so that loaded manifests apply from the first request on.
-    pub(crate) async fn enforce(&self) -> Result<(), String> {
-        let (server, client) = (self.server, &self.client);
-        let noted = Arc::clone(server);
-        client
-            .spawn(async move { noted.flow_control.keep_noting_watermarks(&noted.metrics).await });
+    pub(crate) async fn enforce(&self) -> Result<(), StartError> {
+        let Self { server, client, .. } = self;
+        self.spawn(|server| async move {
+            server.flow_control.keep_noting_watermarks(&server.metrics).await;
+        });
         let flow_control = tokio::spawn(enforce_flow_control(Arc::clone(server), client.clone()));
         if let Some(authorizer) = &server.access.rbac {
-            rbac::start(client, authorizer).await?;
+            internal::start_rbac(client, authorizer).await.map_err(StartError::controller)?;
         }
-        // The first count includes custom resources: after a restart every client lists them.
-        let counted = Arc::clone(server);
-        client.spawn(async move { counted.object_counts.keep_counting(&counted.metrics).await });
-        if !self.is_trial {
-            dynamic_admission::start(client, server.dynamic.clone())?;
+        // Counting begins only now that the CRDs are served. After a restart every client lists its
+        // custom resources at once, and flow control needs their counts to estimate those lists.
+        self.spawn(
+            |server| async move { server.object_counts.keep_counting(&server.metrics).await },
+        );
+        if self.run == Run::Real {
+            internal::start_dynamic_admission(client, server.dynamic.clone());
         }
         if let Some(authorizer) = &server.access.node {
             node_graph::start(client, authorizer);
         }
         if let Some(reload) = server.access.reload.clone() {
             let issuers = Arc::clone(&server.access.issuers);
-            let has_identity = self.config.features().on(Gate::APIServerIdentity);
-            let identity = pki::hostname().filter(|_| has_identity).map(|it| identity_name(&it));
+            let identity = self.identity();
             let metrics = server.metrics.reloads(identity.as_deref(), Arc::clone(&server.clock));
             client.spawn(async move { issuers.keep_reloading(reload, metrics).await });
         }
-        if !self.is_trial
+        if self.run == Run::Real
             && let Some(files) = files(self.config)
         {
-            let metrics = Arc::clone(&server.metrics);
-            client.spawn(async move { metrics.keep_measuring(files).await });
+            self.spawn(|server| async move { server.metrics.keep_measuring(files).await });
         }
-        flow_control.await.map_err(|error| error.to_string())?
+        finished(flow_control).await
     }
+
+    /// Runs a task on the server until the server stops.
+    fn spawn<F: Future<Output = ()> + Send + 'static>(&self, task: impl FnOnce(Arc<Server>) -> F) {
+        self.client.spawn(task(Arc::clone(self.server)));
+    }
+
+    /// The name of this server's identity Lease, if it has one.
+    fn identity(&self) -> Option<String> {
+        if !self.config.features().on(Gate::APIServerIdentity) {
+            return None;
+        }
+        pki::hostname().map(|hostname| internal::identity_name(&hostname))
+    }
+}
+
+/// Waits for a step of the start that runs in a task of its own.
+async fn finished(step: JoinHandle<Result<(), internal::Error>>) -> Result<(), StartError> {
+    step.await.map_err(|_panic| StartError::Panicked)?.map_err(StartError::controller)
 }
 
 /// What the simulation signs with.
@@ -237,10 +266,11 @@ fn files(config: &Config) -> Option<Files> {
     }
 }
 
-async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), String> {
+/// Puts the stored FlowSchemas and priority levels in force, and starts the borrowing of seats.
+async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(), internal::Error> {
     if let Some(controller) = server.flow_control.controller() {
         let count = |resource: &Resource, initial| count_watch(&server.metrics, resource, initial);
-        consumer::start(&client, Arc::clone(controller), &count).await?;
+        internal::start_flow_control_consumer(&client, Arc::clone(controller), &count).await?;
         let adjusted = Arc::clone(&server);
         client.spawn(async move { adjusted.flow_control.keep_adjusting().await });
     }
@@ -248,13 +278,16 @@ async fn enforce_flow_control(server: Arc<Server>, client: Client) -> Result<(),
     Ok(())
 }
 
+/// Counts a watch of the flow control controller in the metrics, as kube-apiserver counts its own
+/// informers. The returned function counts each event.
 fn count_watch(metrics: &Metrics, resource: &Resource, initial: usize) -> EventCounter {
-    let (kind, plural) = (&resource.kind, &resource.described.plural);
-    let endpoint = Endpoint::watch_of(&kind.group, &kind.version, plural);
+    let kind = &resource.kind;
+    let endpoint = Endpoint::watch_of(&kind.group, &kind.version, &resource.described.plural);
     let watching = metrics.requests.watching(&endpoint, Instant::now());
     let events = metrics.watch_of(resource);
     events.begins_with(initial);
     Box::new(move |bytes| {
+        // The watch counts as open for as long as this closure holds the guard.
         let _open = &watching;
         events.sent(bytes);
     })

@@ -1,10 +1,15 @@
 //! From settings to a running server.
 //!
-//! `prepare` does all that can fail without a write, and may run a `trial` in memory. Then the store
-//! is opened, `build` makes the server and its first objects, and it is `ready`.
+//! A start has three parts, so that a wrong flag, file or manifest leaves nothing behind:
+//!
+//! 1. `prepare` does everything that can fail without a write. If there are manifests, that includes
+//!    a `trial` start on a copy of the store in memory.
+//! 2. `start_with` opens the store, and `build` makes the server and its first objects.
+//! 3. The result is `Ready`, which serves until it is told to stop.
 
 mod build;
 mod controller_manager;
+mod error;
 pub(crate) mod load;
 pub(crate) mod offline;
 mod prepare;
@@ -20,18 +25,16 @@ use storage::Backend;
 use tokio::sync::watch;
 
 use self::build::{Logs, administrator, build, populate, url};
-use self::controller_manager::ControllerManager;
-use self::load::ManifestError;
-use self::prepare::{Prepared, aside, prepare};
+use self::controller_manager::{ControllerManager, Run};
+pub use self::error::StartError;
+use self::prepare::{Certificates, Prepared, on_another_thread, prepare};
 pub use self::ready::Ready;
 use crate::connections::{Shutdown, Workers, secure_serving};
-use crate::data::encryption::{Encryption, Unreadable};
-use crate::data::store::{self, Store};
+use crate::data::store;
 use crate::identity::access::TokenKeys;
-use crate::identity::pki::{self, Kubeconfig};
+use crate::identity::pki::{self, Kubeconfig, Pki};
 pub use crate::serving::server::Server;
 use crate::settings::config::{Config, Settings};
-use crate::telemetry::{audit::Audit, create_log::CreateLog, write_record::WriteRecord};
 
 /// What a server is handed besides its flags.
 pub(crate) struct Setup {
@@ -40,33 +43,6 @@ pub(crate) struct Setup {
     pub(crate) workers: Workers,
     /// Bearer tokens besides those that flags configure.
     pub(crate) tokens: Option<Box<dyn TokenAuthenticator>>,
-}
-
-/// Why a server did not become ready.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum StartError {
-    #[error(transparent)]
-    Manifest(#[from] ManifestError),
-    #[error("{0}")]
-    Other(String),
-}
-
-impl From<store::Error> for StartError {
-    fn from(error: store::Error) -> Self {
-        Self::Other(error.to_string())
-    }
-}
-
-impl From<pki::Error> for StartError {
-    fn from(error: pki::Error) -> Self {
-        Self::Other(error.to_string())
-    }
-}
-
-impl From<String> for StartError {
-    fn from(message: String) -> Self {
-        Self::Other(message)
-    }
 }
 
 /// Builds a server and starts everything but serving.
@@ -88,7 +64,8 @@ pub async fn start_with_clock(
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
 ) -> Result<Ready, String> {
-    start_program(&config.clone().into(), shutdown, clock).await
+    let settings = config.clone().into();
+    start_program(&settings, shutdown, clock).await.map_err(|error| error.to_string())
 }
 
 /// Starts a server that has its process to itself.
@@ -96,78 +73,61 @@ pub(crate) async fn start_program(
     settings: &Settings,
     shutdown: Shutdown,
     clock: Arc<dyn Clock>,
-) -> Result<Ready, String> {
-    let workers = Workers::start().map_err(|error| format!("cannot start threads: {error}"))?;
-    let workers = if settings.cluster_mode.is_some() { workers.only_for_many() } else { workers };
-    let setup = Setup { clock, workers, tokens: None };
-    start_with(settings, shutdown, setup).await.map_err(|error| error.to_string())
+) -> Result<Ready, StartError> {
+    let mut workers = Workers::start().map_err(StartError::Threads)?;
+    if settings.cluster_mode.is_some() {
+        workers = workers.only_for_many();
+    }
+    start_with(settings, shutdown, Setup { clock, workers, tokens: None }).await
 }
 
-/// Whatever can fail for a flag, a file or a manifest comes before the first write.
+/// Takes a server from its settings to the point where it can serve.
 pub(crate) async fn start_with(
     settings: &Settings,
     shutdown: Shutdown,
     setup: Setup,
 ) -> Result<Ready, StartError> {
     https::crypto::install_default();
-    let (config, workers) = (&settings.config, setup.workers.clone());
-    let prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
-    let Prepared { mut parts, plan, listener, mut store, encryption, .. } = prepared;
-    let (mut pki, mut authority, unsaved) = prepared.certificates;
-    let (clock, address) = (Arc::clone(&parts.clock), parts.address);
-    let now = clock.timestamp().unix_seconds();
+    let config = &settings.config;
+    let workers = setup.workers.clone();
+    let mut prepared = Box::pin(prepare(settings, &shutdown, setup)).await?;
 
-    // The writes begin with the audit log's file, which is created after its policy is read.
-    let webhook = settings.audit_webhook.as_ref();
-    let audit = Audit::open_with(&config.audit, webhook, parts.counting.audit(), clock)?;
-    let create_log = settings.create_log.as_deref().map(CreateLog::open);
-    let create_log = create_log.transpose().map_err(|error| error.to_string())?;
-    let write_record = settings.write_record.as_deref().map(WriteRecord::open);
-    let write_record = write_record.transpose().map_err(|error| error.to_string())?;
-    let raw = open_store(&mut store, &encryption, prepared.unreadable).await?;
-    unsaved.save()?;
-    let backend = encryption.wrap(&raw);
+    // From here on the start writes: first the log files, then the store and the certificates.
+    let logs = Logs::open(settings, &prepared.parts)?;
+    let raw = open_store(&mut prepared).await?;
+    std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
+    let backend = prepared.encryption.wrap(&raw);
     if settings.cluster_mode.is_some() {
         store::withdraw_generated_ca(&*backend).await?;
     }
-    if let Some(offered) = prepared.offered_keys {
-        let stored = store::set_cluster_keys(&*backend, &offered).await?;
-        if stored != offered {
-            (pki, authority, _) = prepare::certificates(settings, now, Some(stored)).await?;
-            secure_serving::replace(&listener, settings, &pki)?;
-            parts.keys = TokenKeys::new(config, &pki)?;
-        }
-    }
-    let logs = Logs { audit, create_log, write_record };
+    agree_on_keys(settings, &mut prepared, &*backend).await?;
+
+    let Prepared { parts, plan, listener, encryption, certificates, .. } = prepared;
+    let Certificates { pki, authority, .. } = certificates;
+    let address = parts.address;
     let server = Box::pin(build(settings, parts, backend, logs)).await?;
-    // The controllers of a start that fails must not go on writing.
-    let stopping = server.stop.clone().drop_guard();
+    // If a later step fails, this guard stops the controllers, so that they do not go on writing.
+    let stop_on_failure = server.stop.clone().drop_guard();
     let (reloaded_cas, cas) = watch::channel(secure_serving::trusted_cas(&pki));
-    let authority = authority.map(Arc::new);
-    let controllers = ControllerManager::new(&server, config, &pki, address.port(), false)
+    let controllers = ControllerManager::new(&server, config, &pki, address.port(), Run::Real)
         .signing_with(authority.clone());
     let endpoints = Box::pin(populate(&server, settings, &pki, controllers, cas, &plan)).await?;
-    let mut tokens = Vec::new();
-    if settings.cluster_mode.is_none() {
-        let token = server.keys.kubeconfig_token(config, &server.catalog.peek().stores, now)?;
-        tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token));
-    }
-    let kubeconfig = pki.kubeconfig(url(address), tokens);
+    let kubeconfig = make_kubeconfig(&server, &pki, url(address))?;
     if config.writes_kubeconfig {
         write_kubeconfig(&kubeconfig, &config.kubeconfig_out, &shutdown).await?;
     }
     let administrator = administrator(&pki)?;
-    stopping.disarm();
+    stop_on_failure.disarm();
 
-    // Last, because it stops the replicas that lack the key.
+    // Replicas that lack the newest encryption key stop when they see this write, so it must wait
+    // until this start can no longer fail.
     encryption.rewrite_unserved(&*raw).await;
-    let url = url(address);
     let ready = Ready {
         server,
         listener,
         workers,
         shutdown,
-        url,
+        url: url(address),
         kubeconfig,
         authority,
         administrator,
@@ -177,35 +137,71 @@ pub(crate) async fn start_with(
     Ok(ready)
 }
 
-/// Opens or creates the store, and sets aside what no key decrypts.
-async fn open_store(
-    store: &mut Store,
-    encryption: &Encryption,
-    unreadable: Option<Unreadable>,
-) -> Result<Arc<dyn Backend>, StartError> {
+/// Opens or creates the store, and returns it without the layer that decrypts. Objects of deleted
+/// CRDs that no key decrypts are set aside, and those whose key has returned are restored.
+async fn open_store(prepared: &mut Prepared) -> Result<Arc<dyn Backend>, StartError> {
+    let Prepared { store, encryption, unreadable, .. } = prepared;
     let raw = store.open().await?;
-    // Another server may have created the store since it was looked for.
-    let unreadable = match unreadable {
+    let unreadable = match unreadable.take() {
         Some(unreadable) => unreadable,
-        None => encryption.check(&*raw).await?,
+        // `prepare` found no store, but another replica may have created one since.
+        None => encryption.check(&*raw).await.map_err(StartError::store)?,
     };
-    unreadable.set_aside(&*raw).await?;
-    // Before the manifests, which may bring their CRD back.
+    unreadable.set_aside(&*raw).await.map_err(StartError::store)?;
+    // This must precede the manifests, because one of them may create the CRD again.
     encryption.restore_leftovers(&*raw).await;
     Ok(raw)
 }
 
-/// A pipe takes it only when it has a reader, and a signal must end that wait.
+/// Replicas on one etcd must share their CA and token key. On a new store each offers its own, and the
+/// first offer wins. If that was another replica's, this one switches to the stored keys.
+async fn agree_on_keys(
+    settings: &Settings,
+    prepared: &mut Prepared,
+    backend: &dyn Backend,
+) -> Result<(), StartError> {
+    let Some(offered) = prepared.offered_keys.take() else { return Ok(()) };
+    let stored = store::set_cluster_keys(backend, &offered).await?;
+    if stored == offered {
+        return Ok(());
+    }
+    let now = prepared.parts.clock.timestamp().unix_seconds();
+    prepared.certificates = Certificates::prepare(settings, now, Some(stored)).await?;
+    let pki = &prepared.certificates.pki;
+    let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
+    prepared.listener.reloader().replace(tls);
+    prepared.parts.keys = TokenKeys::new(&settings.config, pki).map_err(StartError::certificate)?;
+    Ok(())
+}
+
+/// The kubeconfig for this server. Outside a real cluster it also has a service account's token.
+fn make_kubeconfig(server: &Server, pki: &Pki, url: String) -> Result<Kubeconfig, StartError> {
+    let mut tokens = Vec::new();
+    if server.settings.cluster_mode.is_none() {
+        let now = server.clock.timestamp().unix_seconds();
+        let stores = &server.catalog.peek().stores;
+        let token = server.keys.kubeconfig_token(&server.settings.config, stores, now);
+        tokens.push((pki::SERVICE_ACCOUNT_CONTEXT, token.map_err(StartError::certificate)?));
+    }
+    Ok(pki.kubeconfig(url, tokens))
+}
+
+/// Writes the kubeconfig. A write to a pipe blocks until somebody reads, so it runs on another
+/// thread, and a signal ends the wait.
 async fn write_kubeconfig(
     kubeconfig: &Kubeconfig,
     path: &std::path::Path,
     shutdown: &Shutdown,
 ) -> Result<(), StartError> {
     if !crate::system::os::is_pipe(path) {
-        return Ok(kubeconfig.write(path)?);
+        return kubeconfig.write(path).map_err(StartError::file);
     }
-    let (kubeconfig, pipe) = (kubeconfig.clone(), path.to_owned());
-    let writing = aside(move || kubeconfig.write(&pipe).map_err(|error| error.to_string()));
-    let unread = || format!("stopped before --kubeconfig-out {} was read", path.display());
-    Ok(shutdown.initiated.run_until_cancelled(writing).await.ok_or_else(unread)??)
+    let kubeconfig = kubeconfig.clone();
+    let pipe = path.to_owned();
+    let writing = on_another_thread(move || kubeconfig.write(&pipe));
+    let Some(written) = shutdown.initiated.run_until_cancelled(writing).await else {
+        let why = format!("stopped before --kubeconfig-out {} was read", path.display());
+        return Err(StartError::file(why));
+    };
+    written?.map_err(StartError::file)
 }

@@ -22,7 +22,7 @@ use crate::telemetry::{audit::Audit, metrics::Counting};
 pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     https::crypto::install_default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| format!("cannot start threads: {error}"))?;
+    let runtime = runtime.map_err(StartError::Threads)?;
     runtime.block_on(Box::pin(check(settings, applies_manifests)))
 }
 
@@ -32,14 +32,15 @@ async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), St
     settings.config.bind_address = Ipv4Addr::LOCALHOST.into();
     let config = &settings.config;
     let files = Files::read(&settings)?;
-    config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(|error| error.to_string())?;
-    let pki = Pki::of_flags(config)?;
-    let keys = TokenKeys::new(config, &pki)?;
-    secure_serving::tls(&settings, &pki).map_err(|error| error.to_string())?;
+    config.etcd.as_ref().map(outgoing::etcd).transpose().map_err(StartError::file)?;
+    let pki = Pki::of_flags(config).map_err(StartError::certificate)?;
+    let keys = TokenKeys::new(config, &pki).map_err(StartError::certificate)?;
+    secure_serving::tls(&settings, &pki).map_err(StartError::certificate)?;
     let clock: Arc<dyn Clock> = Arc::new(SystemClock);
     let counting = Counting::of(config.features().release());
     let webhook = settings.audit_webhook.as_ref();
-    Audit::open_with(&config.audit, webhook, counting.audit(), Arc::clone(&clock))?;
+    Audit::open_with(&config.audit, webhook, counting.audit(), Arc::clone(&clock))
+        .map_err(StartError::file)?;
     if !applies_manifests || !trial::is_needed(config) {
         return Ok(());
     }

@@ -1,5 +1,6 @@
 //! The steps of a start that can fail for a flag, a file or a manifest. They write nothing.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use admission::dynamic::WebhookCredentials;
@@ -24,14 +25,14 @@ pub(super) struct Prepared {
     pub(super) listener: Listener,
     pub(super) store: Store,
     pub(super) encryption: Arc<Encryption>,
-    /// `None` if there is no store yet.
+    /// The stored objects that no key decrypts. `None` if there is no store yet.
     pub(super) unreadable: Option<Unreadable>,
-    pub(super) certificates: (Pki, Option<Authority>, Unsaved),
+    pub(super) certificates: Certificates,
     /// The keys for a new etcd. Another replica may store its own first.
     pub(super) offered_keys: Option<ClusterKeys>,
 }
 
-/// What the files of the flags say, but for those of certificates, etcd and the audit log.
+/// The contents of the files that flags name, except certificates, etcd's files and the audit policy.
 pub(super) struct Files {
     pub(super) admission: admission::Config,
     pub(super) restrictions: admission::Restrictions,
@@ -45,64 +46,76 @@ pub(super) struct Files {
 impl Files {
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
         let config = &settings.config;
-        let (admission, restrictions, credentials) = files::admission::complete(settings)?;
+        let (admission, restrictions, credentials) =
+            files::admission::complete(settings).map_err(StartError::file)?;
         let plan = Plan::read(&config.load)?;
-        let encryption = Encryption::configured(settings.encryption.as_ref())?;
-        let access = AccessFiles::read(config)?;
+        let encryption =
+            Encryption::configured(settings.encryption.as_ref()).map_err(StartError::file)?;
+        let access = AccessFiles::read(config).map_err(StartError::file)?;
         let aggregator =
-            files::outgoing::aggregator(&config.aggregation).map_err(|it| it.to_string())?;
-        match settings.kubelet.as_ref().map(files::outgoing::kubelet) {
-            Some(Err(why)) if settings.cluster_mode.is_some() => {
-                return Err(why.to_string().into());
+            files::outgoing::aggregator(&config.aggregation).map_err(StartError::file)?;
+        if let Some(Err(why)) = settings.kubelet.as_ref().map(files::outgoing::kubelet) {
+            if settings.cluster_mode.is_some() {
+                return Err(StartError::file(why));
             }
-            // Released versions did not read these files.
-            Some(Err(why)) => tracing::warn!("no kubelet can be reached: {why}"),
-            _ => {}
+            // Released versions did not read the kubelet's files, so they must not fail a start now.
+            tracing::warn!("no kubelet can be reached: {why}");
         }
         Ok(Self { admission, restrictions, credentials, plan, encryption, access, aggregator })
     }
 }
 
+/// Checks the flags, reads the files and an existing store, and binds the port.
 pub(super) async fn prepare(
     settings: &Settings,
     shutdown: &Shutdown,
     setup: Setup,
 ) -> Result<Prepared, StartError> {
     let config = &settings.config;
-    checks::check_flags(settings)?;
-    let strict_transport_security = checks::strict_transport_security(settings)?;
-    let create_log = settings.create_log.as_deref();
-    create_log.map(CreateLog::check).transpose().map_err(|error| error.to_string())?;
-    let write_record = settings.write_record.as_deref();
-    write_record.map(WriteRecord::check).transpose().map_err(|error| error.to_string())?;
-    // The type tables are built meanwhile.
-    let (features, runtime_config) = (config.features(), config.runtime_config.clone());
-    let resources = aside(move || Ok(Resources::for_features(features, &runtime_config)));
+    checks::check_flags(settings).map_err(StartError::flag)?;
+    let strict_transport_security =
+        checks::strict_transport_security(settings).map_err(StartError::flag)?;
+    check_log_files(settings)?;
+
+    // Building the type tables takes long, so it runs while the files and the store are read.
+    let features = config.features();
+    let runtime_config = config.runtime_config.clone();
+    let resources = on_another_thread(move || Resources::for_features(features, &runtime_config));
     let Files { admission, restrictions, credentials, plan, encryption, access, aggregator } =
         Files::read(settings)?;
     let plan = Arc::new(plan);
+
     let is_real_cluster = settings.cluster_mode.is_some();
-    let store = Store::find(config).await;
-    let store =
-        store.map_err(|error| if is_real_cluster { error.in_real_cluster() } else { error })?;
-    let (mut unreadable, mut stored_keys) = (None, None);
+    let store = match Store::find(config).await {
+        Err(error) if is_real_cluster => return Err(error.in_real_cluster().into()),
+        found => found?,
+    };
+    let mut unreadable = None;
+    let mut stored_keys = None;
     if let Some(raw) = store.existing() {
-        unreadable = Some(encryption.check(&**raw).await?);
+        unreadable = Some(encryption.check(&**raw).await.map_err(StartError::store)?);
         stored_keys = store::cluster_keys(&*encryption.wrap(raw)).await?;
     }
-    let offers_keys = stored_keys.is_none() && config.etcd.is_some() && !is_real_cluster;
-    let offered_keys = offers_keys.then(|| ClusterKeys::offer(config)).transpose()?;
-    let now = setup.clock.timestamp().unix_seconds();
-    let certificates = certificates(settings, now, stored_keys.or(offered_keys.clone())).await?;
-    let (pki, _, unsaved) = &certificates;
-    let keys = TokenKeys::new(config, pki)?;
-    let listener = secure_serving::listen(settings, pki)?;
-    unsaved.check()?;
-    if config.writes_kubeconfig {
-        Kubeconfig::check(&config.kubeconfig_out)?;
+
+    // Standalone replicas keep their generated keys in etcd. A real cluster gets its keys from flags.
+    let mut offered_keys = None;
+    if config.etcd.is_some() && !is_real_cluster && stored_keys.is_none() {
+        offered_keys = Some(ClusterKeys::offer(config).map_err(StartError::certificate)?);
     }
+    let now = setup.clock.timestamp().unix_seconds();
+    let shared_keys = stored_keys.or(offered_keys.clone());
+    let certificates = Certificates::prepare(settings, now, shared_keys).await?;
+    let keys = TokenKeys::new(config, &certificates.pki).map_err(StartError::certificate)?;
+    let (listener, address) = listen(settings, &certificates.pki)?;
+    certificates.unsaved.check().map_err(StartError::certificate)?;
+    if config.writes_kubeconfig {
+        Kubeconfig::check(&config.kubeconfig_out).map_err(StartError::file)?;
+    }
+
     let resources = resources.await?;
-    config.runtime_config.warnings(&resources).iter().for_each(|text| tracing::warn!("{text}"));
+    for warning in config.runtime_config.warnings(&resources) {
+        tracing::warn!("{warning}");
+    }
     let parts = Parts {
         resources,
         keys,
@@ -114,16 +127,18 @@ pub(super) async fn prepare(
         aggregator,
         counting: Counting::of(features.release()),
         clock: setup.clock,
-        address: listener.local_address().map_err(|error| error.to_string())?,
+        address,
         strict_transport_security,
         runtimes: setup.workers.handles().cloned().collect(),
         shutdown: shutdown.clone(),
     };
-    let writes_logs = config.audit.log.is_some() || create_log.or(write_record).is_some();
-    let leaves_traces = store.is_durable() || !unsaved.is_empty() || writes_logs;
-    if leaves_traces && trial::is_needed(config) {
+
+    // A start that fails half way does no harm if it writes only to memory, so that needs no trial.
+    let would_leave_data =
+        store.is_durable() || !certificates.unsaved.is_empty() || writes_logs(settings);
+    if would_leave_data && trial::is_needed(config) {
         let copy = trial::copy(store.existing(), &*encryption).await?;
-        trial::run(settings, &parts, pki, copy, &plan).await?;
+        trial::run(settings, &parts, &certificates.pki, copy, &plan).await?;
     }
     Ok(Prepared {
         parts,
@@ -137,36 +152,77 @@ pub(super) async fn prepare(
     })
 }
 
-pub(super) async fn certificates(
-    settings: &Settings,
-    now: i64,
-    shared: Option<ClusterKeys>,
-) -> Result<(Pki, Option<Authority>, Unsaved), String> {
-    if settings.cluster_mode.is_some() {
-        if shared.is_some() {
-            tracing::warn!(
-                "the store was used outside a real cluster: its generated keys are not used here, \
-                 but the ClusterRoleBindings apiserver:* stay until you delete them"
-            );
-        }
-        let pki = Pki::of_flags(&settings.config).map_err(|error| error.to_string())?;
-        return Ok((pki, None, Unsaved::default()));
+/// Checks that the files of `--log-creates` and of `stale-check` can be created later.
+fn check_log_files(settings: &Settings) -> Result<(), StartError> {
+    if let Some(path) = &settings.create_log {
+        CreateLog::check(path).map_err(StartError::file)?;
     }
-    let (config, mut hosts) = (settings.config.clone(), settings.server_names.clone());
-    aside(move || {
-        hosts.extend(pki::hostname());
-        let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
-        let (pki, authority, unsaved) =
-            Pki::prepare_with(&config, &hosts, now, shared).map_err(|error| error.to_string())?;
-        Ok((pki, Some(authority), unsaved))
-    })
-    .await
+    if let Some(directory) = &settings.write_record {
+        WriteRecord::check(directory).map_err(StartError::file)?;
+    }
+    Ok(())
 }
 
-/// Starts blocking work on another thread at once.
-pub(super) fn aside<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, String> + Send + 'static,
-) -> impl Future<Output = Result<T, String>> {
+fn writes_logs(settings: &Settings) -> bool {
+    settings.config.audit.log.is_some()
+        || settings.create_log.is_some()
+        || settings.write_record.is_some()
+}
+
+/// Binds the address of the flags. The returned address has the real port if they ask for port 0.
+fn listen(settings: &Settings, pki: &Pki) -> Result<(Listener, SocketAddr), StartError> {
+    let config = &settings.config;
+    let tls = secure_serving::tls(settings, pki).map_err(StartError::certificate)?;
+    let address = SocketAddr::new(config.bind_address, config.secure_port);
+    let failed = |cause| StartError::Listen { address, cause };
+    let listener = Listener::bind(address, tls).map_err(failed)?.with_bounds(config.connections);
+    let bound = listener.local_address().map_err(failed)?;
+    Ok((listener, bound))
+}
+
+/// The server's certificates and keys.
+pub(super) struct Certificates {
+    pub(super) pki: Pki,
+    /// The generated CA; a real cluster has none.
+    pub(super) authority: Option<Arc<Authority>>,
+    /// The generated files, which are saved only when the start begins to write.
+    pub(super) unsaved: Unsaved,
+}
+
+impl Certificates {
+    /// Reads the certificates, and outside a real cluster generates the missing ones in memory.
+    /// `shared` are the keys that the replicas on one etcd have in common.
+    pub(super) async fn prepare(
+        settings: &Settings,
+        now: i64,
+        shared: Option<ClusterKeys>,
+    ) -> Result<Self, StartError> {
+        if settings.cluster_mode.is_some() {
+            if shared.is_some() {
+                tracing::warn!(
+                    "the store was used outside a real cluster: its generated keys are not used here, \
+                     but the ClusterRoleBindings apiserver:* stay until you delete them"
+                );
+            }
+            let pki = Pki::of_flags(&settings.config).map_err(StartError::certificate)?;
+            return Ok(Self { pki, authority: None, unsaved: Unsaved::default() });
+        }
+        let config = settings.config.clone();
+        let mut hosts = settings.server_names.clone();
+        let prepared = on_another_thread(move || {
+            hosts.extend(pki::hostname());
+            let hosts: Vec<_> = hosts.iter().map(String::as_str).collect();
+            Pki::prepare_with(&config, &hosts, now, shared)
+        });
+        let (pki, authority, unsaved) = prepared.await?.map_err(StartError::certificate)?;
+        Ok(Self { pki, authority: Some(Arc::new(authority)), unsaved })
+    }
+}
+
+/// Runs blocking work on another thread. It begins at once, before the result is awaited.
+pub(super) fn on_another_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> impl Future<Output = Result<T, StartError>> {
     let begun = tokio::task::spawn_blocking(work);
-    async { begun.await.map_err(|error| error.to_string())? }
+    async { begun.await.map_err(|_panic| StartError::Panicked) }
 }

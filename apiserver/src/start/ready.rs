@@ -34,15 +34,16 @@ pub struct Ready {
     /// The generated CA; a real cluster has none.
     pub(crate) authority: Option<Arc<pki::Authority>>,
     pub(super) administrator: Arc<ConnectionInfo>,
-    /// `None` unless the store can have replicas.
+    /// Keeps this server listed in the Service `kubernetes`. `None` unless the store can have replicas.
     pub(super) endpoints: Option<EndpointReconciler>,
 }
 
 impl Ready {
     /// Applies more manifests. Unlike `--load`, it does not wait for controllers to react to them.
     pub(crate) async fn load(&self, sources: &[ManifestSource]) -> Result<(), ManifestError> {
-        let (plan, server) = (Plan::read(sources)?, &self.server);
-        let loader = loader(server, &server.settings.config, Arc::clone(&self.administrator));
+        let plan = Plan::read(sources)?;
+        let loader =
+            loader(&self.server, &self.server.settings.config, Arc::clone(&self.administrator));
         let loader = Loader { is_starting: false, ..loader };
         loader.apply(&plan.foundations).await?;
         loader.apply(&plan.objects).await
@@ -65,7 +66,8 @@ impl Ready {
 
     /// Serves until `stop`, then closes all connections at once. The audit log is still flushed.
     pub(crate) async fn run_until(self, stop: impl Future<Output = ()>) {
-        let (audit, shutdown) = (self.server.audit.clone(), self.shutdown.clone());
+        let audit = self.server.audit.clone();
+        let shutdown = self.shutdown.clone();
         let stopping = async {
             stop.await;
             shutdown.immediate.cancel();
@@ -80,15 +82,20 @@ impl Ready {
     /// Serves until the server is told to stop.
     pub async fn run(self) {
         let Self { server, listener, workers, shutdown, endpoints, .. } = self;
-        let listed = endpoints.map(|it| tokio::spawn(it.run_until(shutdown.initiated.clone())));
-        let (service, leading) = (Service(Arc::clone(&server)), Arc::clone(&server));
-        tokio::spawn(async move { leading.draining.lead().await });
-        // The workers outlive the audit log, because aborted streams still write events to it.
+        // This task lists the server in the Service `kubernetes`, and removes it when shutdown begins.
+        let endpoints_task = endpoints
+            .map(|endpoints| tokio::spawn(endpoints.run_until(shutdown.initiated.clone())));
+        let draining_server = Arc::clone(&server);
+        tokio::spawn(async move { draining_server.draining.lead().await });
+        // The listener gets a clone, so that the connection threads stay until the audit log is
+        // closed below: streams that are cut off still write events to it.
+        let service = Service(Arc::clone(&server));
         listener.with_workers(workers.clone()).run(service, shutdown.clone()).await;
-        if let Some(mut listed) = listed {
-            let left = tokio::time::timeout(LEAVE_MAX, &mut listed);
-            let _in_time = shutdown.immediate.run_until_cancelled(left).await;
-            listed.abort();
+
+        if let Some(mut task) = endpoints_task {
+            let removed = tokio::time::timeout(LEAVE_MAX, &mut task);
+            let _in_time = shutdown.immediate.run_until_cancelled(removed).await;
+            task.abort();
         }
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {
             tracing::warn!("{warning}");
@@ -124,10 +131,11 @@ pub(super) fn follow_changes(
     pki: Pki,
     cas: watch::Sender<TrustedCas>,
 ) {
-    let followed = server.served().stores.find("", "namespaces").map(Arc::downgrade);
-    let followed = followed.unwrap_or_default();
-    server.health.following.observe(raw, &server.backend, followed.clone());
-    let reloading = encryption.keep_reloading(Arc::downgrade(raw), followed);
+    // One task feeds all caches, so any of them shows how far the server has followed the store.
+    let any_cache = server.served().stores.find("", "namespaces").map(Arc::downgrade);
+    let any_cache = any_cache.unwrap_or_default();
+    server.health.following.observe(raw, &server.backend, any_cache.clone());
+    let reloading = encryption.keep_reloading(Arc::downgrade(raw), any_cache);
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));
     let reloading =
         secure_serving::keep_reloading(server.settings.clone(), pki, listener.reloader(), cas);

@@ -16,7 +16,7 @@ use tracing::subscriber::{NoSubscriber, set_default};
 
 use super::StartError;
 use super::build::{Logs, Parts, build, populate};
-use super::controller_manager::ControllerManager;
+use super::controller_manager::{ControllerManager, Run};
 use super::load::Plan;
 use crate::connections::{Shutdown, secure_serving};
 use crate::identity::pki::Pki;
@@ -26,13 +26,14 @@ use crate::telemetry::metrics::Counting;
 /// As much as a main thread has: the start needs it in a debug build.
 const STACK_BYTES: usize = 8 << 20;
 
-/// Whether a manifest can be rejected, or a controller can lack a resource.
+/// Whether the start can fail after its first write: a manifest of `--load` may be rejected, or a
+/// controller may need a resource that `--runtime-config` disables.
 pub(super) fn is_needed(config: &Config) -> bool {
     !config.load.is_empty() || config.runtime_config != RuntimeConfig::default()
 }
 
-/// The values of a store, if it exists, without those that `encryption` is to set aside. They keep
-/// their revisions, by which the migration tells what an early release wrote.
+/// Copies the store, if it exists, into memory. Values that cannot be decrypted are left out, as the
+/// real start sets them aside. Revisions are kept, because the migration decides by them.
 pub(super) async fn copy(
     raw: Option<&Arc<dyn Backend>>,
     encryption: &dyn Transformer,
@@ -46,7 +47,7 @@ pub(super) async fn copy(
     Ok(storage::internal::memory_with(Snapshot { revision, value: decrypted.collect() }))
 }
 
-/// Starts a server on `copy` that serves, logs and audits nothing, and ends it.
+/// Starts a server on `copy` and stops it again. It does not listen, log or audit.
 pub(super) async fn run(
     settings: &Settings,
     real: &Parts,
@@ -70,9 +71,11 @@ pub(super) async fn run(
         runtimes: Vec::new(),
         shutdown: Shutdown::default(),
     };
-    let (settings, pki, plan) = (settings.clone(), pki.clone(), Arc::clone(plan));
+    let settings = settings.clone();
+    let pki = pki.clone();
+    let plan = Arc::clone(plan);
     let (mut report, reported) = oneshot::channel();
-    // Its own runtime, because dropping that ends every task of the trial.
+    // The trial gets its own runtime, because dropping a runtime ends all of its tasks.
     let on_thread = move || {
         let _silent = set_default(NoSubscriber::new());
         let outcome = match Builder::new_current_thread().enable_all().build() {
@@ -82,13 +85,13 @@ pub(super) async fn run(
                     () = report.closed() => Ok(()),
                 }
             }),
-            Err(error) => Err(no_thread(&error)),
+            Err(error) => Err(StartError::Threads(error)),
         };
         drop(report.send(outcome));
     };
     let thread = std::thread::Builder::new().name("trial".to_owned()).stack_size(STACK_BYTES);
-    thread.spawn(on_thread).map_err(|error| no_thread(&error))?;
-    reported.await.map_err(|_| "the start panicked".to_owned())?
+    thread.spawn(on_thread).map_err(StartError::Threads)?;
+    reported.await.map_err(|_| StartError::Panicked)?
 }
 
 async fn start(
@@ -100,13 +103,9 @@ async fn start(
 ) -> Result<(), StartError> {
     let port = parts.address.port();
     let server = Box::pin(build(settings, parts, Arc::new(copy), Logs::default())).await?;
-    let controllers = ControllerManager::new(&server, &settings.config, pki, port, true);
+    let controllers = ControllerManager::new(&server, &settings.config, pki, port, Run::Trial);
     let (_, cas) = watch::channel(secure_serving::trusted_cas(pki));
     Box::pin(populate(&server, settings, pki, controllers, cas, plan)).await.map(drop)
-}
-
-fn no_thread(error: &std::io::Error) -> StartError {
-    format!("cannot start threads: {error}").into()
 }
 
 #[cfg(test)]

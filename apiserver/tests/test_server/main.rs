@@ -24,6 +24,7 @@ mod reserved_keys;
 mod selectors;
 mod service_replicas;
 mod settings;
+mod start_errors;
 mod takeover;
 mod webhook_credentials;
 

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::pause::pause_after;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
@@ -28,6 +29,10 @@ const RETRY: Duration = Duration::from_secs(1);
 /// when a server is due to be called again. A change of a Service or an EndpointSlice checks only
 /// those that name a Service.
 pub fn start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), String> {
+    try_start(client, aggregator).map_err(|error| error.to_string())
+}
+
+pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), Error> {
     // The API group may be disabled.
     let Ok(api_services) = find_all(client, "apiregistration.k8s.io", &["apiservices"]) else {
         return Ok(());

@@ -1,5 +1,6 @@
 //! The controllers' client: the regular write path, without HTTP.
 
+use crate::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -67,23 +68,20 @@ pub(super) struct ResourceClient {
 
 impl ResourceClient {
     /// The client for a flow control resource.
-    pub(super) fn of(client: &Client, plural: &str) -> Result<Self, String> {
+    pub(super) fn of(client: &Client, plural: &str) -> Result<Self, Error> {
         Self::find(client, GROUP, plural)
     }
 
     /// The client for a served resource.
-    pub(super) fn find(client: &Client, group: &str, plural: &str) -> Result<Self, String> {
+    pub(super) fn find(client: &Client, group: &str, plural: &str) -> Result<Self, Error> {
         let store = client.catalog.peek().stores.find(group, plural).map(Arc::clone);
-        let store = store.ok_or_else(|| {
-            format!("a controller needs {plural}, which --runtime-config disables")
-        })?;
+        let store = store.ok_or_else(|| Error::ResourceDisabled { plural: plural.to_owned() })?;
         Ok(Self { client: client.clone(), store })
     }
 
     /// Lists all objects, skipping those that cannot be decoded.
-    pub(super) async fn list<T: DeserializeOwned>(&self) -> Result<Vec<Arc<T>>, String> {
-        let list = self.store.cache.list(Freshness::Consistent).await;
-        let list = list.map_err(|error| error.to_string())?;
+    pub(super) async fn list<T: DeserializeOwned>(&self) -> Result<Vec<Arc<T>>, Error> {
+        let list = self.store.cache.list(Freshness::Consistent).await?;
         Ok(list.entries.iter().filter_map(|entry| self.read(&entry.object)).map(Arc::new).collect())
     }
 

@@ -9,10 +9,15 @@ use crate::watched::WatchSet;
 
 /// Puts the stored configurations and policies in force, now and after every change.
 pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
+    keep_reloading(client, dynamic);
+    Ok(())
+}
+
+pub(crate) fn keep_reloading(client: &Client, dynamic: DynamicAdmission) {
     let served: Vec<_> =
         PLURALS.iter().flat_map(|plural| ResourceClient::find(client, GROUP, plural)).collect();
     if served.is_empty() {
-        return Ok(());
+        return;
     }
     let mut watches = WatchSet::new(served);
     let registry = client.clone();
@@ -24,5 +29,4 @@ pub fn start(client: &Client, dynamic: DynamicAdmission) -> Result<(), String> {
             reload();
         }
     });
-    Ok(())
 }

@@ -1,5 +1,6 @@
 //! Keeps one object that cannot be written from blocking a controller's work on the others.
 
+use crate::error::Error;
 use api::status::Status;
 
 /// Logs and drops the rejection of a write: trying again is useless until the object changes,
@@ -8,12 +9,13 @@ pub(crate) fn unless_rejected<T: Default>(
     resource: &str,
     name: &str,
     written: Result<T, Status>,
-) -> Result<T, String> {
-    written.or_else(|Status { code, message, .. }| {
-        if !matches!(code, 400 | 403 | 413 | 422) {
-            return Err(format!("{resource} {name}: {message}"));
+) -> Result<T, Error> {
+    match written {
+        Ok(value) => Ok(value),
+        Err(Status { code: 400 | 403 | 413 | 422, message, .. }) => {
+            tracing::error!(resource, name, error = message, "a controller's write was rejected");
+            Ok(T::default())
         }
-        tracing::error!(resource, name, error = message, "a controller's write was rejected");
-        Ok(T::default())
-    })
+        Err(status) => Err(Error::of_object(resource, name, status)),
+    }
 }

@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::DropGuard;
 
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::{Client, Controllers, start_enabled};
 
 const NAMESPACE: &str = "kube-system";
@@ -43,6 +44,10 @@ pub struct Needs {
 
 /// Starts the controllers if they are to run now, and later starts and stops them as Leases change.
 pub async fn start(client: &Client, needs: Needs) -> Result<(), String> {
+    try_start(client, needs).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_start(client: &Client, needs: Needs) -> Result<(), Error> {
     // The API group may be disabled.
     let Ok(leases) = ResourceClient::find(client, "coordination.k8s.io", "leases") else {
         client.leads.store(true, Ordering::Relaxed);
@@ -99,7 +104,7 @@ impl Leadership {
         }
     }
 
-    async fn decide(&mut self) -> Result<(), String> {
+    async fn decide(&mut self) -> Result<(), Error> {
         let leads = !self.leases.store.is_shared() || self.hold().await;
         let client = &self.leases.client;
         client.leads.store(leads, Ordering::Relaxed);

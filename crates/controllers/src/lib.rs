@@ -1,14 +1,16 @@
 //! The controllers that run inside the server.
 //!
 //! Each is handed a [`Client`] and the one or two things that it feeds. It writes through the
-//! registry as any client does, without HTTP. `start` functions return once the controller runs;
-//! their error is one line that says why it cannot.
+//! registry as any client does, without HTTP. `start` functions return once the controller runs.
+//! The public ones were released with a `String` as their error, so each wraps a `try_start` that
+//! returns the typed `internal::Error`.
 
 pub mod api_service_availability;
 mod client;
 pub mod crd;
 pub mod dynamic_admission;
 mod enabled;
+mod error;
 pub mod event_expiry;
 pub mod flow_control;
 mod garbage_collector;
@@ -36,6 +38,7 @@ use admission::QuotaLocks;
 
 pub use self::client::Client;
 pub use self::enabled::{Controller, Controllers};
+use self::error::Error;
 
 /// Starts the controllers that `--controllers` enables. `root_ca` is the CA of the server, in PEM.
 async fn start_enabled(
@@ -43,7 +46,7 @@ async fn start_enabled(
     enabled: &Controllers,
     root_ca: &str,
     quota_locks: &QuotaLocks,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     for controller in enabled.iter() {
         match controller {
             Controller::Namespace => namespaces::start(client)?,

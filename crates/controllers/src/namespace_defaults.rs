@@ -11,6 +11,7 @@ use storage::cache::{Freshness, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use registry::Subresource;
 use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
@@ -42,13 +43,13 @@ impl DefaultObject {
 }
 
 /// Ensures that each namespace has a `default` service account.
-pub(super) fn keep_service_accounts(client: &Client) -> Result<(), String> {
+pub(super) fn keep_service_accounts(client: &Client) -> Result<(), Error> {
     let object = json!({ "metadata": { "name": "default" } });
     start(client, DefaultObject { plural: "serviceaccounts", object, reconcile: |_, _| None })
 }
 
 /// Ensures that each namespace has the root CA certificate, in PEM.
-pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(), String> {
+pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(), Error> {
     let object = json!({
         "metadata": {
             "name": "kube-root-ca.crt",
@@ -76,7 +77,7 @@ fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
     Some(object)
 }
 
-fn start(client: &Client, default: DefaultObject) -> Result<(), String> {
+fn start(client: &Client, default: DefaultObject) -> Result<(), Error> {
     let controller = Controller {
         namespaces: ResourceClient::find(client, "", "namespaces")?,
         resource_client: ResourceClient::find(client, "", default.plural)?,

@@ -13,6 +13,7 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::watched::{WatchSet, find_all};
 use registry::Subresource;
@@ -27,7 +28,7 @@ const FIELD_MANAGER: &str = "validatingadmissionpolicy-status";
 const KINDS_MAX: usize = 10;
 
 /// Type-checks each policy when its spec changes.
-pub(super) fn start(client: &Client) -> Result<(), String> {
+pub(super) fn start(client: &Client) -> Result<(), Error> {
     let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
     client.spawn(async move {
         let mut checked = Revision(0);
@@ -47,8 +48,8 @@ pub(super) fn start(client: &Client) -> Result<(), String> {
 }
 
 /// Checks the policies that changed after `checked`; returns the revision that it got to.
-async fn pass(policies: &ResourceClient, checked: Revision) -> Result<Revision, String> {
-    let list = policies.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+async fn pass(policies: &ResourceClient, checked: Revision) -> Result<Revision, Error> {
+    let list = policies.store.cache.list(Freshness::Consistent).await?;
     let mut result = Ok(());
     for entry in list.entries.iter().filter(|entry| entry.modified > checked) {
         let policy = entry.object.value(&policies.store.resource);
@@ -65,7 +66,7 @@ fn is_stale(policy: &Value) -> bool {
     policy["metadata"]["generation"].as_i64().unwrap_or(0) > observed
 }
 
-async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), String> {
+async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), Error> {
     let warnings = warnings(&policies.client, &policy["spec"]);
     let name = metadata::text(policy, "name");
     let mut type_checking = json!({});

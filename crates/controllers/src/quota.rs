@@ -20,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
@@ -39,7 +40,7 @@ const CATCH_UP: Duration = Duration::from_secs(1);
 const RESYNC: Duration = Duration::from_secs(300);
 
 /// Runs the controller until the server stops.
-pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), String> {
+pub(super) fn start(client: &Client, locks: QuotaLocks) -> Result<(), Error> {
     let quotas = ResourceClient::find(client, "", "resourcequotas")?;
     client.spawn(async move {
         let mut watch = quotas.store.cache.subscribe_with_state();
@@ -216,8 +217,7 @@ impl Counter {
                 Ok(_) => {}
                 Err(status) if status.code == 404 || status.code == 409 => is_done = false,
                 Err(status) => {
-                    unless_rejected::<()>("resourcequotas", name, Err(status))
-                        .map_err(Status::other)?;
+                    unless_rejected::<()>("resourcequotas", name, Err(status))?;
                     let version = metadata::text(quota, "resourceVersion").to_owned();
                     self.rejected.entry(namespace.to_owned()).or_default().insert(version);
                 }

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
@@ -23,7 +24,7 @@ const GROUP: &str = "rbac.authorization.k8s.io";
 const FIELD_MANAGER: &str = "clusterrole-aggregation-controller";
 
 /// Syncs now and after every change of an aggregated role or of a role that one selects.
-pub(super) async fn start(client: &Client) -> Result<(), String> {
+pub(super) async fn start(client: &Client) -> Result<(), Error> {
     let cluster_roles = ResourceClient::find(client, GROUP, "clusterroles")?;
     let mut informer = Informer::new(client, |store| {
         store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
@@ -46,8 +47,8 @@ pub(super) async fn start(client: &Client) -> Result<(), String> {
 }
 
 /// After a failed pass there are no selectors, so that any event causes another.
-fn logged(passed: Result<Vec<LabelSelector>, String>) -> Option<Vec<LabelSelector>> {
-    passed.inspect_err(|error| tracing::error!(error, "ClusterRoles could not be aggregated")).ok()
+fn logged(passed: Result<Vec<LabelSelector>, Error>) -> Option<Vec<LabelSelector>> {
+    passed.inspect_err(|error| tracing::error!(%error, "ClusterRoles could not be aggregated")).ok()
 }
 
 fn matters(event: &InformerEvent, selectors: &[LabelSelector]) -> bool {
@@ -67,9 +68,8 @@ fn is_concerned(role: &ObjectEntry, selectors: &[LabelSelector]) -> bool {
 }
 
 /// Writes the aggregated roles; returns their selectors.
-async fn pass(cluster_roles: &ResourceClient) -> Result<Vec<LabelSelector>, String> {
-    let list =
-        cluster_roles.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+async fn pass(cluster_roles: &ResourceClient) -> Result<Vec<LabelSelector>, Error> {
+    let list = cluster_roles.store.cache.list(Freshness::Consistent).await?;
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| rule.cluster_role_selectors).collect();
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
@@ -85,7 +85,7 @@ async fn write(
     cluster_roles: &ResourceClient,
     name: String,
     rules: Vec<Value>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let context = cluster_roles.context(FIELD_MANAGER, "", &name, Subresource::NONE);
     let applied = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",

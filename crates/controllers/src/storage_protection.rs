@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
@@ -148,9 +149,8 @@ fn may_release(event: &Event<Object>) -> bool {
     event.kind == EventKind::Delete || event.previous.is_some()
 }
 
-async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result<(), String> {
-    let list =
-        resource_client.store.cache.list(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+async fn pass(resource_client: &ResourceClient, protected: &Protected) -> Result<(), Error> {
+    let list = resource_client.store.cache.list(Freshness::Consistent).await?;
     let held = list.entries.iter().filter(|entry| {
         let metadata = &entry.object.metadata;
         metadata.deletion_timestamp.is_some()
@@ -177,7 +177,7 @@ async fn release(
     resource_client: &ResourceClient,
     protected: &Protected,
     object: &Value,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let of = |field| metadata::text(object, field);
     let context =
         resource_client.context(FIELD_MANAGER, of("namespace"), of("name"), Subresource::NONE);

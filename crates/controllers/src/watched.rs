@@ -4,6 +4,7 @@ use storage::cache::Subscription;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use registry::objects::Object;
 
 /// The resources and their watches.
@@ -43,6 +44,6 @@ pub(super) fn find_all(
     client: &Client,
     group: &str,
     plurals: &[&str],
-) -> Result<Vec<ResourceClient>, String> {
+) -> Result<Vec<ResourceClient>, Error> {
     plurals.iter().map(|plural| ResourceClient::find(client, group, plural)).collect()
 }

@@ -227,7 +227,8 @@ impl<'a> Follower<'a> {
                 prefix.format(etcd, numbering.formatted, format_value(base, false)).await?;
                 continue;
             }
-            let (position, contents) = prefix.load(etcd, EMPTIED).await?;
+            let loaded = prefix.load(etcd).await?;
+            let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable(EMPTIED))?;
             if position.numbering != numbering {
                 continue;
             }

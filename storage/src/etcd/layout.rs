@@ -79,6 +79,10 @@ impl Layout {
         Error::Corrupt(format!("the etcd prefix {} {why}", self.0))
     }
 
+    pub(super) fn foreign(&self) -> super::OpenError {
+        super::OpenError::Foreign(super::ForeignData { prefix: self.0.clone() })
+    }
+
     /// Parses the value of `format`.
     pub(super) fn numbering(&self, format: &wire::KeyValue) -> Result<Numbering, Error> {
         let text = String::from_utf8_lossy(&format.value);

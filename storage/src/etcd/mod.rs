@@ -9,6 +9,7 @@ mod follower;
 mod layout;
 mod member;
 mod mirror;
+pub(crate) mod open_error;
 mod pager;
 mod prefix;
 mod scan;
@@ -28,6 +29,7 @@ use self::client::{RETRIES, UNCERTAIN};
 use self::follower::Follower;
 pub use self::member::socket_member;
 use self::mirror::{Link, Mirror, Target, other_history};
+use self::open_error::{ForeignData, OpenError};
 use self::prefix::Prefix;
 pub(crate) use self::prefix::is_empty;
 pub use self::prefix::{export, import};
@@ -84,8 +86,12 @@ impl Etcd {
     ///
     /// [`Error::ReadOnly`] if etcd is unavailable; [`Error::Corrupt`] if the prefix holds anything else.
     pub async fn open(settings: &Settings) -> Result<Self, Error> {
+        Self::try_open(settings).await.map_err(OpenError::released)
+    }
+
+    pub(crate) async fn try_open(settings: &Settings) -> Result<Self, OpenError> {
         let prefix = Prefix::new(settings)?;
-        let etcd = prefix.connect().await?;
+        let etcd = prefix.connect().await.map_err(Error::from)?;
         let (position, contents) = prefix.open(&etcd).await?;
         let mirror = Arc::new(Mirror::new(prefix, position, contents));
         let followed = Arc::clone(&mirror);

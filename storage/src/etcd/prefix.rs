@@ -5,19 +5,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 
-use super::Settings;
 use super::client::{Client, Connection, Failed};
 use super::layout::{Head, Layout, Numbering, format_value};
 use super::scan::scan;
 use super::wire::{Compare, Header, RangeRequest, RequestOp, TxnRequest};
+use super::{OpenError, Settings};
 use crate::backend::{Error, KeyValue, Revision};
 use crate::sled::tools::Contents;
 
 /// The number of concurrent writes of an import, so that they share a disk sync in etcd.
 const IMPORTED_TOGETHER: usize = 64;
-
-const FOREIGN: &str = "holds data that this server did not write, such as kube-apiserver's, and is \
-    left untouched: choose another with --etcd-prefix";
 
 /// How far a prefix has been read, in etcd's revisions.
 #[derive(Debug, Clone, Copy)]
@@ -120,19 +117,24 @@ impl Prefix {
         ]
     }
 
+    /// Reads the whole store. Returns `None` if the prefix holds no store of this server.
     pub(super) async fn load(
         &self,
         etcd: &Connection,
-        absent: &str,
-    ) -> Result<(Position, Contents), Error> {
-        let (layout, (_, header)) = (&self.layout, self.numbering(etcd, absent).await?);
+    ) -> Result<Option<(Position, Contents)>, Error> {
+        let layout = &self.layout;
+        // The format comes first, so that foreign data or a later format is not read at all.
+        let read = etcd.read(RangeRequest::of(layout.format())).await?;
+        let Some(format) = read.kvs.first() else { return Ok(None) };
+        layout.numbering(format)?;
+        let header = read.header;
         let (stored, revision) = scan(etcd, layout.bounds(), header.revision).await?;
         let find = |key: Vec<u8>| {
             stored.binary_search_by(|found| found.key.cmp(&key)).ok().map(|at| &stored[at])
         };
-        let numbering =
-            layout.numbering(find(layout.format()).ok_or_else(|| layout.unusable(absent))?)?;
-        let head = find(layout.head()).map(Head::from).ok_or_else(|| layout.unusable(absent))?;
+        let Some(format) = find(layout.format()) else { return Ok(None) };
+        let numbering = layout.numbering(format)?;
+        let Some(head) = find(layout.head()).map(Head::from) else { return Ok(None) };
         let is_whole = find(layout.whole()).is_some();
         let entries: Vec<_> = stored
             .into_iter()
@@ -144,13 +146,13 @@ impl Prefix {
         let (cluster_id, changed, keys) =
             (header.cluster_id, numbering.etcd(last), entries.len() as u64);
         let position = Position { cluster_id, numbering, head, is_whole, revision, changed, keys };
-        Ok((position, Contents { revision: last, entries }))
+        Ok(Some((position, Contents { revision: last, entries })))
     }
 
     /// Loads the store, creating it if the prefix is empty.
-    pub(super) async fn open(&self, etcd: &Connection) -> Result<(Position, Contents), Error> {
+    pub(super) async fn open(&self, etcd: &Connection) -> Result<(Position, Contents), OpenError> {
         self.claim(etcd, format_value(Revision::FIRST, false)).await?;
-        self.load(etcd, FOREIGN).await
+        self.load(etcd).await?.ok_or_else(|| self.layout.foreign())
     }
 }
 
@@ -168,7 +170,10 @@ pub(crate) async fn is_empty(settings: &Settings) -> Result<bool, Error> {
 pub async fn export(settings: &Settings) -> Result<Contents, Error> {
     let prefix = Prefix::new(settings)?;
     let etcd = prefix.connect().await?;
-    Ok(prefix.load(&etcd, "holds no store of this server").await?.1)
+    let loaded = prefix.load(&etcd).await?;
+    let (_, contents) =
+        loaded.ok_or_else(|| prefix.layout.unusable("holds no store of this server"))?;
+    Ok(contents)
 }
 
 /// Fills an empty prefix, and returns its revision. All keys get new revisions, above those of

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use super::{Error, TestServer};
 use crate::settings::config::{ManifestSource, Settings};
 use crate::settings::flags;
+use crate::start::StartError;
 
 /// Configures a [`TestServer`].
 ///
@@ -94,7 +95,8 @@ impl TestServerBuilder {
     ///
     /// See [`Error`].
     pub async fn start(self) -> Result<TestServer, Error> {
-        TestServer::start_with(self.settings()?).await
+        let settings = self.settings().map_err(Error::Flags)?;
+        TestServer::start_with(settings).await.map_err(Error::of_start)
     }
 
     /// The same for a test that is not async.
@@ -103,12 +105,32 @@ impl TestServerBuilder {
     ///
     /// See [`Error`].
     pub fn start_blocking(self) -> Result<TestServer, Error> {
-        TestServer::start_blocking_with(self.settings()?)
+        TestServer::start_blocking_with(self.settings().map_err(Error::Flags)?)
     }
 
-    fn settings(mut self) -> Result<Settings, Error> {
+    /// Like [`Self::start`], with an error that also tells a failed store, a wrong certificate, an
+    /// unreadable file and a taken port apart.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    pub async fn try_start(self) -> Result<TestServer, StartError> {
+        TestServer::start_with(self.settings().map_err(StartError::Flags)?).await
+    }
+
+    /// [`Self::try_start`] for a test that is not async.
+    ///
+    /// # Errors
+    ///
+    /// See [`StartError`].
+    pub fn try_start_blocking(self) -> Result<TestServer, StartError> {
+        TestServer::try_start_blocking_with(self.settings().map_err(StartError::Flags)?)
+    }
+
+    /// Parses the flags. The error has a message for each flag that is wrong.
+    fn settings(mut self) -> Result<Settings, Vec<String>> {
         self.flags.extend(flags::variable::of_stale_check().into_iter().map(Into::into));
-        let mut settings = flags::parse_temporary(self.flags).map_err(Error::Flags)?;
+        let mut settings = flags::parse_temporary(self.flags)?;
         settings.config.load.extend(self.manifests);
         Ok(settings)
     }

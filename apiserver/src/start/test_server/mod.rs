@@ -29,7 +29,8 @@ pub enum Error {
     /// A manifest cannot be read or was rejected.
     #[error(transparent)]
     Manifest(#[from] ManifestError),
-    /// A port, store or file that a flag names cannot be used.
+    /// A port, store or file that a flag names cannot be used. To tell these apart, start the server
+    /// with [`TestServerBuilder::try_start`].
     #[error("{0}")]
     Start(String),
     /// The server's threads cannot be started, or ended during the start.
@@ -41,11 +42,14 @@ pub enum Error {
     Client(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
-impl From<StartError> for Error {
-    fn from(error: StartError) -> Self {
+impl Error {
+    /// The variant in which released versions report a failure after the flags were parsed.
+    fn of_start(error: StartError) -> Self {
         match error {
             StartError::Manifest(error) => Self::Manifest(error),
-            StartError::Other(message) => Self::Start(message),
+            StartError::Threads(error) => Self::Threads(error),
+            StartError::Panicked => Self::Threads(io::Error::other(error.to_string())),
+            other => Self::Start(other.to_string()),
         }
     }
 }
@@ -82,7 +86,7 @@ impl TestServer {
         TestServerBuilder::default()
     }
 
-    async fn start_with(settings: Settings) -> Result<Self, Error> {
+    async fn start_with(settings: Settings) -> Result<Self, StartError> {
         let (sender, started) = tokio::sync::oneshot::channel();
         let users = Users::new(settings.config.api_audiences.clone());
         let thread =
@@ -91,6 +95,10 @@ impl TestServer {
     }
 
     pub(crate) fn start_blocking_with(settings: Settings) -> Result<Self, Error> {
+        Self::try_start_blocking_with(settings).map_err(Error::of_start)
+    }
+
+    fn try_start_blocking_with(settings: Settings) -> Result<Self, StartError> {
         let (sender, started) = std::sync::mpsc::sync_channel(1);
         let users = Users::new(settings.config.api_audiences.clone());
         let thread =
@@ -98,13 +106,13 @@ impl TestServer {
         Self::new(started.recv().ok(), users, thread)
     }
 
+    /// `started` is `None` if the server's thread ended without a report.
     fn new(
-        started: Option<Result<Kubeconfig, Error>>,
+        started: Option<Result<Kubeconfig, StartError>>,
         users: Users,
         thread: ServerThread,
-    ) -> Result<Self, Error> {
-        let access = started
-            .unwrap_or_else(|| Err(Error::Threads(io::Error::other("the start panicked"))))?;
+    ) -> Result<Self, StartError> {
+        let access = started.unwrap_or(Err(StartError::Panicked))?;
         Ok(Self { kubeconfig: access.to_yaml(), access, users, _thread: thread })
     }
 

@@ -7,12 +7,11 @@ use api::time::SystemClock;
 use tokio::runtime::Builder;
 use tokio_util::sync::CancellationToken;
 
-use super::Error;
 use super::users::Users;
 use crate::connections::{Shutdown, Workers};
 use crate::identity::pki::Kubeconfig;
 use crate::settings::config::Settings;
-use crate::start::{self, Setup};
+use crate::start::{self, Setup, StartError};
 
 /// Few, because a test process runs a server for each of its tests.
 const WORKER_THREADS: usize = 2;
@@ -31,8 +30,8 @@ impl ServerThread {
     pub(super) fn spawn(
         settings: Settings,
         users: Users,
-        report: impl FnOnce(Result<Kubeconfig, Error>) + Send + 'static,
-    ) -> Result<Self, Error> {
+        report: impl FnOnce(Result<Kubeconfig, StartError>) + Send + 'static,
+    ) -> Result<Self, StartError> {
         let stop = CancellationToken::new();
         let stopped = stop.clone();
         let run = move || {
@@ -41,12 +40,12 @@ impl ServerThread {
             match runtime.build() {
                 // Dropping the runtime joins its threads.
                 Ok(runtime) => runtime.block_on(serve(&settings, users, &stopped, report)),
-                Err(error) => report(Err(Error::Threads(error))),
+                Err(error) => report(Err(StartError::Threads(error))),
             }
         };
         let thread =
             std::thread::Builder::new().name(THREAD_NAME.to_owned()).stack_size(STACK_BYTES);
-        Ok(Self { stop, handle: Some(thread.spawn(run).map_err(Error::Threads)?) })
+        Ok(Self { stop, handle: Some(thread.spawn(run).map_err(StartError::Threads)?) })
     }
 }
 
@@ -54,7 +53,7 @@ async fn serve(
     settings: &Settings,
     users: Users,
     stop: &CancellationToken,
-    report: impl FnOnce(Result<Kubeconfig, Error>),
+    report: impl FnOnce(Result<Kubeconfig, StartError>),
 ) {
     let setup = Setup {
         clock: Arc::new(SystemClock),
@@ -67,7 +66,7 @@ async fn serve(
             report(Ok(ready.kubeconfig.clone()));
             ready.run_until(stop.cancelled()).await;
         }
-        Some(Err(error)) => report(Err(error.into())),
+        Some(Err(error)) => report(Err(error)),
         None => {}
     }
 }

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{FIELD_MANAGER, RETRY};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
 use crate::watched::{WatchSet, find_all};
@@ -32,7 +33,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
         loop {
             let begin = Instant::now();
             if let Err(error) = pass(&watches.clients[0]).await {
-                tracing::error!(error, "the APIServices of CRDs are out of date");
+                tracing::error!(%error, "the APIServices of CRDs are out of date");
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
@@ -45,7 +46,7 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     });
 }
 
-async fn pass(api_services: &ResourceClient) -> Result<(), String> {
+async fn pass(api_services: &ResourceClient) -> Result<(), Error> {
     let ResourceClient { client, store } = api_services;
     let (mut missing, mut result) = (wanted(&client.served().resources), Ok(()));
     for entry in store.cache.peek_list().entries.iter() {

@@ -12,6 +12,7 @@ use storage::cache::{Freshness, List};
 use super::known::CachedCrd;
 use super::{FIELD_MANAGER, write_status};
 use crate::client::ResourceClient;
+use crate::error::Error;
 use registry::Subresource;
 use registry::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
@@ -62,7 +63,7 @@ impl Cleanup {
         self.uid
     }
 
-    async fn try_run(&self) -> Result<(), String> {
+    async fn try_run(&self) -> Result<(), Error> {
         self.note(Progress::Running).await?;
         let Some(store) = &self.store else { return self.note(self.nothing).await };
         while !self.delete_all(store).await? {
@@ -71,7 +72,7 @@ impl Cleanup {
         self.note(Progress::Done).await
     }
 
-    async fn note(&self, progress: Progress) -> Result<(), String> {
+    async fn note(&self, progress: Progress) -> Result<(), Error> {
         let condition = progress.condition();
         let change = |live: &Value, now: &str| {
             let mut noted = live.clone();
@@ -82,7 +83,7 @@ impl Cleanup {
     }
 
     /// Deletes all objects; returns whether none remain.
-    async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<bool, String> {
+    async fn delete_all(&self, store: &Arc<ObjectStore>) -> Result<bool, Error> {
         let entries = list(store).await?.entries.to_vec();
         // Checked after listing, so that the list has no objects of a recreated CRD.
         if !self.crd_exists().await? {
@@ -94,29 +95,29 @@ impl Cleanup {
         Ok(list(store).await?.entries.is_empty())
     }
 
-    async fn crd_exists(&self) -> Result<bool, String> {
-        let live = self.crds.context(FIELD_MANAGER, "", &self.name, Subresource::NONE).live().await;
-        let live = live.map_err(|status| status.message)?;
+    async fn crd_exists(&self) -> Result<bool, Error> {
+        let live =
+            self.crds.context(FIELD_MANAGER, "", &self.name, Subresource::NONE).live().await?;
         Ok(live.is_some_and(|live| live.object.metadata.uid == self.uid))
     }
 
-    async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), String> {
+    async fn delete(&self, store: &Arc<ObjectStore>, entry: ObjectEntry) -> Result<(), Error> {
         let deletion = Deletion { registry: &self.crds.client, resource: &store.resource, store };
         let name = &entry.object.metadata.name;
         match deletion.delete(entry.key.as_str(), name, &DeleteOptions::default()).await {
             Ok(_) => Ok(()),
             Err(status) if status.code == 404 => Ok(()),
-            Err(status) => Err(status.message),
+            Err(status) => Err(status.into()),
         }
     }
 }
 
-async fn list(store: &ObjectStore) -> Result<List<Object>, String> {
-    store.cache.list(Freshness::Consistent).await.map_err(|error| error.to_string())
+async fn list(store: &ObjectStore) -> Result<List<Object>, Error> {
+    Ok(store.cache.list(Freshness::Consistent).await?)
 }
 
 /// Removes the cleanup finalizer from an empty CRD. Removing the last finalizer deletes the CRD.
-pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Result<(), String> {
+pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Result<(), Error> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::NONE);
     let propose = |live: &Value| {
         let mut object = live.clone();
@@ -129,6 +130,6 @@ pub(super) async fn remove_finalizer(crds: &ResourceClient, name: &str) -> Resul
     match context.update(propose).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 => Ok(()),
-        Err(status) => Err(status.message),
+        Err(status) => Err(status.into()),
     }
 }

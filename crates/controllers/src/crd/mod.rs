@@ -21,6 +21,7 @@ use tokio::sync::Notify;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::isolation::unless_rejected;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
@@ -37,6 +38,10 @@ const RETRY: Duration = Duration::from_secs(1);
 
 /// Serves the stored CRDs, then watches for changes.
 pub async fn start(client: &Client) -> Result<(), String> {
+    try_start(client).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let Ok(crds) = ResourceClient::find(client, GROUP, PLURAL) else { return Ok(()) };
     let mut watch = crds.store.cache.subscribe_with_state();
     let mut controller = Controller::new(crds);
@@ -107,10 +112,9 @@ impl Controller {
     }
 
     /// Fails only if the store does. A CRD that cannot be written is left for the next pass.
-    async fn pass(&mut self) -> Result<(), String> {
+    async fn pass(&mut self) -> Result<(), Error> {
         self.retry = false;
-        let list = self.crds.store.cache.list(Freshness::Consistent).await;
-        let list = list.map_err(|error| error.to_string())?;
+        let list = self.crds.store.cache.list(Freshness::Consistent).await?;
         self.forget_cleanups_after_reset();
         self.known
             .refresh(&list.entries, &self.crds.store.resource, &self.crds.client.catalog)
@@ -132,8 +136,8 @@ impl Controller {
         }
     }
 
-    fn fail(&mut self, error: &str) {
-        tracing::error!(error, "the CRD controller failed, and will try again");
+    fn fail(&mut self, error: &Error) {
+        tracing::error!(%error, "the CRD controller failed, and will try again");
         self.retry = true;
     }
 
@@ -160,14 +164,14 @@ impl Controller {
         self.known.observe(name, crd, Revision(modified), &self.crds.client.catalog).await;
     }
 
-    async fn serve(&mut self) -> Result<(), String> {
+    async fn serve(&mut self) -> Result<(), Error> {
         let catalog = &self.crds.client.catalog;
         if self.known.update_served() || self.fills.has_one_ended() {
             let swapped = self.fills.serve(catalog, self.known.served()).await;
             if swapped.is_err() {
                 self.known.forget_served();
             }
-            swapped.map_err(|error| error.to_string())?;
+            swapped?;
             self.served.notify_one();
         }
         Ok(())
@@ -211,13 +215,13 @@ async fn write_status(
     crds: &ResourceClient,
     name: &str,
     change: impl Fn(&Value, &str) -> Option<Value>,
-) -> Result<Option<Value>, String> {
+) -> Result<Option<Value>, Error> {
     let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = crds.client.clock.timestamp().to_string();
     let live = match context.live().await {
         Ok(Some(live)) => live.object.value(&crds.store.resource),
         Ok(None) => return Ok(None),
-        Err(status) => return Err(status.message),
+        Err(status) => return Err(status.into()),
     };
     if change(&live, &now).is_none() {
         return Ok(None);

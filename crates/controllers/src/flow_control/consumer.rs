@@ -16,6 +16,7 @@ use super::CountWatch;
 use super::view::View;
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use registry::Subresource;
 use registry::objects::Object;
 
@@ -38,6 +39,14 @@ pub async fn start(
     controller: Arc<FlowController>,
     count: CountWatch<'_>,
 ) -> Result<(), String> {
+    try_start(client, controller, count).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_start(
+    client: &Client,
+    controller: Arc<FlowController>,
+    count: CountWatch<'_>,
+) -> Result<(), Error> {
     let mut consumer = Consumer {
         schemas: View::new(ResourceClient::of(client, "flowschemas")?, count),
         levels: View::new(ResourceClient::of(client, "prioritylevelconfigurations")?, count),
@@ -130,7 +139,7 @@ impl Consumer {
         }
     }
 
-    async fn try_run(&mut self) -> Result<Option<Duration>, String> {
+    async fn try_run(&mut self) -> Result<Option<Duration>, Error> {
         let schemas = self.schemas.list().await?;
         let levels = self.levels.list().await?;
         let updates = self.controller.digest(schemas, levels);
@@ -141,7 +150,7 @@ impl Consumer {
         &mut self,
         updates: Vec<ConditionUpdate>,
         now: Instant,
-    ) -> Result<Option<Duration>, String> {
+    ) -> Result<Option<Duration>, Error> {
         let (mut errors, mut again_after, jitter) = (Vec::new(), None, jitter_seconds());
         for updates in updates.chunks(WRITES_AT_A_TIME) {
             let writes = self.status_writes.plan(now.into_std(), updates.to_vec(), jitter);
@@ -151,10 +160,8 @@ impl Consumer {
                 join_all(writes.now.iter().map(|update| self.write_condition(update))).await;
             for (update, written) in writes.now.iter().zip(written) {
                 if let Err(error) = written {
-                    let name = &update.flow_schema_name;
-                    errors.push(format!(
-                        "failed to set a status.condition for FlowSchema {name}: {error}"
-                    ));
+                    let failed = "failed to set a status.condition for FlowSchema";
+                    errors.push(Error::of_object(failed, &update.flow_schema_name, error));
                 }
             }
             if updates.len() == WRITES_AT_A_TIME && self.has_changes() {
@@ -166,14 +173,14 @@ impl Consumer {
                 }
             }
         }
-        if errors.is_empty() { Ok(again_after) } else { Err(errors.join("; ")) }
+        if errors.is_empty() { Ok(again_after) } else { Err(Error::Several(errors)) }
     }
 
     fn has_changes(&self) -> bool {
         self.schemas.has_changes() || self.levels.has_changes()
     }
 
-    async fn write_condition(&self, update: &ConditionUpdate) -> Result<(), String> {
+    async fn write_condition(&self, update: &ConditionUpdate) -> Result<(), Error> {
         let name = &update.flow_schema_name;
         let context =
             self.schemas.resource_client.context(FIELD_MANAGER, "", name, Subresource::STATUS);
@@ -194,11 +201,11 @@ impl Consumer {
             Ok(_) => Ok(()),
             // It was deleted meanwhile.
             Err(status) if status.code == 404 => Ok(()),
-            Err(status) => Err(status.message),
+            Err(status) => Err(status.into()),
         }
     }
 }
 
 fn jitter_seconds() -> u64 {
-    u64::from(uuid::Uuid::new_v4().as_bytes()[0]) % JITTER_SECONDS
+    fastrand::u64(..JITTER_SECONDS)
 }

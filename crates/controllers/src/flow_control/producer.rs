@@ -15,6 +15,7 @@ use serde_json::{Value, json};
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::isolation::unless_rejected;
 use registry::Subresource;
 use registry::objects::metadata;
@@ -77,15 +78,17 @@ impl Bootstrapped for PriorityLevelConfiguration {
 
 /// Syncs now, and then once a minute.
 pub async fn start(client: &Client) -> Result<(), String> {
+    try_start(client).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_start(client: &Client) -> Result<(), Error> {
     let first = async {
         while let Err(error) = pass(client).await {
             tracing::warn!(%error, "the flow control objects are not all there yet");
             tokio::time::sleep(RETRY).await;
         }
     };
-    tokio::time::timeout(FIRST_PASS_MAX, first)
-        .await
-        .map_err(|_| "the flow control objects could not be made in time".to_owned())?;
+    tokio::time::timeout(FIRST_PASS_MAX, first).await.map_err(|_| Error::FlowControlTimeout)?;
     let client = client.clone();
     tokio::spawn(async move {
         loop {
@@ -102,7 +105,7 @@ pub async fn start(client: &Client) -> Result<(), String> {
 }
 
 /// Creates, restores and removes; suggested objects before mandatory ones.
-async fn pass(client: &Client) -> Result<(), String> {
+async fn pass(client: &Client) -> Result<(), Error> {
     let levels = ResourceClient::of(client, "prioritylevelconfigurations")?;
     let schemas = ResourceClient::of(client, "flowschemas")?;
     for mandatory in [false, true] {
@@ -121,7 +124,7 @@ async fn pass(client: &Client) -> Result<(), String> {
 async fn ensure<T: Bootstrapped>(
     resource_client: &ResourceClient,
     objects: Vec<BootstrapObject<T::Spec>>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let stored = resource_client.list::<T>().await?;
     let ensured = objects.iter().map(|object| async {
         let found = stored.iter().find(|stored| stored.metadata().name == object.name);
@@ -164,7 +167,8 @@ async fn restore<T: Bootstrapped>(
             object["spec"] = spec.clone();
         }
         if let Some(autoupdate) = autoupdate {
-            object["metadata"]["annotations"][AUTOUPDATE_ANNOTATION] = json!(autoupdate.to_string());
+            object["metadata"]["annotations"][AUTOUPDATE_ANNOTATION] =
+                json!(autoupdate.to_string());
         }
         Ok(UpdatedObject { object: resource_client.canonical(&object)?, applied: false, uid: None })
     };
@@ -177,7 +181,7 @@ async fn restore<T: Bootstrapped>(
     }
 }
 
-async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> Result<(), String> {
+async fn remove_obsolete<T: Bootstrapped>(resource_client: &ResourceClient) -> Result<(), Error> {
     for object in resource_client.list::<T>().await? {
         if !T::is_obsolete(object.metadata(), resource_client.client.features().release()) {
             continue;

@@ -8,6 +8,7 @@ use storage::cache::{Event, Freshness, Subscription};
 
 use super::{CountWatch, EventCounter};
 use crate::client::ResourceClient;
+use crate::error::Error;
 use registry::objects::{Object, ObjectEntry};
 
 /// The decoded objects of one resource, and their watch.
@@ -32,9 +33,8 @@ impl<T: DeserializeOwned> View<T> {
     }
 
     /// Lists all objects, decoding only those that changed since the last call.
-    pub(super) async fn list(&mut self) -> Result<Vec<Arc<T>>, String> {
-        let list = self.resource_client.store.cache.list(Freshness::Consistent).await;
-        let list = list.map_err(|error| error.to_string())?;
+    pub(super) async fn list(&mut self) -> Result<Vec<Arc<T>>, Error> {
+        let list = self.resource_client.store.cache.list(Freshness::Consistent).await?;
         let mut before = std::mem::take(&mut self.known).into_iter().peekable();
         for entry in list.entries.iter() {
             while before.next_if(|(known, _)| known.key < entry.key).is_some() {}

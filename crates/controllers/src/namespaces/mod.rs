@@ -13,6 +13,7 @@ use tokio::time::MissedTickBehavior;
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use registry::Subresource;
 use registry::internal::serving;
@@ -32,7 +33,7 @@ const FINALIZER: &str = "kubernetes";
 const RETRY: Duration = Duration::from_secs(1);
 
 /// Runs the controller until the server stops.
-pub(super) fn start(client: &Client) -> Result<(), String> {
+pub(super) fn start(client: &Client) -> Result<(), Error> {
     let namespaces = ResourceClient::find(client, "", "namespaces")?;
     client.spawn(async move {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
@@ -86,20 +87,19 @@ async fn pass(namespaces: &ResourceClient, names: BTreeSet<String>) -> Vec<Strin
     left
 }
 
-async fn is_terminating(namespaces: &ResourceClient, name: &str) -> Result<bool, String> {
+async fn is_terminating(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {
     let key = namespaces.store.resource.key("", name);
-    let live = namespaces.store.cache.get(&key, Freshness::Consistent).await;
-    let live = live.map_err(|error| error.to_string())?;
+    let live = namespaces.store.cache.get(&key, Freshness::Consistent).await?;
     Ok(live.is_some_and(|live| live.object.metadata.deletion_timestamp.is_some()))
 }
 
 /// Whether to go on deleting after a failure, whose cause may be a restore of etcd.
 async fn may_continue(namespaces: &ResourceClient, name: &str) -> bool {
-    is_terminating(namespaces, name).await == Ok(true)
+    is_terminating(namespaces, name).await.unwrap_or(false)
 }
 
 /// Returns whether the namespace is gone, or was empty and is finalized.
-async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<bool, String> {
+async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {
     // The name may belong to a new namespace by now.
     if !is_terminating(namespaces, name).await? {
         return Ok(true);
@@ -115,7 +115,7 @@ async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<b
 
 /// Deletes a namespace's content; returns what remains. Pods are deleted first, because they may
 /// need the other objects to shut down cleanly.
-async fn empty(namespaces: &ResourceClient, namespace: &str) -> Result<Remains, String> {
+async fn empty(namespaces: &ResourceClient, namespace: &str) -> Result<Remains, Error> {
     let is_pods =
         |store: &&Arc<ObjectStore>| store.resource.is_typed() && store.resource.kind.kind == "Pod";
     let served = namespaces.client.served();
@@ -145,8 +145,8 @@ async fn delete_all(
     store: &Arc<ObjectStore>,
     namespace: &str,
     remains: &mut Remains,
-) -> Result<(), String> {
-    store.cache.wait_until(Freshness::Consistent).await.map_err(|e| e.to_string())?;
+) -> Result<(), Error> {
+    store.cache.wait_until(Freshness::Consistent).await?;
     let deletion = Deletion { registry: &namespaces.client, resource: &store.resource, store };
     let mut result = Ok(());
     for entry in &store.peek_in(namespace) {
@@ -164,8 +164,8 @@ async fn delete_all(
                 remains.add(&resource.described.plural, &resource.kind.group, finalizers);
             }
             Err(status) if status.code == 404 => {}
-            Err(status) if !may_continue(namespaces, namespace).await => return Err(status.message),
-            Err(status) => result = result.and(Err(status.message)),
+            Err(status) if !may_continue(namespaces, namespace).await => return Err(status.into()),
+            Err(status) => result = result.and(Err(status.into())),
         }
     }
     result
@@ -176,7 +176,7 @@ async fn update_status(
     namespaces: &ResourceClient,
     name: &str,
     remains: &Remains,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::STATUS);
     let now = namespaces.client.clock.timestamp().to_string();
     let propose = |live: &Value| {
@@ -186,12 +186,12 @@ async fn update_status(
     match context.update(propose).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
-        Err(status) => Err(status.message),
+        Err(status) => Err(status.into()),
     }
 }
 
 /// Removes the `kubernetes` finalizer. Removing the last finalizer deletes the namespace.
-async fn finalize(namespaces: &ResourceClient, name: &str) -> Result<(), String> {
+async fn finalize(namespaces: &ResourceClient, name: &str) -> Result<(), Error> {
     let context = namespaces.context(FIELD_MANAGER, "", name, Subresource::FINALIZE);
     let propose = |live: &Value| {
         let mut object = live.clone();
@@ -203,6 +203,6 @@ async fn finalize(namespaces: &ResourceClient, name: &str) -> Result<(), String>
     match context.update(propose).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
-        Err(status) => Err(status.message),
+        Err(status) => Err(status.into()),
     }
 }

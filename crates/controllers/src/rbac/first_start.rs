@@ -14,21 +14,21 @@ use registry::Subresource;
 use registry::internal::create_copy;
 use registry::objects::metadata;
 
-use super::{FIELD_MANAGER, GROUP, PLURALS, client_of, create_defaults, ensure};
+use super::{FIELD_MANAGER, GROUP, PLURALS, client_of, ensure, try_create_defaults};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::watched::find_all;
 
 /// Creates or reconciles the default roles and bindings of a release.
-pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), String> {
+pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
     // Copies pass no admission, so they would not be charged to a quota.
     let quotas = ResourceClient::find(client, "", "resourcequotas").ok();
     if clients.iter().chain(&quotas).any(|it| !it.store.cache.peek_list().entries.is_empty()) {
-        return create_defaults(client, objects_for(features)).await;
+        return try_create_defaults(client, objects_for(features)).await;
     }
-    let lines: Vec<_> =
-        policy_lines(features).collect::<Result<_, _>>().map_err(|error| error.to_string())?;
+    let lines: Vec<_> = policy_lines(features).collect::<Result<_, _>>()?;
     let mut forms = BTreeMap::<_, Vec<_>>::new();
     for line in &lines {
         forms.entry(line.form()).or_default().push(line);
@@ -36,10 +36,9 @@ pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(),
     try_join_all(forms.values().map(|alike| create_alike(&clients, alike))).await.map(drop)
 }
 
-async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Result<(), String> {
-    let object = |line: &PolicyLine| line.object().map_err(|error| error.to_string());
+async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Result<(), Error> {
     let Some((first, others)) = lines.split_first() else { return Ok(()) };
-    let first = object(first)?;
+    let first = first.object()?;
     let client = client_of(clients, &first)?;
     let (namespace, name) = (metadata::text(&first, "namespace"), metadata::text(&first, "name"));
     let context = client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);
@@ -47,20 +46,16 @@ async fn create_alike(clients: &[ResourceClient], lines: &[&PolicyLine]) -> Resu
     let Ok(model) = created.await else {
         // Another replica was first, or the store fails.
         for line in lines {
-            ensure(clients, &object(line)?).await?;
+            ensure(clients, &line.object()?).await?;
         }
         return Ok(());
     };
-    let copy = async |line: &PolicyLine| match create_copy(
-        &client.store,
-        &model,
-        line.name(),
-        line.content(),
-    )
-    .await
-    {
-        Ok(()) | Err(storage::Error::KeyExists(_)) => Ok(()),
-        Err(error) => Err(format!("{} {}: {error}", client.store.resource.kind.kind, line.name())),
+    let copy = async |line: &PolicyLine| {
+        let kind = &client.store.resource.kind.kind;
+        match create_copy(&client.store, &model, line.name(), line.content()).await {
+            Ok(()) | Err(storage::Error::KeyExists(_)) => Ok(()),
+            Err(error) => Err(Error::of_object(kind, line.name(), error)),
+        }
     };
     try_join_all(others.iter().map(|line| copy(line))).await.map(drop)
 }
@@ -96,7 +91,7 @@ mod tests {
         for features in Release::all().map(Features::of).chain([all_gates.unwrap()]) {
             let (copied, written) = (new_store().await, new_store().await);
             bootstrap_policy(&copied, features).await.unwrap();
-            create_defaults(&written, objects_for(features)).await.unwrap();
+            try_create_defaults(&written, objects_for(features)).await.unwrap();
             let (copied, written) = (stored(&copied), stored(&written));
             assert!(written.len() > 100 && copied.len() == written.len());
             copied.iter().zip(&written).for_each(|(copied, written)| assert_eq!(copied, written));

@@ -14,6 +14,7 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
 use crate::watched::find_all;
@@ -35,19 +36,28 @@ pub async fn create_defaults(
     client: &Client,
     objects: impl Iterator<Item = Result<Value, BootstrapError>>,
 ) -> Result<(), String> {
+    try_create_defaults(client, objects).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_create_defaults(
+    client: &Client,
+    objects: impl Iterator<Item = Result<Value, BootstrapError>>,
+) -> Result<(), Error> {
     let clients = &find_all(client, GROUP, &PLURALS)?;
-    let writes = objects.map(|object| async move {
-        ensure(clients, &object.map_err(|error| error.to_string())?).await
-    });
+    let writes = objects.map(|object| async move { ensure(clients, &object?).await });
     stream::iter(writes).buffer_unordered(CONCURRENCY).try_collect::<()>().await
 }
 
 /// Loads the stored roles and bindings, now and after every change.
 pub async fn start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), String> {
+    try_start(client, rbac).await.map_err(|error| error.to_string())
+}
+
+pub(crate) async fn try_start(client: &Client, rbac: &Arc<RbacAuthorizer>) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
     let mut informer = Informer::new(client, is_policy);
     for ResourceClient { store, .. } in &clients {
-        store.cache.wait_until(Freshness::Consistent).await.map_err(|error| error.to_string())?;
+        store.cache.wait_until(Freshness::Consistent).await?;
     }
     informer.catch_up();
     reload(&clients, rbac);
@@ -106,14 +116,14 @@ fn read(policy: &mut PolicyObjects, store: &ObjectStore, entry: &ObjectEntry) ->
 fn client_of<'a>(
     clients: &'a [ResourceClient],
     object: &Value,
-) -> Result<&'a ResourceClient, String> {
+) -> Result<&'a ResourceClient, Error> {
     let kind = object["kind"].as_str().unwrap_or_default();
     let found = clients.iter().find(|client| client.store.resource.kind.kind == kind);
-    found.ok_or_else(|| format!("{kind} is no kind of policy"))
+    found.ok_or_else(|| Error::NotPolicy(kind.to_owned()))
 }
 
 /// Creates a default role or binding, or reconciles the stored one if it allows that.
-async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), String> {
+async fn ensure(clients: &[ResourceClient], object: &Value) -> Result<(), Error> {
     let resource_client = client_of(clients, object)?;
     let (namespace, name) = (metadata::text(object, "namespace"), metadata::text(object, "name"));
     let context = resource_client.context(FIELD_MANAGER, namespace, name, Subresource::NONE);

@@ -18,11 +18,12 @@ use simulation::{CONTROLLERS, Cluster, Millis, Resource};
 use self::runner::Runner;
 use self::writer::Rescale;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::{Client, Controllers};
 
 /// Creates the missing nodes and StorageClass and starts the controllers, if nodes are simulated.
 pub async fn start(client: &Client, enabled: &Controllers) -> Result<(), String> {
-    start_with(client, enabled, None, None).await
+    start_with(client, enabled, None, None).await.map_err(|error| error.to_string())
 }
 
 pub(crate) async fn start_with(
@@ -30,15 +31,15 @@ pub(crate) async fn start_with(
     enabled: &Controllers,
     signer: Option<Arc<dyn Signer>>,
     rescale: Option<Rescale>,
-) -> Result<(), String> {
+) -> Result<(), Error> {
     let Some(settings) = &enabled.simulation else { return Ok(()) };
-    let rules = settings.options.rules.parse().map_err(|why| format!("--simulate-state: {why}"))?;
+    let rules = settings.options.rules.parse().map_err(Error::SimulationRules)?;
     let mut cluster = Cluster::new(*client.features());
     internal::configure(&mut cluster, rules, signer);
     for resource in Resource::all().filter(|resource| !internal::is_optional(*resource)) {
         client_for(client, resource)?;
     }
-    let failed = |status: Status| format!("--simulate-nodes: {}", status.message);
+    let failed = |status: Status| Error::SimulatedObject(Box::new(status));
     let (nodes, version) =
         (client_for(client, Resource::Node)?, client.features().release().git_version());
     for index in 0..settings.nodes {
@@ -90,7 +91,7 @@ async fn add_node(nodes: &ResourceClient, node: Value) -> Result<(), Status> {
     context.update(untainted).await.map(drop)
 }
 
-fn client_for(client: &Client, resource: Resource) -> Result<ResourceClient, String> {
+fn client_for(client: &Client, resource: Resource) -> Result<ResourceClient, Error> {
     ResourceClient::find(client, resource.group(), resource.plural())
 }
 

@@ -94,7 +94,7 @@ impl Writer {
     async fn write(&self, step: &mut Step) -> Result<Value, Status> {
         let (object, Write { verb, resource, .. }) = (step.write.object.take(), &step.write);
         let (verb, resource) = (*verb, *resource);
-        let client = client_for(&self.client, resource).map_err(Status::other)?;
+        let client = client_for(&self.client, resource)?;
         let [namespace, name] =
             ["namespace", "name"].map(|field| metadata::text(&object, field).to_owned());
         let subresource =
@@ -155,7 +155,7 @@ impl Writer {
     }
 
     async fn record(&self, Recorded { object: new, is_counted }: &Recorded) -> Result<(), Status> {
-        let events = ResourceClient::find(&self.client, "", "events").map_err(Status::other)?;
+        let events = ResourceClient::find(&self.client, "", "events")?;
         let [namespace, name] = ["namespace", "name"].map(|field| metadata::text(new, field));
         let context = events.context(self.manager, namespace, name, Subresource::NONE);
         if events.store.cache.peek(&context.resource.key(namespace, name)).is_none() {

@@ -13,6 +13,7 @@ use super::objects::{Cluster, SystemObject, endpoints, service};
 use super::server_leases::ServerLeases;
 use super::{FIELD_MANAGER, ensure, reconcile, write};
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::{Client, leadership};
 
 const PERIOD: Duration = Duration::from_secs(2);
@@ -80,19 +81,19 @@ impl EndpointReconciler {
         leadership::hand_over(&self.client).await;
     }
 
-    async fn pass(&mut self) -> Result<bool, String> {
+    async fn pass(&mut self) -> Result<bool, Error> {
         let now = self.client.clock.timestamp().unix_seconds();
-        self.leases.maintain(now).await.map_err(|error| error.to_string())?;
+        self.leases.maintain(now).await?;
         self.update_objects().await
     }
 
-    async fn leave(&self) -> Result<bool, String> {
-        self.leases.give_up().await.map_err(|error| error.to_string())?;
+    async fn leave(&self) -> Result<bool, Error> {
+        self.leases.give_up().await?;
         self.update_objects().await
     }
 
     /// Returns whether there was nothing to change.
-    async fn update_objects(&self) -> Result<bool, String> {
+    async fn update_objects(&self) -> Result<bool, Error> {
         let client = &self.client;
         if leadership::is_led_by_earlier_version(client) {
             // That replica would undo every change.
@@ -101,7 +102,7 @@ impl EndpointReconciler {
         // Read before the leases, so that a write cannot replace the result of newer leases.
         let cached = RESOURCES
             .map(|(group, plural, _)| client.served().object(group, plural, NAMESPACE, NAME));
-        let servers = self.leases.servers().await.map_err(|error| error.to_string())?;
+        let servers = self.leases.servers().await?;
         let wanted = wanted_objects(&servers, self.service_address);
 
         let mut was_right = true;
@@ -116,7 +117,7 @@ impl EndpointReconciler {
                 continue;
             };
             let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose();
-            let canonical = canonical.map_err(|status| status.message)?;
+            let canonical = canonical?;
             let corrected = |live: &Value| match wanted.zip(canonical.as_ref()) {
                 Some((wanted, canonical)) => reconcile(live, canonical, wanted.kept),
                 None => objects.canonical(&without(live, addresses?)?).ok(),
@@ -131,7 +132,7 @@ impl EndpointReconciler {
             };
             let context =
                 objects.context(FIELD_MANAGER, NAMESPACE, NAME, registry::Subresource::NONE);
-            write(&context, unless_changed).await.map_err(|status| status.message)?;
+            write(&context, unless_changed).await?;
         }
         Ok(was_right)
     }

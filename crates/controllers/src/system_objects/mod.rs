@@ -18,6 +18,7 @@ pub use self::objects::{ClusterInfo, advertised_address};
 use self::start::{OptionalObjects, start_system_objects};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::error::Error;
 use crate::isolation::unless_rejected;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
@@ -41,7 +42,8 @@ pub async fn start_with(
     cas: watch::Receiver<TrustedCas>,
 ) -> Result<(), String> {
     let optional = OptionalObjects { keeps_endpoints, keeps_account: true };
-    if let Some(endpoints) = start_system_objects(client, info, optional, cas).await? {
+    let started = start_system_objects(client, info, optional, cas).await;
+    if let Some(endpoints) = started.map_err(|error| error.to_string())? {
         client.spawn(endpoints.run_until(client.stop.clone()));
     }
     Ok(())
@@ -53,7 +55,7 @@ async fn repair_addresses(client: &Client, services: &ServiceNetwork) {
     }
 }
 
-async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), String> {
+async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), Error> {
     // Namespaces must exist before the objects in them.
     let (inside, outside): (Vec<_>, Vec<_>) =
         required.iter().partition(|required| !required.namespace.is_empty());
@@ -64,7 +66,7 @@ async fn pass(client: &Client, required: &[SystemObject]) -> Result<(), String> 
     Ok(())
 }
 
-async fn ensure(client: &Client, required: &SystemObject) -> Result<(), String> {
+async fn ensure(client: &Client, required: &SystemObject) -> Result<(), Error> {
     // The API group may be disabled.
     let Ok(resource_client) = ResourceClient::find(client, required.group, required.plural) else {
         return Ok(());

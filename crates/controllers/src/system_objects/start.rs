@@ -10,6 +10,7 @@ use super::endpoints::EndpointReconciler;
 use super::objects::{Cluster, SystemObject, required};
 use super::{ClusterInfo, TrustedCas, api_services, authentication, pass, repair_addresses};
 use crate::Client;
+use crate::error::Error;
 
 pub(super) const PERIOD: Duration = Duration::from_secs(60);
 /// Replicas that start together compete for the address of the `kubernetes` Service. If the winner
@@ -33,7 +34,7 @@ pub async fn start_system_objects(
     info: &ClusterInfo<'_>,
     OptionalObjects { keeps_endpoints, keeps_account }: OptionalObjects,
     cas: watch::Receiver<TrustedCas>,
-) -> Result<Option<EndpointReconciler>, String> {
+) -> Result<Option<EndpointReconciler>, Error> {
     let cluster = Cluster::new(client, info);
     let mut required = required(&cluster);
     let services = info.services.clone();

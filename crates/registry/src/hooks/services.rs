@@ -164,7 +164,7 @@ impl ServiceNetwork {
             ports: self.ports,
             address_is_taken: &is_taken,
             port_is_taken: &|port| taken.contains(&port),
-            random: uuid::Uuid::new_v4().as_u64_pair().0,
+            random: fastrand::u64(..),
         };
         let name = metadata::text(object, "name").to_owned();
         // The tentative allocation of a real write is a dry run without a user.

@@ -213,9 +213,7 @@ async fn service(call: &Call<'_>) -> Result<Backend, Status> {
         Some(_) if kubelet_flags(call).is_none() => return Err(unreachable(NO_CONNECTIONS)),
         _ => {}
     }
-    let random = uuid::Uuid::new_v4().as_fields().0 as usize;
-    let first = random.checked_rem(ready.len()).unwrap_or_default();
-    ready.rotate_left(first);
+    fastrand::shuffle(&mut ready);
     let pod = |name: &str| served.object("", "pods", &call.namespace, name);
     match ready.into_iter().find(|(address, _)| is_of_pod(address, &call.namespace, pod)) {
         Some((address, port)) => target.backend(call, address.text("ip"), port),

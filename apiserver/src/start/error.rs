@@ -1,0 +1,91 @@
+//! Why a start failed.
+
+use std::io;
+
+use controllers::internal::Error as ControllerError;
+use storage::cache::ReadError;
+
+use super::load::ManifestError;
+use crate::data::store;
+
+type Cause = Box<dyn std::error::Error + Send + Sync>;
+
+/// Why a server did not become ready. The message of each variant names the cause.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum StartError {
+    /// Flags are unknown, have wrong values or contradict each other. There is one message for each.
+    #[error("{}", .0.join("; "))]
+    Flags(Vec<String>),
+    /// A file that a flag names cannot be read or written, or its content is wrong. Examples are an
+    /// audit policy, a token file and the kubeconfig.
+    #[error(transparent)]
+    File(Cause),
+    /// A certificate or key for serving, for clients or for tokens cannot be read, made or saved.
+    #[error(transparent)]
+    Certificate(Cause),
+    /// A manifest cannot be read or was rejected.
+    #[error(transparent)]
+    Manifest(#[from] ManifestError),
+    /// The server cannot listen, usually because the port is taken.
+    #[error("cannot listen on {address}: {cause}")]
+    #[non_exhaustive]
+    Listen {
+        /// The address from the flags.
+        address: std::net::SocketAddr,
+        /// The error of the operating system.
+        cause: io::Error,
+    },
+    /// The store cannot be opened, read, decrypted or written.
+    #[error(transparent)]
+    Store(Cause),
+    /// A built-in controller could not create the first objects.
+    #[error(transparent)]
+    Controller(Cause),
+    /// The operating system gave the server no thread.
+    #[error("cannot start threads: {0}")]
+    Threads(io::Error),
+    /// The start panicked, which is a bug in the server.
+    #[error("the start panicked")]
+    Panicked,
+}
+
+impl StartError {
+    pub(super) fn flag(message: impl Into<String>) -> Self {
+        Self::Flags(vec![message.into()])
+    }
+
+    pub(super) fn file(cause: impl Into<Cause>) -> Self {
+        Self::File(cause.into())
+    }
+
+    pub(super) fn certificate(cause: impl Into<Cause>) -> Self {
+        Self::Certificate(cause.into())
+    }
+
+    pub(super) fn store(cause: impl Into<Cause>) -> Self {
+        Self::Store(cause.into())
+    }
+
+    pub(super) fn controller(error: ControllerError) -> Self {
+        match error {
+            ControllerError::ResourceDisabled { .. } | ControllerError::SimulationRules(_) => {
+                Self::flag(error.to_string())
+            }
+            ControllerError::Store(_) | ControllerError::Read(ReadError::Store(_)) => {
+                Self::store(error)
+            }
+            _ => Self::Controller(error.into()),
+        }
+    }
+}
+
+impl From<store::Error> for StartError {
+    fn from(error: store::Error) -> Self {
+        match error {
+            // The files with which to connect to etcd.
+            store::Error::Flags(cause) => Self::file(cause),
+            other => Self::store(other),
+        }
+    }
+}

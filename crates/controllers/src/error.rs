@@ -1,0 +1,75 @@
+//! Why a controller cannot start, or one of its passes failed.
+
+use api::status::Status;
+use auth::authorize::rbac::bootstrap::BootstrapError;
+use simulation::internal::StateError;
+use storage::cache::ReadError;
+
+/// Why a controller cannot start, or one of its passes failed.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    /// A resource that the controller needs is not served.
+    #[error("a controller needs {plural}, which --runtime-config disables")]
+    ResourceDisabled {
+        /// The resource.
+        plural: String,
+    },
+    /// A read from a cache failed.
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] storage::Error),
+    /// The registry answered a request with this Status.
+    #[error("{}", .0.message)]
+    Request(Box<Status>),
+    /// One of several objects could not be written.
+    #[error("{resource} {name}: {cause}")]
+    Object {
+        /// What precedes the name in the message, usually the object's resource or kind.
+        resource: String,
+        /// The object's name.
+        name: String,
+        /// Why the write failed.
+        cause: Box<Self>,
+    },
+    /// Several writes of one pass failed.
+    #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
+    Several(Vec<Self>),
+    /// The built-in roles and bindings cannot be read.
+    #[error(transparent)]
+    DefaultPolicy(#[from] BootstrapError),
+    /// An object among the default roles and bindings has this other kind.
+    #[error("{0} is no kind of policy")]
+    NotPolicy(String),
+    /// The default FlowSchemas and priority levels could not be stored.
+    #[error("the flow control objects could not be made in time")]
+    FlowControlTimeout,
+    /// The value of `--simulate-state` is wrong.
+    #[error("--simulate-state: {0}")]
+    SimulationRules(StateError),
+    /// A simulated node or the StorageClass was not created.
+    #[error("--simulate-nodes: {}", .0.message)]
+    SimulatedObject(Box<Status>),
+}
+
+impl Error {
+    /// Names the object whose write failed.
+    pub(crate) fn of_object(resource: &str, name: &str, cause: impl Into<Self>) -> Self {
+        let cause = Box::new(cause.into());
+        Self::Object { resource: resource.to_owned(), name: name.to_owned(), cause }
+    }
+}
+
+impl From<Status> for Error {
+    fn from(status: Status) -> Self {
+        Self::Request(Box::new(status))
+    }
+}
+
+/// For a step that reports a Status, as a write does.
+impl From<Error> for Status {
+    fn from(error: Error) -> Self {
+        Self::other(error.to_string())
+    }
+}
