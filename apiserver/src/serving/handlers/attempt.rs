@@ -17,9 +17,12 @@ pub(super) struct Attempt<'a> {
 }
 
 impl Call<'_> {
-    /// `None` unless the write is to be recorded.
+    /// Begins the record of a write for `stale-check`. `None` in a dry run, or if nothing is recorded.
     pub(super) fn attempt(&self, name: &str, dry_run: bool) -> Option<Attempt<'_>> {
-        let record = self.server.write_record.as_deref().filter(|_| !dry_run)?;
+        if dry_run {
+            return None;
+        }
+        let record = self.server.write_record.as_deref()?;
         let before = self.store.cache.peek(&self.resource.key(&self.namespace, name));
         Some(Attempt { call: self, record, before })
     }

@@ -19,6 +19,7 @@ use registry::write::RawJson;
 use registry::write::WriteContext;
 use registry::write::{WriteOptions, Written};
 
+/// Serves a POST to a collection.
 pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Create)?;
@@ -27,8 +28,9 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
         call.request.record.warn(warning);
     }
     let attempt = call.attempt(metadata::text(&object, "name"), options.dry_run);
-    let written =
-        call.context(&options, "").with_raw_json(RawJson::sent(raw)).create(object).await?;
+    // The URL of a POST has no name.
+    let context = call.context(&options, "").with_raw_json(RawJson::sent(raw));
+    let written = context.create(object).await?;
     if let Some(attempt) = attempt {
         attempt.wrote(201, &written);
     }
@@ -39,13 +41,15 @@ pub(super) async fn create(mut call: Call<'_>) -> Result<Reply, Status> {
 impl Call<'_> {
     /// Notes for `--log-creates` that this request has created an object.
     pub(super) fn log_create(&self, options: &WriteQuery) {
-        if let Some(log) = self.server.create_log.as_ref().filter(|_| !options.dry_run) {
+        if !options.dry_run
+            && let Some(log) = &self.server.create_log
+        {
             log.note(&self.resource);
         }
     }
 
-    /// The write with which `update` creates a missing object. It is one to the main resource even
-    /// if `update` is to the status, so that it skips no authorization, admission or allocation.
+    /// The context in which an update creates its missing object. This always writes the main resource,
+    /// even if the update was to the status, so that no authorization, admission or allocation is skipped.
     pub(super) fn creating(
         &self,
         options: &WriteQuery,
@@ -56,7 +60,8 @@ impl Call<'_> {
         WriteContext { subresource: Subresource::NONE, ..context }
     }
 
-    /// Creates an object whose managedFields are already set.
+    /// Creates an object whose managedFields are already set. A create through the status subresource
+    /// has additional rules.
     pub(super) async fn create_tracked(
         &self,
         context: &WriteContext<'_>,
@@ -92,7 +97,8 @@ impl Call<'_> {
         }
     }
 
-    /// The object in the body, with defaults, its raw JSON, and the body itself.
+    /// Reads and decodes the body. Returns the object with its defaults, the exact text of its
+    /// `RawExtension` fields, and the body itself.
     pub(super) async fn read_object(
         &mut self,
         options: &WriteQuery,
@@ -112,12 +118,12 @@ impl Call<'_> {
         let mut object = read.object;
         self.resource.apply_defaults(&mut object);
         self.request.record.audit.note_object(&object, || {
-            let mut told = object.clone();
-            self.resource.drop_empty(&mut told);
+            let mut audited = object.clone();
+            self.resource.drop_empty(&mut audited);
             if self.resource.is_typed() {
-                self.resource.set_type_meta(&mut told);
+                self.resource.set_type_meta(&mut audited);
             }
-            told
+            audited
         });
         Ok((object, read.raw, text))
     }

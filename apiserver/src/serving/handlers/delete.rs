@@ -16,7 +16,7 @@ use crate::serving::request::read_body;
 use crate::serving::response::Reply;
 
 /// The fields of DeleteOptions, in the order in which the audit log shows them.
-const TOLD_OPTIONS: [&str; 6] = [
+const AUDITED_OPTIONS: [&str; 6] = [
     "gracePeriodSeconds",
     "preconditions",
     "orphanDependents",
@@ -25,6 +25,7 @@ const TOLD_OPTIONS: [&str; 6] = [
     "ignoreStoreReadErrorWithClusterBreakingPotential",
 ];
 
+/// Serves a DELETE of one object. Depending on the kind, the response is the object or a Status.
 pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?;
@@ -37,8 +38,8 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
         attempt.deleted();
     }
     match deleted {
-        // The empty result of a dry run is returned for every kind.
-        // The empty object of a dry run is not for a conversion webhook.
+        // A dry run that removes the last finalizer yields an empty object, as in kube-apiserver. It is
+        // returned for every kind, and never sent to a conversion webhook.
         Deleted::Gone(object) if object.metadata.name.is_empty() => {
             call.presenter(accepted)?.object(200, &object)
         }
@@ -69,6 +70,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
     }
 }
 
+/// Serves a DELETE of a collection: lists the matching objects, deletes them one by one, and returns the list.
 pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = call.delete_options().await?.for_many()?;
@@ -84,11 +86,11 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     call.warn_of_orphans(&options);
     for entry in page.entries.iter() {
         let name = &entry.object.metadata.name;
-        // The request succeeds, as on kube-apiserver, but what the cluster needs stays.
+        // Protected objects, such as the namespace `default`, are skipped, and the request still succeeds.
         if call.resource.strategy.deletion_refusal(name).is_some() {
             continue;
         }
-        // An abandoned request ends here, between two deletions.
+        // This lets a request whose client has left be dropped between two deletions.
         tokio::task::yield_now().await;
         work::announce(Cost::parsing(entry.bytes)).await;
         let deletion = call.deletion();
@@ -105,16 +107,17 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
 
 /// The options for the audit log, in kube-apiserver's internal version.
 fn audited(options: &Value) -> bytes::Bytes {
-    let mut told = json!({ "kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal" });
-    for member in TOLD_OPTIONS {
+    let mut shown = json!({ "kind": "DeleteOptions", "apiVersion": "meta.k8s.io/__internal" });
+    for member in AUDITED_OPTIONS {
         if let Some(value) = options.get(member).filter(|value| !value.is_null()) {
-            told[member] = value.clone();
+            shown[member] = value.clone();
         }
     }
-    codec::json::to_vec(&told).into()
+    codec::json::to_vec(&shown).into()
 }
 
 impl Call<'_> {
+    /// Warns if the kind orphans its dependents by default, as a Job does, and the client chose no policy.
     fn warn_of_orphans(&self, options: &DeleteOptions) {
         if options.propagation.is_none()
             && let Some(warning) = self.resource.strategy.traits().deletion_warning
@@ -144,7 +147,8 @@ impl Call<'_> {
     }
 }
 
-/// A Namespace is returned although OpenAPI announces a Status.
+/// Whether a DELETE returns the object instead of a Status. For a Namespace it does, although OpenAPI
+/// says otherwise.
 fn returns_deleted_object(resource: &Resource) -> bool {
     resource.described.returns_deleted_object
         || (&*resource.kind.group, &*resource.kind.kind) == ("", "Namespace")

@@ -42,28 +42,29 @@ impl PatchType {
     pub(super) fn of(request: &Authorized, resource: &Resource) -> Result<Self, Status> {
         let content_type = request.header(&CONTENT_TYPE);
         let content_type = content_type.split(';').next().unwrap_or_default().trim();
-        let typed = resource.is_typed();
-        let mut offered = Self::ALL.iter().filter(|(of, _)| typed || *of != Self::Strategic);
-        let found = offered.clone().find(|(_, name)| *name == content_type);
-        found.map(|(of, _)| *of).ok_or_else(|| {
-            if typed {
-                let message = "415: Unsupported Media Type";
-                return Status::media_type(415, Reason::UnsupportedMediaType, message)
-                    .with_details(Details::default());
-            }
-            let names: Vec<&str> = offered.by_ref().map(|(_, name)| *name).collect();
-            unknown_format(&names)
-        })
+        let is_offered = |patch_type| resource.is_typed() || patch_type != Self::Strategic;
+        let offered = || Self::ALL.into_iter().filter(|(patch_type, _)| is_offered(*patch_type));
+        if let Some((patch_type, _)) = offered().find(|(_, name)| *name == content_type) {
+            return Ok(patch_type);
+        }
+        if resource.is_typed() {
+            let message = "415: Unsupported Media Type";
+            return Err(Status::media_type(415, Reason::UnsupportedMediaType, message)
+                .with_details(Details::default()));
+        }
+        let names: Vec<&str> = offered().map(|(_, name)| name).collect();
+        Err(unknown_format(&names))
     }
 }
 
+/// Serves a PATCH. After a conflict, the patch is applied again to the newer object.
 pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let text = read_body(&mut call.request.body).await?;
     let write = if patch_type == PatchType::Apply { Write::Apply } else { Write::Patch };
     let options = WriteQuery::read(&call.request.query, write)?;
     if patch_type == PatchType::Apply {
-        let applied = applied(&text)?;
+        let applied = parse_applied(&text)?;
         call.request.record.audit.note_request(|| sorted(&applied.object));
         return apply(call, &options, applied, accepted).await;
     }
@@ -85,6 +86,7 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         needs_version: resource.is_typed(),
         decode: &|value| context.decode(value),
     };
+    // Only the warnings of the last attempt are kept.
     let warnings = parking_lot::Mutex::new(Vec::new());
     let attempt = call.attempt(&call.name, options.dry_run);
     let written = context
@@ -100,7 +102,9 @@ pub(super) async fn patch(mut call: Call<'_>, patch_type: PatchType) -> Result<R
         attempt.wrote(200, written);
     }
     // The warnings are sent even if the write failed.
-    warnings.into_inner().into_iter().for_each(|warning| call.request.record.warn(warning));
+    for warning in warnings.into_inner() {
+        call.request.record.warn(warning);
+    }
     let written = written?;
     call.respond(200, &written, accepted)
 }
@@ -118,9 +122,9 @@ struct Applied {
     repeated_keys: RepeatedKeys,
 }
 
-fn applied(text: &[u8]) -> Result<Applied, Status> {
-    // kube-apiserver parses the body twice, and a body that starts with `{` fails only in the
-    // second.
+fn parse_applied(text: &[u8]) -> Result<Applied, Status> {
+    // kube-apiserver parses the body in two steps, and its message names the step that failed. A body
+    // that starts with `{` always passes the first.
     let phase = match text.trim_ascii_start().first() {
         Some(b'{') => "decoding patch: error converting YAML to JSON",
         _ => "encoding patch",
@@ -130,6 +134,7 @@ fn applied(text: &[u8]) -> Result<Applied, Status> {
     Ok(Applied { object: tree.into_value(), repeated_keys })
 }
 
+/// Serves a server-side apply, which creates the object if it is missing.
 async fn apply(
     call: Call<'_>,
     options: &WriteQuery,
@@ -159,9 +164,9 @@ async fn apply(
         }
         call.create_tracked(&context, object).await
     };
-    let create = (call.subresource.is_none()
-        || call.resource.strategy.traits().is_created_by_status_apply)
-        .then_some(create);
+    let may_create =
+        call.subresource.is_none() || call.resource.strategy.traits().is_created_by_status_apply;
+    let create = may_create.then_some(create);
     let attempt = call.attempt(&call.name, options.dry_run);
     let (code, written) = update_or_create(&context, |live| apply(Some(live)), create).await?;
     if let Some(attempt) = attempt {

@@ -15,6 +15,7 @@ use registry::write::{RawJson, UpdatedObject, WriteContext, Written};
 /// The maximum number of attempts if other clients keep creating and deleting the object.
 const TRIES: u32 = 10;
 
+/// Serves a PUT of an object or of a subresource.
 pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let accepted = call.negotiate(&accept::OBJECT)?;
     let options = WriteQuery::read(&call.request.query, Write::Update)?;
@@ -25,11 +26,15 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     let context = call.context(&options, &call.name).with_raw_json(RawJson::sent(raw));
     context.check_name(&object)?;
     call.check_name()?;
-    let respelt = call.resource.is_typed().then(|| {
-        with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body))
-    });
+    // Decoding normalises quantities, such as `0.5` to `500m`. Inside atomic lists, kube-apiserver's
+    // managedFields compare them as they were sent.
+    let mut as_sent = None;
+    if call.resource.is_typed() {
+        as_sent =
+            with_sent_quantities(call.resource.type_def(), &object, || api::json::parse(&body));
+    }
     let attempt = call.attempt(&call.name, options.dry_run);
-    let (code, written) = put(&call, &options, &context, &object, respelt.flatten()).await?;
+    let (code, written) = put(&call, &options, &context, &object, as_sent).await?;
     if let Some(attempt) = attempt {
         attempt.wrote(code, &written);
     }
@@ -39,27 +44,27 @@ pub(super) async fn update(mut call: Call<'_>) -> Result<Reply, Status> {
     call.respond(code, &written, accepted)
 }
 
-/// Updates the object, or creates it if the resource allows create on update. managedFields see
-/// `respelt` in its place.
+/// Replaces the stored object, or creates it if the resource allows that. Returns the status code and
+/// the result. If `as_sent` is given, managedFields are computed from it instead of from `object`.
 async fn put(
     call: &Call<'_>,
     options: &WriteQuery,
     context: &WriteContext<'_>,
     object: &Value,
-    respelt: Option<Value>,
+    as_sent: Option<Value>,
 ) -> Result<(u16, Written), Status> {
     let uid = metadata::uid(object);
     let propose = |live: &Value| {
         let mut object = object.clone();
-        if let Some(respelt) = &respelt {
-            let mut tracked = context.track_fields(Some(live), respelt.clone());
+        if let Some(as_sent) = &as_sent {
+            let mut tracked = context.track_fields(Some(live), as_sent.clone());
             metadata::set(
                 &mut object,
                 "managedFields",
                 tracked["metadata"]["managedFields"].take(),
             );
         }
-        Ok(UpdatedObject { object, applied: respelt.is_some(), uid: uid.clone() })
+        Ok(UpdatedObject { object, applied: as_sent.is_some(), uid: uid.clone() })
     };
     let create = || async {
         let creating = call.creating(options, context);
@@ -72,8 +77,8 @@ async fn put(
         }
         call.create_tracked(&creating, context.track_fields(None, new)).await
     };
-    let creates = context.resource.strategy.traits().allows_create_on_update;
-    update_or_create(context, propose, creates.then_some(create)).await
+    let may_create = context.resource.strategy.traits().allows_create_on_update;
+    update_or_create(context, propose, may_create.then_some(create)).await
 }
 
 /// Updates the object, or calls `create` if it is missing, and also returns the status code.
@@ -85,6 +90,7 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
 ) -> Result<(u16, Written), Status> {
     let key = context.resource.key(context.namespace, context.name);
     for _ in 0..TRIES {
+        // The cache is asked first, because `live` may have to wait for etcd.
         if let Some(create) = &create
             && context.store.cache.peek(&key).is_none()
             && context.live().await?.is_none()
@@ -95,9 +101,11 @@ pub(super) async fn update_or_create<F: Future<Output = Result<Written, Status>>
             }
         }
         let updated = context.update(&propose).await;
-        // NotFound may also be about another object that this one refers to.
-        let is_missed = matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }));
-        if !is_missed || create.is_none() || context.live().await?.is_some() {
+        // NotFound can also be about another object, such as the namespace, so `live` must confirm it.
+        let was_deleted_meanwhile = create.is_some()
+            && matches!(updated, Err(Status { reason: Some(Reason::NotFound), .. }))
+            && context.live().await?.is_none();
+        if !was_deleted_meanwhile {
             return Ok((200, updated?));
         }
     }

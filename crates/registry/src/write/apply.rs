@@ -19,43 +19,71 @@ impl WriteContext<'_> {
         applied: &Value,
         force: bool,
     ) -> Result<UpdatedObject, Status> {
-        let applying = self.with_endpoint(|endpoint, writer| {
+        let (merged, conversion_failure) = self.with_endpoint(|endpoint, writer| {
             patch::managed::apply(endpoint, live, applied, writer, force)
         });
-        let mut object = match applying {
-            (Ok(_) | Err(ApplyError::Conflict(_)), Some(why)) => return Err(Status::other(why)),
-            (result, _) => result.map_err(errors::apply)?,
-        };
-        if self.resource.is_typed() {
-            let changed = live.filter(|live| !self.keeps_raw_texts(&object, live));
-            respell_zero_deletion_times(&mut object);
-            (object, _) = self.decode(object).map_err(Status::other)?;
-            if let Some(live) = changed.filter(|live| self.keeps_raw_texts(&object, live)) {
-                self.check_reencoding(live)?;
-            }
-        } else {
-            self.replace_malformed_times(&mut object, live)?;
-            // Metadata is typed even in a custom resource.
-            let only = Value::from_iter([("metadata", object["metadata"].take())]);
-            let mut decoded = self.resource.decode_in_place(only).map_err(Status::other)?;
-            object["metadata"] = decoded.value["metadata"].take();
-            self.resource.strategy.prune_applied(&mut object);
-            // Skip defaults in a no-op: those of only this version are never stored, and would look
-            // like a change each time.
-            if live.is_none_or(|live| desired_state(live, false) != desired_state(&object, false)) {
-                self.resource.strategy.fill_defaults(&mut object);
-            }
+        // After a failed conversion, neither the merged object nor a conflict can be trusted.
+        if let Some(why) = conversion_failure
+            && matches!(merged, Ok(_) | Err(ApplyError::Conflict(_)))
+        {
+            return Err(Status::other(why));
         }
-        // The resourceVersion is a precondition only if the body sets one. Otherwise use the live
-        // object's, which always matches.
-        let named = |object: &Value| Some(metadata::text(object, "resourceVersion").to_owned());
-        let version = named(applied).filter(|version| !version.is_empty());
-        let version = version.or_else(|| live.and_then(named));
+        let merged = merged.map_err(errors::apply)?;
+        let mut object = if self.resource.is_typed() {
+            self.decode_applied_built_in(merged, live)?
+        } else {
+            self.decode_applied_custom(merged, live)?
+        };
+        // The resourceVersion is a precondition only if the body sets one. Otherwise the live
+        // object's is used, which always matches.
+        let version = match metadata::text(applied, "resourceVersion") {
+            "" => live.map(|live| metadata::text(live, "resourceVersion")),
+            sent => Some(sent),
+        };
         metadata::set(&mut object, "resourceVersion", version.map_or(Value::Null, Value::from));
         Ok(UpdatedObject { object, applied: true, uid: None })
     }
 
-    /// A malformed time in a custom resource's metadata is an error only if the write would keep it.
+    /// Decodes and defaults the result of an apply to a built-in kind.
+    fn decode_applied_built_in(
+        &self,
+        mut merged: Value,
+        live: Option<&Value>,
+    ) -> Result<Value, Status> {
+        let was_unchanged = live.is_some_and(|live| self.keeps_raw_texts(&merged, live));
+        respell_zero_deletion_times(&mut merged);
+        let (object, _) = self.decode(merged).map_err(Status::other)?;
+        // The apply changed something, but the defaults have undone that change.
+        if let Some(live) = live
+            && !was_unchanged
+            && self.keeps_raw_texts(&object, live)
+        {
+            self.check_reencoding(live)?;
+        }
+        Ok(object)
+    }
+
+    /// Decodes the metadata of an applied custom resource, and prunes and defaults the rest by its schema.
+    fn decode_applied_custom(
+        &self,
+        mut object: Value,
+        live: Option<&Value>,
+    ) -> Result<Value, Status> {
+        self.replace_malformed_times(&mut object, live)?;
+        let only_metadata = Value::from_iter([("metadata", object["metadata"].take())]);
+        let mut decoded = self.resource.decode_in_place(only_metadata).map_err(Status::other)?;
+        object["metadata"] = decoded.value["metadata"].take();
+        self.resource.strategy.prune_applied(&mut object);
+        // An apply that changes nothing gets no defaults. Those that only this version has are never
+        // stored, so they would look like a change each time.
+        if live.is_none_or(|live| desired_state(live, false) != desired_state(&object, false)) {
+            self.resource.strategy.fill_defaults(&mut object);
+        }
+        Ok(object)
+    }
+
+    /// Replaces a malformed creationTimestamp or deletionTimestamp by the stored one, as the write would
+    /// do anyway. It is an error only in an update of the main resource where the stored object has none.
     fn replace_malformed_times(
         &self,
         object: &mut Value,

@@ -43,8 +43,12 @@ impl Conversions {
 }
 
 impl WriteContext<'_> {
-    /// Reruns `track_fields` until it misses no conversion.
-    pub(super) async fn converting<T>(&self, track_fields: impl Fn() -> T) -> Result<T, Status> {
+    /// Runs `track_fields`. If it needed a conversion that is not cached, this calls the webhook and runs
+    /// it again, until it has all that it needs.
+    pub(super) async fn with_conversions<T>(
+        &self,
+        track_fields: impl Fn() -> T,
+    ) -> Result<T, Status> {
         let Conversions(state) = &self.options.conversions;
         *state.lock() = State::default();
         for _ in 0..ROUNDS_MAX {

@@ -1,4 +1,4 @@
-//! Create.
+//! Creates an object: mutating admission, validation, validating admission, and then the commit.
 
 use api::status::Status;
 use api::strconv::parse_uint;
@@ -9,7 +9,7 @@ use validation::field::{Error, ErrorList, Path};
 
 use super::names::{generated_start, random_suffix};
 use super::{WriteContext, Written};
-use crate::admission::Mutated;
+use crate::admission::{Attributes, Mutated};
 use crate::objects::{Object, metadata};
 use crate::{Registry, errors};
 
@@ -18,7 +18,7 @@ const NAME_TRIES: u32 = 8;
 
 /// Why a new object was not stored.
 enum CreateError {
-    /// A generated name is tried again.
+    /// An object with this name exists. If the name was generated, another one is tried.
     NameTaken(Status),
     Rejected(Status),
 }
@@ -30,31 +30,30 @@ impl From<Status> for CreateError {
 }
 
 impl From<CreateError> for Status {
-    fn from((CreateError::NameTaken(status) | CreateError::Rejected(status)): CreateError) -> Self {
-        status
+    fn from(error: CreateError) -> Self {
+        match error {
+            CreateError::NameTaken(status) | CreateError::Rejected(status) => status,
+        }
     }
 }
 
 impl WriteContext<'_> {
     /// Stores a new object.
     pub async fn create(&self, object: Value) -> Result<Written, Status> {
-        self.creating(object, false).await
+        self.boxed_create_from_body(object).await
     }
 
     #[inline(never)]
-    fn creating(&self, object: Value, is_applied: bool) -> BoxFuture<'_, Result<Written, Status>> {
-        if is_applied {
-            Box::pin(self.create_from_apply(object))
-        } else {
-            Box::pin(self.create_from_body(object))
-        }
+    fn boxed_create_from_body(&self, object: Value) -> BoxFuture<'_, Result<Written, Status>> {
+        Box::pin(self.create_from_body(object))
     }
 
+    /// Creates the object of a POST or PUT, and generates its name if it has none.
     async fn create_from_body(&self, mut object: Value) -> Result<Written, Status> {
         let raw = self.raw_texts(&mut object, None);
         self.prepare_create(&mut object)?;
-        // The status is dropped later, but field tracking sees it: if a list item in it lacks its
-        // key, the object gets no managedFields.
+        // As in kube-apiserver, managedFields are computed before the status is dropped. So a list item
+        // without its key, even in the status, leaves the object without managedFields.
         let fields = self.track_new(&mut object);
         let fields = fields.as_deref();
         let raw = self.admit_new(&mut object, raw).await?;
@@ -72,7 +71,12 @@ impl WriteContext<'_> {
     /// Creates an object from an apply, which has set its managedFields. A resourceVersion is
     /// ignored, but must parse.
     pub async fn create_applied(&self, object: Value) -> Result<Written, Status> {
-        self.creating(object, true).await
+        self.boxed_create_from_apply(object).await
+    }
+
+    #[inline(never)]
+    fn boxed_create_from_apply(&self, object: Value) -> BoxFuture<'_, Result<Written, Status>> {
+        Box::pin(self.create_from_apply(object))
     }
 
     async fn create_from_apply(&self, mut object: Value) -> Result<Written, Status> {
@@ -88,27 +92,29 @@ impl WriteContext<'_> {
         Ok(self.store_new(object, raw, None).await?)
     }
 
+    /// Stores the object under its `generateName` and a random suffix, and tries again if that name is taken.
     pub(super) async fn create_with_generated_name(
         &self,
         object: Value,
         raw: RawTexts,
         fields: Option<&[u8]>,
     ) -> Result<Written, Status> {
-        let start = generated_start(metadata::text(&object, "generateName"));
-        let mut last = String::new();
+        let prefix = generated_start(metadata::text(&object, "generateName"));
+        let mut last_name = String::new();
         for _ in 0..NAME_TRIES {
-            let name = start.clone() + &random_suffix();
+            let name = prefix.clone() + &random_suffix();
             let mut named = object.clone();
             metadata::set(&mut named, "name", json!(name));
             match self.store_new(named, raw.clone(), fields).await {
-                Err(CreateError::NameTaken(_)) => last = name,
+                Err(CreateError::NameTaken(_)) => last_name = name,
                 created => return Ok(created?),
             }
         }
-        Err(Status::generate_name_conflict(self.resource.group_resource(), &last))
+        Err(Status::generate_name_conflict(self.resource.group_resource(), &last_name))
     }
 
-    /// Validates and stores. `fields` is the result of [`Self::track_new`].
+    /// Validates an object that has its name, and stores it. `fields` is the encoded field set of its
+    /// managedFields entry, if [`Self::track_new`] has left that out of the object.
     async fn store_new(
         &self,
         mut object: Value,
@@ -116,59 +122,46 @@ impl WriteContext<'_> {
         fields: Option<&[u8]>,
     ) -> Result<Written, CreateError> {
         let name = metadata::text(&object, "name").to_owned();
-        if let Some(recorder) = &self.options.recorder {
-            let warnings = self.resource.strategy.early_warnings(&object);
-            warnings.into_iter().for_each(|warning| recorder.warn(warning));
-        }
-        self.resource.strategy.prepare_create(&mut object);
-        let Registry { admission, hooks, .. } = self.registry;
         let request = self.attributes(&name, None);
-        hooks.prepare(self, &mut object, None).await?;
-        admission.restrict_async(&request, &object).await?;
-        let found = hooks.with_errors(self, &object, None, self.errors_of_new(&object));
-        errors::invalid_object(self.resource, &object, &name, &found)?;
-        hooks.validate(self, &object, None).await?;
-        self.warn(|| self.resource.strategy.warnings(&object, None));
-        let unallocated = self.allocate_tentatively(&request, &mut object).await?;
-        admission.validate(&request, &object).await?;
+        let unallocated_spec = self.validate_new(&request, &name, &mut object).await?;
+
         self.resource.strategy.normalize(&mut object);
-        let version = metadata::text(&object, "resourceVersion").to_owned();
-        let set_by_client = parse_uint(&version).is_ok_and(|version| version != 0);
+        let sent_version = metadata::text(&object, "resourceVersion").to_owned();
         metadata::set(&mut object, "resourceVersion", Value::Null);
         self.resource.drop_empty(&mut object);
         raw.keep_to(&object);
-        if self.options.dry_run {
-            self.reserve(&request, &mut object).await?.cancel().await;
-            let key = self.resource.key(self.namespace, &name);
-            return match self.existing(&key).await? {
-                Some(existing) => Err(self.name_taken(&name, Some(&existing.object))),
-                None => {
-                    // A dry run skips the storage check of the resourceVersion, and returns it as
-                    // sent.
-                    let version = Some(version).filter(|version| !version.is_empty());
-                    metadata::set(&mut object, "resourceVersion", version.into());
-                    Ok(self.dry_run_result(object, raw).await?)
-                }
-            };
-        }
-        if set_by_client {
-            return Err(Status::other(
-                "resourceVersion should not be set on objects to be created",
-            )
-            .into());
-        }
+
         let key = self.resource.key(self.namespace, &name);
+        if self.options.dry_run {
+            // Quota and allocation can reject a dry run too.
+            self.reserve(&request, &mut object).await?.cancel().await;
+            if let Some(existing) = self.existing(&key).await? {
+                return Err(self.name_taken(&name, Some(&existing.object)));
+            }
+            // kube-apiserver rejects a resourceVersion only when it stores, so a dry run returns it.
+            if !sent_version.is_empty() {
+                metadata::set(&mut object, "resourceVersion", sent_version.into());
+            }
+            return Ok(self.dry_run_result(object, raw).await?);
+        }
+        if parse_uint(&sent_version).is_ok_and(|version| version != 0) {
+            let why = "resourceVersion should not be set on objects to be created";
+            return Err(Status::other(why).into());
+        }
+
         let mut stored = self.stored(object).await?;
         let created = loop {
-            let spare = self.store.is_shared().then(|| stored.clone());
-            let reserved = self.reserve_new(&request, &mut stored, unallocated.clone()).await?;
+            // The write consumes the object. Only a store with several replicas can need a retry.
+            let for_retry = self.store.is_shared().then(|| stored.clone());
+            let reserved =
+                self.reserve_new(&request, &mut stored, unallocated_spec.clone()).await?;
             let created =
                 self.store.write(&key, stored, (&raw, fields), None, reserved.conditions()).await;
-            // Before the response is converted, which may wait for a webhook.
+            // The reservations end here, because converting the response may wait for a webhook.
             reserved.settle(created.as_ref().err()).await;
-            match (created, spare) {
-                // Another replica has allocated, or counted quota, meanwhile.
-                (Err(storage::Error::Conflict(_)), Some(spare)) => stored = spare,
+            match (created, for_retry) {
+                // Another replica has allocated a port or counted quota since the reservations were made.
+                (Err(storage::Error::Conflict(_)), Some(copy)) => stored = copy,
                 (created, _) => break created,
             }
         };
@@ -182,8 +175,37 @@ impl WriteContext<'_> {
         }
     }
 
-    /// Validates a new object. A namespace missing from the URL is reported after errors in the
-    /// name.
+    /// Lets the strategy and the hook set their fields, then runs validation and validating admission.
+    /// If a ClusterIP or port was filled in for admission to see, returns the spec as it was before.
+    async fn validate_new(
+        &self,
+        request: &Attributes<'_>,
+        name: &str,
+        object: &mut Value,
+    ) -> Result<Option<Value>, Status> {
+        let Registry { admission, hooks, .. } = self.registry;
+        let strategy = &self.resource.strategy;
+        if let Some(recorder) = &self.options.recorder {
+            for warning in strategy.early_warnings(object) {
+                recorder.warn(warning);
+            }
+        }
+        strategy.prepare_create(object);
+        hooks.prepare(self, object, None).await?;
+        admission.restrict_async(request, object).await?;
+
+        let found = hooks.with_errors(self, object, None, self.errors_of_new(object));
+        errors::invalid_object(self.resource, object, name, &found)?;
+        hooks.validate(self, object, None).await?;
+        self.warn(|| strategy.warnings(object, None));
+
+        let unallocated_spec = self.allocate_tentatively(request, object).await?;
+        admission.validate(request, object).await?;
+        Ok(unallocated_spec)
+    }
+
+    /// The validation errors of a new object. If the URL lacks a needed namespace, that is one more error,
+    /// which kube-apiserver lists after those about the name.
     fn errors_of_new(&self, object: &Value) -> ErrorList {
         let errors = self.resource.strategy.validate_create(object, self.registry.validation());
         if !self.resource.described.namespaced || !self.namespace.is_empty() {
@@ -198,6 +220,7 @@ impl WriteContext<'_> {
         all.into_iter().chain(others).collect()
     }
 
+    /// The 409 for a name that is in use. It says so if the other object is being deleted.
     fn name_taken(&self, name: &str, existing: Option<&Object>) -> CreateError {
         let mut status = Status::already_exists(self.resource.group_resource(), name);
         if existing.is_some_and(|existing| existing.metadata.deletion_timestamp.is_some()) {
@@ -206,6 +229,7 @@ impl WriteContext<'_> {
         CreateError::NameTaken(status)
     }
 
+    /// Rejects the create if the resource takes no new objects now, and clears server-owned metadata.
     pub(super) fn prepare_create(&self, object: &mut Value) -> Result<(), Status> {
         if let Some(why) = self.resource.strategy.creation_refusal() {
             return Err(self.forbidden(object, why));

@@ -41,7 +41,8 @@ impl WriteContext<'_> {
         // kube-apiserver treats `managedFields: []` as unset in custom resources.
         let resets = self.resource.is_typed()
             && object["metadata"]["managedFields"].as_array().is_some_and(Vec::is_empty);
-        let (sent, mut object) = (object, self.resource.without_empty(object));
+        let sent = object;
+        let mut object = self.resource.without_empty(sent);
         // kube-apiserver compares Go values. An empty list differs from a missing one in an atomic
         // list, and wherever Go writes the missing one as `null`.
         if let Cow::Owned(pruned) = &mut object
@@ -55,11 +56,14 @@ impl WriteContext<'_> {
         let (entries, failure) = self.with_endpoint(|endpoint, writer| {
             patch::internal::updated_entries_with(endpoint, live, &object, writer, encode)
         });
-        // An update succeeds anyway, and nobody gets its fields.
+        // If the object cannot be converted to some manager's version, the update still succeeds. Newer
+        // Kubernetes versions then keep the old managedFields, and older ones drop them.
         if failure.is_some() {
-            let kept =
-                live.filter(|_| self.registry.catalog.features().has(Change::KeptManagedFields));
-            return kept.map(|live| live["metadata"]["managedFields"].clone()).unwrap_or_default();
+            let keeps_old = self.registry.catalog.features().has(Change::KeptManagedFields);
+            return match live {
+                Some(live) if keeps_old => live["metadata"]["managedFields"].clone(),
+                _ => Value::Null,
+            };
         }
         if entries.is_empty() { Value::Null } else { entries.into() }
     }

@@ -1,8 +1,9 @@
 //! Create, update and delete, for clients and controllers alike. Errors are the Status that the
 //! client gets.
 //!
-//! The long futures are boxed in functions that are not inlined. An `async fn` would be compiled
-//! again in each crate that awaits it.
+//! Start reading at `create.rs`, `update.rs` or `delete.rs`. Their large futures are boxed by functions
+//! named `boxed_…`, which are never inlined, because the compiler would otherwise generate the code of an
+//! `async fn` again in each crate that awaits it.
 
 mod apply;
 pub(crate) mod committing;
@@ -15,11 +16,11 @@ mod managed_fields;
 mod names;
 mod preconditions;
 mod raw;
-mod release;
 mod reservations;
 mod shapes;
 #[cfg(test)]
 mod tests;
+mod unblocking;
 mod update;
 
 use std::sync::Arc;
@@ -144,7 +145,8 @@ impl<'c> WriteContext<'c> {
         (namespace, name): (&'c str, &'c str),
         subresource: Subresource,
     ) -> Self {
-        let (resource, options) = (&store.resource, WriteOptions::internal(manager));
+        let resource = &store.resource;
+        let options = WriteOptions::internal(manager);
         Self { registry, resource, store, namespace, name, subresource, options }
     }
 
@@ -169,12 +171,15 @@ impl<'c> WriteContext<'c> {
         }
     }
 
+    /// Adds the kind's warnings to the response. Of a built-in kind's subresources, only `scale` has any.
     fn warn(&self, warnings: impl FnOnce() -> Vec<String>) {
         let Some(recorder) = &self.options.recorder else { return };
         if self.resource.is_typed() && !matches!(self.subresource.name, "" | "scale") {
             return;
         }
-        warnings().into_iter().for_each(|warning| recorder.warn(warning));
+        for warning in warnings() {
+            recorder.warn(warning);
+        }
     }
 
     /// Drops the owner references that a patch or mutating admission has repeated, with a warning.
@@ -211,8 +216,9 @@ impl<'c> WriteContext<'c> {
 
     /// Resets the status if only the status subresource may write it.
     fn reset_status(&self, object: &mut Value, old: Option<&Value>) {
-        let kept = old.is_none() && self.resource.strategy.traits().keeps_status_on_create;
-        if !self.resource.protects_status() || kept {
+        let keeps_sent_status =
+            old.is_none() && self.resource.strategy.traits().keeps_status_on_create;
+        if !self.resource.protects_status() || keeps_sent_status {
             return;
         }
         let status = match old {
@@ -222,22 +228,24 @@ impl<'c> WriteContext<'c> {
         put_status(object, status);
     }
 
+    /// Reads an object consistently, and converts it to the request's version.
     async fn existing(&self, key: &str) -> Result<Option<ObjectEntry>, Status> {
         let found = self.store.cache.get(key, Freshness::Consistent).await;
-        let found = found.map_err(|error| errors::read(&error))?;
-        // The server itself must still be able to release an object whose version was removed.
-        let is_stranded = |entry: &ObjectEntry| {
-            entry.object.is_of_former_version
-                && conversion::decoded(self.resource, &entry.object).is_err()
-        };
-        if self.options.user.is_none()
-            && self.resource.reviewed.is_none()
-            && found.as_ref().is_some_and(is_stranded)
-        {
-            return Ok(found);
+        let Some(entry) = found.map_err(|error| errors::read(&error))? else { return Ok(None) };
+        // An object whose version was removed from its CRD cannot be converted. The server's own
+        // controllers get it as it is stored, so that they can still remove its finalizers.
+        let is_own_write = self.options.user.is_none();
+        if is_own_write && self.is_in_removed_version(&entry.object) {
+            return Ok(Some(entry));
         }
-        let found = found.into_iter().collect();
-        Ok(conversion::as_served(self.registry, self.resource, found).await?.pop())
+        Ok(conversion::as_served(self.registry, self.resource, vec![entry]).await?.pop())
+    }
+
+    /// Whether the object is stored in a version that its CRD no longer has, with no webhook to convert it.
+    fn is_in_removed_version(&self, object: &Object) -> bool {
+        self.resource.reviewed.is_none()
+            && object.is_of_former_version
+            && conversion::decoded(self.resource, object).is_err()
     }
 
     /// The stored object; `None` if there is none.
@@ -245,8 +253,7 @@ impl<'c> WriteContext<'c> {
         self.existing(&self.resource.key(self.namespace, self.name)).await
     }
 
-    /// Converts to the storage version and limits the depth. Fields that another version carries in
-    /// annotations come from the client, so their types are checked again.
+    /// Converts the object to the storage version, and rejects it if it is nested too deeply.
     async fn stored(&self, object: Value) -> Result<Value, Status> {
         let stored = conversion::as_stored(self.registry, self.resource, object).await?;
         if levels(&stored) > LEVELS_MAX {
@@ -257,6 +264,8 @@ impl<'c> WriteContext<'c> {
         if self.resource.is_stored_as_served() {
             return Ok(stored);
         }
+        // Some versions carry fields in annotations, which the conversion has just unpacked. Those came
+        // from the client unchecked, so the result is decoded again.
         let decoded = self.store.resource.decode_in_place(stored).map_err(Status::bad_request)?;
         let mut stored = decoded.value;
         self.store.resource.drop_empty(&mut stored);
@@ -271,7 +280,8 @@ impl<'c> WriteContext<'c> {
         Ok(Written::Stored(served.pop().unwrap_or(entry)))
     }
 
-    /// A custom resource goes to its storage version and back, as in a real write.
+    /// The object that a dry run returns: what a read would show after a real write. A custom resource
+    /// is converted to its storage version and back for that.
     async fn dry_run_result(&self, mut object: Value, raw: RawTexts) -> Result<Written, Status> {
         if self.resource.is_typed() {
             let strategy = &self.resource.strategy;
@@ -289,6 +299,7 @@ impl<'c> WriteContext<'c> {
         ))
     }
 
+    /// A result that is returned to the client, but is not in the store.
     fn unstored(&self, object: Value, raw: RawTexts) -> Written {
         let stored = self.resource.to_stored(object);
         Written::Unstored(Box::new(Object::with_raw(stored, None, self.resource.layout, raw)))
@@ -329,6 +340,7 @@ impl From<Status> for StoreError {
     }
 }
 
+/// An object that has changed or vanished since it was read is a conflict, after which the write is retried.
 fn store_error(error: &storage::Error) -> StoreError {
     match error {
         storage::Error::Conflict(_) | storage::Error::KeyNotFound => StoreError::Conflict,

@@ -16,11 +16,8 @@ pub fn generated_start(generate_name: &str) -> String {
 
 /// The five random characters that end a generated name.
 pub fn random_suffix() -> String {
-    let random = uuid::Uuid::new_v4();
-    let letters = random.as_bytes()[..5].iter();
-    letters
-        .map(|byte| char::from(NAME_CHARACTERS[usize::from(*byte) % NAME_CHARACTERS.len()]))
-        .collect()
+    let pick = || char::from(NAME_CHARACTERS[fastrand::usize(..NAME_CHARACTERS.len())]);
+    std::iter::repeat_with(pick).take(5).collect()
 }
 
 #[cfg(test)]

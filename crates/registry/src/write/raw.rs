@@ -73,10 +73,12 @@ impl WriteContext<'_> {
 
     /// An apply whose changes the defaults undo still re-encodes raw JSON, which may be immutable.
     pub(super) fn check_reencoding(&self, live: &Value) -> Result<(), Status> {
-        let (group, plural) = (&self.resource.kind.group, &self.resource.described.plural);
+        let group = &self.resource.kind.group;
+        let plural = &self.resource.described.plural;
         let stored = self.registry.served().stores.peek(group, plural, self.namespace, self.name);
         let Some(stored) = stored else { return Ok(()) };
-        let (mut object, mut found) = (live.clone(), ErrorList::default());
+        let mut object = live.clone();
+        let mut found = ErrorList::default();
         let raw = self.raw_texts(&mut object, Some(&stored.object));
         let changed = self.changed_raw((&object, &raw), (live, &stored.object.raw()));
         check(&changed, (&object, &raw), live, &mut found);
@@ -126,7 +128,7 @@ pub(super) fn check(
         if errors.iter().any(|error| error.field == name) {
             continue;
         }
-        // A part of the status may come and go.
+        // A part of the status may be set or cleared, but not changed.
         if let Some(part) = name.strip_prefix("status.") {
             if [object, live].iter().all(|each| !each["status"][part].is_null()) {
                 errors.push(Error::invalid(&Path::new(name), Shown::null(), SET_ONCE));

@@ -18,8 +18,9 @@ pub(super) struct Reserved<'a> {
 }
 
 impl<'c> WriteContext<'c> {
-    /// Lets validating webhooks and policies see what a new object will be allocated. Nothing is
-    /// held while they run, or a slow one would block all allocation. Returns the spec as it was.
+    /// Fills in a new Service's ClusterIP and ports, so that validating webhooks and policies see them.
+    /// They are not reserved yet, because a slow webhook would then block every other allocation.
+    /// Returns the spec as it was before, if anything was filled in.
     pub(super) async fn allocate_tentatively(
         &self,
         request: &Attributes<'_>,
@@ -40,7 +41,7 @@ impl<'c> WriteContext<'c> {
         object: &mut Value,
         old: Option<&Value>,
     ) -> Result<(), Status> {
-        // The hook takes a lock, with which the request must not wait for a turn.
+        // The hook takes a lock. The guard keeps the request from queuing for the CPU while it holds that.
         let _committing = self.options.recorder.clone().map(Committing::begin);
         let options = WriteOptions { dry_run: true, ..WriteOptions::internal("") };
         self.registry.hooks.allocate(&Self { options, ..*self }, object, old).await.map(drop)
@@ -68,8 +69,10 @@ impl<'c> WriteContext<'c> {
         request: &Attributes<'_>,
         object: &mut Value,
     ) -> Result<Reserved<'c>, Status> {
-        let (registry, mut held) = (self.registry, Vec::new());
-        // Also in a dry run, which must not wait for a turn while it holds a lock.
+        let registry = self.registry;
+        let mut held = Vec::new();
+        // Reservations hold locks. With this guard the write finishes even if its client leaves, and it
+        // does not queue for the CPU meanwhile. A dry run needs it too.
         let committing = self.options.recorder.clone().map(Committing::begin);
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
@@ -89,19 +92,23 @@ impl<'c> WriteContext<'c> {
 }
 
 impl Reserved<'_> {
+    /// Gives back all that was reserved.
     pub(super) async fn cancel(self) {
         self.finish(|_| false).await;
     }
 
+    /// The conditions under which the write conflicts because another replica has allocated a port or
+    /// recounted quota since the reservations were made.
     pub(super) fn conditions(&self) -> (Option<storage::Fence>, Option<storage::Guard>) {
         let held = || self.held.iter();
         (held().find_map(|held| held.fence()), held().find_map(|held| held.guard()))
     }
 
-    /// Ends the reservations after the write. If it is unknown whether that was made, they are
-    /// kept: a leak is repaired later, but nothing may be given twice.
+    /// Commits the reservations if the write succeeded, and cancels them if it failed.
     pub(super) async fn settle(self, failure: Option<&storage::Error>) {
         match failure {
+            // The write may or may not be stored, so nothing is given back. A controller repairs a
+            // leak later, whereas an address that was given out twice could not be repaired.
             Some(storage::Error::ReadOnly(_)) => {}
             Some(storage::Error::KeyExists(_)) => {
                 self.finish(|held| held.outlives_taken_name()).await;
@@ -114,8 +121,11 @@ impl Reserved<'_> {
     /// Ends the reservations, the last one first.
     async fn finish(self, is_kept: fn(&dyn Reservation) -> bool) {
         for held in self.held.into_iter().rev() {
-            if is_kept(&*held) { held.commit(self.registry) } else { held.cancel(self.registry) }
-                .await;
+            if is_kept(&*held) {
+                held.commit(self.registry).await;
+            } else {
+                held.cancel(self.registry).await;
+            }
         }
     }
 }

@@ -1,4 +1,7 @@
-//! Update.
+//! Updates an object. PUT, PATCH, apply and the controllers all come through [`WriteContext::update`].
+//!
+//! In this file `existing` is the stored object as the cache holds it, `live` is the same object as a
+//! JSON value, and `object` is the new one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,27 +27,30 @@ use crate::{conversion, errors, work};
 /// The new object on its way through the steps of an update.
 struct Draft {
     object: Value,
+    /// The exact text of its `RawExtension` fields.
     raw: RawTexts,
-    /// The raw JSON fields that differ from the stored ones; known once the object is prepared.
+    /// The `RawExtension` fields that differ from the stored ones. [`WriteContext::prepare`] sets this.
     changed_raw: Vec<&'static RawMember>,
-    /// The object before its empty lists and maps were dropped, if those need validation.
+    /// The object before its empty lists and maps were dropped, if a rule may reject one of those.
     with_empty: Option<Value>,
-    /// The request sets a deletionTimestamp to the zero time, which is dropped like an empty list.
+    /// The request sets deletionTimestamp to the zero time. That is dropped, but is still an error.
     has_zero_deletion_time: bool,
 }
 
-/// The object that an attempt starts from.
+/// The stored object that an attempt starts from.
 struct Base {
-    entry: ObjectEntry,
-    /// False if another replica may have changed it before the request began.
-    is_current: bool,
+    existing: ObjectEntry,
+    /// It was taken from the cache without asking etcd, so another replica may have changed it.
+    may_be_stale: bool,
 }
 
 /// How an attempt ends, decided before the object is touched.
 enum Decision<'c> {
     /// A dry run, or an update that changes nothing.
     Respond(Written),
+    /// The update removes the last finalizer of an object that is being deleted.
     Remove(Value, RawTexts),
+    /// The object, in its storage version, is written while these reservations are held.
     Store(Value, RawTexts, Reserved<'c>),
 }
 
@@ -58,11 +64,12 @@ impl<'c> WriteContext<'c> {
         let key = self.resource.key(self.namespace, self.name);
         for attempt in 0..CONFLICT_TRIES {
             let base = self.base(&key, attempt == 0).await?;
-            let live = self.in_this_release(&base.entry.object);
-            let updated = self.converting(|| propose(&live)).await.flatten();
-            match self.storing(&key, &base, live, updated).await {
+            let live = self.in_this_release(&base.existing.object);
+            let updated = self.with_conversions(|| propose(&live)).await.flatten();
+            match self.boxed_attempt(&key, &base, live, updated).await {
                 Ok(written) => return Ok(written),
-                // If the client set a resourceVersion, the retry rejects it.
+                // Other requests get the CPU before the next attempt. If the client sent a
+                // resourceVersion, that attempt fails with a 409.
                 Err(StoreError::Conflict) => work::give_up_turn().await,
                 Err(StoreError::Rejected(status)) => return Err(*status),
             }
@@ -70,27 +77,39 @@ impl<'c> WriteContext<'c> {
         Err(Status::conflict(self.resource.group_resource(), self.name, errors::MODIFIED))
     }
 
-    /// As in kube-apiserver, a client's first attempt starts from the cache and does not ask etcd:
-    /// the commit fails if the object has changed. It would not if a hook's role or namespace has.
-    async fn base(&self, key: &str, is_first: bool) -> Result<Base, Status> {
-        if is_first
-            && self.options.user.is_some()
+    /// Finds the object to update: in the cache if that is allowed, otherwise by a consistent read.
+    async fn base(&self, key: &str, is_first_attempt: bool) -> Result<Base, Status> {
+        if is_first_attempt
+            && self.may_start_from_cache()
+            && let Some(existing) = self.cached(key).await
+        {
+            return Ok(Base { existing, may_be_stale: true });
+        }
+        let missing = || Status::not_found(self.resource.group_resource(), self.name);
+        Ok(Base { existing: self.existing(key).await?.ok_or_else(missing)?, may_be_stale: false })
+    }
+
+    /// Whether the update may skip the read from etcd, as kube-apiserver does. That is safe if the commit
+    /// would notice a stale object, because the update is then retried.
+    ///
+    /// A dry run has no commit. A hook also reads other objects, such as roles or the namespace, and the
+    /// commit does not check those.
+    fn may_start_from_cache(&self) -> bool {
+        let is_from_client = self.options.user.is_some();
+        is_from_client
             && !self.options.dry_run
             && !self.registry.hooks.has_hook(self)
             && self.store.follows_shared_store()
-            && let Some(cached) = self.store.cache.peek(key)
-            && let Ok(mut served) =
-                conversion::as_served(self.registry, self.resource, vec![cached]).await
-            && let Some(entry) = served.pop()
-        {
-            return Ok(Base { entry, is_current: false });
-        }
-        let missing = || Status::not_found(self.resource.group_resource(), self.name);
-        Ok(Base { entry: self.existing(key).await?.ok_or_else(missing)?, is_current: true })
     }
 
-    /// Decodes an object that another release may have stored, as kube-apiserver does on each read.
-    /// Otherwise its unknown fields and missing defaults would count as changes by the client.
+    /// The cached object in the request's version; `None` if it is missing or cannot be converted.
+    async fn cached(&self, key: &str) -> Option<ObjectEntry> {
+        let cached = self.store.cache.peek(key)?;
+        conversion::as_served(self.registry, self.resource, vec![cached]).await.ok()?.pop()
+    }
+
+    /// The stored object as a JSON value. If the store was also used under another Kubernetes version, it
+    /// is decoded again, because its unknown fields and missing defaults must not count as the client's changes.
     pub(crate) fn in_this_release(&self, object: &Object) -> Value {
         let stored =
             object.undecorated(self.resource).unwrap_or_else(|| object.value(self.resource));
@@ -103,51 +122,64 @@ impl<'c> WriteContext<'c> {
     }
 
     #[inline(never)]
-    fn storing<'a>(
+    fn boxed_attempt<'a>(
         &'a self,
         key: &'a str,
         base: &'a Base,
-        old: Value,
+        live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> BoxFuture<'a, Result<Written, StoreError>> {
-        Box::pin(self.store_changed(key, base, old, updated))
+        Box::pin(self.attempt(key, base, live, updated))
     }
 
-    /// One attempt. The order of the calls in these steps shows in responses.
-    async fn store_changed(
+    /// One attempt at the update. The order of the checks in these steps is kube-apiserver's, because it
+    /// decides which error a client gets when several apply.
+    async fn attempt(
         &self,
         key: &str,
-        Base { entry: existing, is_current }: &Base,
+        Base { existing, may_be_stale }: &Base,
         live: Value,
         updated: Result<UpdatedObject, Status>,
     ) -> Result<Written, StoreError> {
-        let decided = async {
+        let steps = async {
             let mut draft = self.track(updated?, existing, &live).await?;
             self.mutate(&mut draft, existing, &live).await?;
             self.prepare(&mut draft, existing, &live).await?;
             self.validate(&mut draft, existing, &live).await?;
             self.decide(draft, key, existing, &live).await
         };
-        let decided = decided.await;
-        // No commit will check what these outcomes rest on.
-        if !is_current && matches!(decided, Ok(Decision::Respond(_)) | Err(StoreError::Rejected(_)))
-        {
-            let current = self.store.cache.get(key, Freshness::Consistent).await;
-            let current = current.map_err(|error| errors::read(&error))?;
-            if current.is_none_or(|current| current.modified != existing.modified) {
-                return Err(StoreError::Conflict);
-            }
+        let decided = steps.await;
+        // A rejection or an update without changes has no commit that would notice a stale object.
+        let has_no_commit =
+            matches!(decided, Ok(Decision::Respond(_)) | Err(StoreError::Rejected(_)));
+        if *may_be_stale && has_no_commit {
+            self.confirm_is_current(key, existing).await?;
         }
         self.commit(decided?, key, existing.modified, live).await
     }
 
-    /// Checks the preconditions, and updates managedFields before any of the request is reset.
+    /// Fails with a conflict if a consistent read shows that `existing` has been changed or deleted.
+    async fn confirm_is_current(
+        &self,
+        key: &str,
+        existing: &ObjectEntry,
+    ) -> Result<(), StoreError> {
+        let current = self.store.cache.get(key, Freshness::Consistent).await;
+        match current.map_err(|error| errors::read(&error))? {
+            Some(current) if current.modified == existing.modified => Ok(()),
+            _ => Err(StoreError::Conflict),
+        }
+    }
+
+    /// Checks the uid and resourceVersion, and updates managedFields. Those must see the object as the
+    /// client sent it, before later steps undo the changes that it may not make.
     async fn track(
         &self,
         updated: UpdatedObject,
         existing: &ObjectEntry,
         live: &Value,
     ) -> Result<Draft, StoreError> {
+        // An apply has computed its managedFields already.
         let UpdatedObject { mut object, applied: is_tracked, uid } = updated;
         self.check_uid(live, uid.as_deref())?;
         self.check_version(&object, existing.modified)?;
@@ -158,8 +190,11 @@ impl<'c> WriteContext<'c> {
         };
         self.ensure_namespace(&mut object)?;
         if !is_tracked {
-            let mut changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
-            changed.retain(|_| self.subresource.is_none());
+            // A change in only the text of a `RawExtension` counts too, unless a subresource is written.
+            let mut changed = Vec::new();
+            if self.subresource.is_none() {
+                changed = self.changed_raw((&object, &raw), (live, &existing.object.raw()));
+            }
             self.update_managed_fields(&mut object, &raw::masked(live, &changed)).await;
         }
         let has_zero_deletion_time = self.has_zero_deletion_time(&object, live);
@@ -174,27 +209,33 @@ impl<'c> WriteContext<'c> {
         live: &Value,
     ) -> Result<(), StoreError> {
         let Draft { object, raw, with_empty, .. } = draft;
-        let (admission, request) =
-            (&self.registry.admission, self.attributes(self.name, Some(live)));
-        // NodeRestriction, webhooks and policies also see the fields that the write will reset.
+        let admission = &self.registry.admission;
+        let request = self.attributes(self.name, Some(live));
+        // NodeRestriction must also see the fields that a subresource write is about to lose.
         if !self.subresource.is_none() {
             self.restrict(object, live).await?;
         }
-        let sent = admission.shows_object(Phase::Mutate, &request).then(|| object.clone());
+        // Mutating webhooks and policies get the object as it was sent. Built-in plugins get it reset.
+        let has_webhooks = admission.shows_object(Phase::Mutate, &request);
+        let sent = has_webhooks.then(|| object.clone());
         self.reset_unwritable(object, live)?;
         *with_empty = self.drop_empty(object);
-        let is_as_sent = sent.is_some();
         if let Some(sent) = sent {
             *object = sent;
             self.resource.drop_empty(object);
         }
         let is_mutated = admission.mutate(&request, object).await? == Mutated::Changed;
         if is_mutated {
-            (*raw, *with_empty) = (raw.compacted(), None);
+            // In kube-apiserver a patched object has been encoded and decoded again, which compacts its
+            // raw JSON and loses its empty lists.
+            *raw = raw.compacted();
+            *with_empty = None;
             self.check_version(object, existing.modified)?;
             self.drop_repeated_owners(object);
         }
-        if is_mutated || is_as_sent || self.subresource.is_defaulted_by_admission() {
+        let may_have_unwritable_changes =
+            is_mutated || has_webhooks || self.subresource.is_defaulted_by_admission();
+        if may_have_unwritable_changes {
             self.reset_unwritable(object, live)?;
         }
         Ok(())
@@ -231,7 +272,8 @@ impl<'c> WriteContext<'c> {
         live: &Value,
     ) -> Result<(), Status> {
         let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time } = draft;
-        let (strategy, context) = (&self.resource.strategy, self.registry.validation());
+        let strategy = &self.resource.strategy;
+        let context = self.registry.validation();
         let before = raw::masked(live, changed_raw);
         let (mut errors, warnings) =
             self.resource.check_update(self.subresource.name, object, &before, context);
@@ -245,14 +287,18 @@ impl<'c> WriteContext<'c> {
                 raw::IMMUTABLE,
             ));
         }
-        if !errors.is_empty() && self.only_releases(object, live, &errors) {
+        // An object that breaks a newer rule must still be able to lose its finalizers.
+        if !errors.is_empty() && self.only_unblocks_deletion(object, live, &errors) {
             errors = ErrorList::default();
         }
         raw::check(changed_raw, (object, raw), live, &mut errors);
         let errors = self.registry.hooks.with_errors(self, object, Some(live), errors);
-        if let Some(recorder) = self.options.recorder.as_ref().filter(|_| !errors.is_empty()) {
-            let warnings = strategy.rejection_warnings(object, live, &errors);
-            warnings.into_iter().for_each(|warning| recorder.warn(warning));
+        if !errors.is_empty()
+            && let Some(recorder) = &self.options.recorder
+        {
+            for warning in strategy.rejection_warnings(object, live, &errors) {
+                recorder.warn(warning);
+            }
         }
         errors::invalid_object(self.resource, object, self.name, &errors)?;
         self.registry.hooks.validate(self, object, Some(live)).await?;
@@ -262,7 +308,8 @@ impl<'c> WriteContext<'c> {
         self.registry.admission.validate(&request, &self.round_tripped(object)).await
     }
 
-    /// Takes the reservations, unless the update deletes the object, changes nothing or is a dry run.
+    /// Decides whether the update deletes the object, stores it, or only responds because it changes
+    /// nothing or is a dry run. To store it, this takes the reservations of quota and allocation.
     async fn decide(
         &self,
         draft: Draft,
@@ -280,15 +327,11 @@ impl<'c> WriteContext<'c> {
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(Decision::Remove(object, raw));
         }
-        // A converted object may differ from the stored one even if the client changed nothing, and the reverse.
-        let is_converted = self.resource.reviewed.is_some()
-            || self.resource.crd_versions.are_several()
-            || self.resource.is_lossy()
-            || existing.object.is_outdated();
-        // kube-apiserver compares with its cached object first, which has the defaults of a read.
-        let may_be_stored = is_converted
-            && (!self.resource.is_typed() || self.resource.is_lossy() || object == *live);
+        // An update that changes nothing is not stored, unless the stored bytes need a migration. After a
+        // conversion the values in the request's version cannot tell, so the check further down decides.
+        let is_converted = self.is_converted(&existing.object);
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
+        let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
@@ -299,13 +342,29 @@ impl<'c> WriteContext<'c> {
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
-        if may_be_stored && self.store.holds(key, existing.modified, &stored).await {
+        if may_equal_stored && self.store.holds(key, existing.modified, &stored).await {
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let reserved = self.reserve(&request, &mut stored).await?;
         Ok(Decision::Store(stored, raw, reserved))
     }
 
+    /// Whether the request's view of the object differs from the stored one, through a conversion between
+    /// versions or through defaults that a read adds.
+    fn is_converted(&self, existing: &Object) -> bool {
+        self.resource.reviewed.is_some()
+            || self.resource.crd_versions.are_several()
+            || self.resource.is_lossy()
+            || existing.is_outdated()
+    }
+
+    /// Whether a converted update may turn out to change nothing. For most built-in kinds kube-apiserver
+    /// compares it with the object as read, so any difference from `live` counts as a change.
+    fn may_convert_to_stored(&self, object: &Value, live: &Value) -> bool {
+        !self.resource.is_typed() || self.resource.is_lossy() || object == live
+    }
+
+    /// Carries out the decision. It conflicts if the stored object is no longer at revision `expected`.
     async fn commit(
         &self,
         decision: Decision<'_>,
@@ -320,6 +379,7 @@ impl<'c> WriteContext<'c> {
                 Ok(self.unstored(object, raw))
             }
             Decision::Store(stored, raw, reserved) => {
+                // A large object need not stay in memory while the write waits for the disk.
                 drop(old);
                 let conditions = reserved.conditions();
                 let updated =
@@ -330,19 +390,21 @@ impl<'c> WriteContext<'c> {
         }
     }
 
+    /// Runs the plugins that limit what a user may change, such as NodeRestriction.
     async fn restrict(&self, object: &Value, live: &Value) -> Result<(), Status> {
-        let (admission, request) =
-            (&self.registry.admission, self.attributes(self.name, Some(live)));
+        let admission = &self.registry.admission;
+        let request = self.attributes(self.name, Some(live));
         if !admission.restricts(&request) {
             return Ok(());
         }
         admission.restrict_async(&request, &self.resource.without_empty(object)).await
     }
 
+    /// Gives the fields that differ from `live` to the request's field manager.
     async fn update_managed_fields(&self, object: &mut Value, live: &Value) {
         let track = || self.managed_fields(Some(live), object);
-        // A failed conversion for managedFields does not fail the update.
-        let managed_fields = self.converting(track).await.unwrap_or_else(|_| track());
+        // If a conversion webhook fails, the update goes on, and compares the objects unconverted.
+        let managed_fields = self.with_conversions(track).await.unwrap_or_else(|_| track());
         metadata::set(object, "managedFields", managed_fields);
     }
 
@@ -358,7 +420,8 @@ impl<'c> WriteContext<'c> {
     /// Deletes the object once its last finalizer is removed.
     async fn remove(&self, key: &str, expected: Revision, live: &Value) -> Result<(), StoreError> {
         if !self.options.dry_run {
-            // A client that leaves must not keep a Service's addresses allocated.
+            // The deletion and the hook both finish even if the client leaves. Otherwise a deleted
+            // Service could keep its addresses.
             let _committing = self.options.recorder.as_deref().map(Committing::begin);
             self.store.delete(key, expected).await.map_err(|error| store_error(&error))?;
             self.registry.hooks.after_delete(self.registry, self.resource, live).await;
@@ -391,7 +454,8 @@ impl<'c> WriteContext<'c> {
         Ok(())
     }
 
-    /// The generation counts changes of everything but metadata and status.
+    /// Increments the generation if anything but metadata and status has changed. This applies to kinds
+    /// that count every change, such as custom resources; the others count in their strategy.
     pub(super) fn count_generation(&self, object: &mut Value, live: &Value) {
         if self.subresource.is_status() || !self.resource.strategy.traits().counts_every_change {
             return;

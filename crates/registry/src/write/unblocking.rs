@@ -1,7 +1,7 @@
 //! Recognizes an update that only lets an object be deleted.
 //!
-//! An object that an earlier release stored may break a newer rule, in a field that is immutable.
-//! Were such updates validated, it would keep its finalizers for ever.
+//! An object that an earlier version of this server stored may break a newer rule in an immutable
+//! field. If validation rejected every update of that object, its finalizers could never be removed.
 
 use api::json::Fields as _;
 use custom::Schema;
@@ -16,21 +16,27 @@ impl WriteContext<'_> {
     /// Whether the update removes finalizers or owner references, or unblocks an owner's deletion,
     /// and changes nothing else. A custom resource qualifies only if all `errors` are about metadata:
     /// its other rules are its CRD's, which an administrator can change.
-    pub(super) fn only_releases(&self, object: &Value, live: &Value, errors: &ErrorList) -> bool {
+    pub(super) fn only_unblocks_deletion(
+        &self,
+        object: &Value,
+        live: &Value,
+        errors: &ErrorList,
+    ) -> bool {
         // In a custom resource, `spec.finalizers` is a field like any other.
         let [new, old] = [object, live].map(|each| each.member("spec").member("finalizers"));
         if !self.resource.is_typed() && (new != old || !are_about_metadata(errors)) {
             return false;
         }
-        let (new, old) = (holds(object), holds(live));
+        let new = blockers(object);
+        let old = blockers(live);
         if new == old || !is_subsequence(&new, &old) {
             return false;
         }
-        self.without_holds(object) == self.without_holds(live)
+        self.without_blockers(object) == self.without_blockers(live)
     }
 
-    /// With the defaults of this release, which the stored object may lack.
-    fn without_holds(&self, object: &Value) -> Value {
+    /// The object without its blockers and bookkeeping, and with the defaults that a stored one may lack.
+    fn without_blockers(&self, object: &Value) -> Value {
         let mut object = object.clone();
         self.resource.apply_defaults(&mut object);
         for field in
@@ -56,18 +62,21 @@ fn are_about_metadata(errors: &ErrorList) -> bool {
 }
 
 /// All that delays the deletion of an object or of its owners. A namespace has finalizers in its spec.
-fn holds(object: &Value) -> Vec<(&'static str, Value)> {
-    let (metadata, mut holds) = (object.member("metadata"), Vec::new());
+fn blockers(object: &Value) -> Vec<(&'static str, Value)> {
+    let metadata = object.member("metadata");
+    let mut blockers = Vec::new();
     for (place, holder) in [("metadata", metadata), ("spec", object.member("spec"))] {
-        holds.extend(holder.items("finalizers").iter().map(|name| (place, name.clone())));
+        blockers.extend(holder.items("finalizers").iter().map(|name| (place, name.clone())));
     }
     for reference in metadata.items("ownerReferences") {
         let mut owner = reference.clone();
         let blocks = owner.take_member("blockOwnerDeletion").is_some_and(|blocks| blocks == true);
-        holds.extend(blocks.then(|| ("blocked owner", owner.clone())));
-        holds.push(("owner", owner));
+        if blocks {
+            blockers.push(("blocked owner", owner.clone()));
+        }
+        blockers.push(("owner", owner));
     }
-    holds
+    blockers
 }
 
 fn is_subsequence<T: PartialEq>(part: &[T], whole: &[T]) -> bool {

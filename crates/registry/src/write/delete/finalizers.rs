@@ -1,0 +1,95 @@
+//! The finalizers that a delete adds and removes. The garbage collector learns the propagation policy
+//! from one of two finalizers.
+
+use super::Deletion;
+use crate::objects::{ObjectEntry, metadata};
+use crate::options::{DeleteOptions, Propagation};
+
+const ORPHAN: &str = "orphan";
+const FOREGROUND: &str = "foregroundDeletion";
+
+impl Deletion<'_> {
+    /// The finalizers that the object has after this delete. `only_marks` says that this is the first
+    /// delete of a kind which needs a cleanup, such as a CRD or a Namespace.
+    pub(super) fn finalizers_after_delete(
+        &self,
+        mut finalizers: Vec<String>,
+        options: &DeleteOptions,
+        only_marks: bool,
+    ) -> Vec<String> {
+        if only_marks {
+            // A kind with a finalizer of its own ignores the propagation policy here.
+            if let Some(own) = self.resource.strategy.traits().finalizer {
+                if !finalizers.iter().any(|finalizer| finalizer == own) {
+                    finalizers.push(own.to_owned());
+                }
+                return finalizers;
+            }
+            // For the others, kube-apiserver takes `orphanDependents=false` as foreground deletion.
+            if options.orphans_asked == Some(false) {
+                return with_policy(finalizers, Propagation::Foreground);
+            }
+        }
+        self.with_policy_or_default(finalizers, options.propagation)
+    }
+
+    /// Whether the propagation policy removes the object's last finalizer, and nothing else holds the object.
+    pub(super) fn removes_last_finalizer(
+        &self,
+        entry: &ObjectEntry,
+        options: &DeleteOptions,
+    ) -> bool {
+        let before = &entry.object.metadata.finalizers;
+        if before.is_empty()
+            || !self.with_policy_or_default(before.clone(), options.propagation).is_empty()
+        {
+            return false;
+        }
+        let strategy = &self.resource.strategy;
+        let object = entry.object.value(self.resource);
+        if metadata::is_being_deleted(&object) {
+            let grace = object["metadata"]["deletionGracePeriodSeconds"].as_i64().unwrap_or(0);
+            return !strategy.holds(&object) && grace == 0;
+        }
+        !strategy.traits().marks_first && strategy.deletion_grace_seconds(&object, None).is_none()
+    }
+
+    /// The finalizers under the requested propagation policy. Without one, a policy that is already among
+    /// the finalizers stays, and otherwise the kind's default applies.
+    fn with_policy_or_default(
+        &self,
+        finalizers: Vec<String>,
+        requested: Option<Propagation>,
+    ) -> Vec<String> {
+        let traits = self.resource.strategy.traits();
+        let has_policy = finalizers.iter().any(|finalizer| is_policy(finalizer));
+        match requested {
+            _ if traits.ignores_propagation => with_policy(finalizers, Propagation::Background),
+            Some(policy) => with_policy(finalizers, policy),
+            None if traits.orphans_by_default && !has_policy => {
+                with_policy(finalizers, Propagation::Orphan)
+            }
+            None => finalizers,
+        }
+    }
+}
+
+/// Replaces the finalizer of any other propagation policy by that of `policy`. `Background` has none.
+fn with_policy(mut finalizers: Vec<String>, policy: Propagation) -> Vec<String> {
+    let wanted = match policy {
+        Propagation::Background => None,
+        Propagation::Foreground => Some(FOREGROUND),
+        Propagation::Orphan => Some(ORPHAN),
+    };
+    // A list that is right already keeps its order.
+    let is_right = finalizers.iter().filter(|finalizer| is_policy(finalizer)).eq(wanted);
+    if !is_right {
+        finalizers.retain(|finalizer| !is_policy(finalizer));
+        finalizers.extend(wanted.map(str::to_owned));
+    }
+    finalizers
+}
+
+fn is_policy(finalizer: &str) -> bool {
+    finalizer == ORPHAN || finalizer == FOREGROUND
+}

@@ -1,0 +1,283 @@
+//! Deletes an object. After the preconditions and admission, the object is either removed at once, or
+//! gets a deletionTimestamp and waits for its finalizers and its grace period.
+
+mod finalizers;
+mod grace;
+mod preconditions;
+
+use std::sync::Arc;
+
+use api::status::Status;
+use auth::User;
+use codec::raw::RawTexts;
+use futures_util::future::BoxFuture;
+use serde_json::{Value, json};
+use storage::Error;
+use storage::cache::Freshness;
+
+use self::grace::current_grace;
+use super::committing::Committing;
+use super::lossy;
+use super::preconditions::{precondition_failure, storage_conflict};
+use crate::admission::{Attributes, Operation, Recorder};
+use crate::internal::CONFLICT_TRIES;
+use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
+use crate::options::DeleteOptions;
+use crate::resources::Resource;
+use crate::{Registry, conversion, errors};
+
+/// The result of a deletion.
+pub enum Deleted {
+    /// The object was removed. This is its last state.
+    Gone(Box<Object>),
+    /// The object waits for its finalizers or grace period.
+    Waiting(Box<Object>),
+}
+
+/// The client that deletes.
+#[derive(Clone, Copy)]
+pub struct Deleter<'a> {
+    /// The user.
+    pub user: &'a User,
+    /// Takes warnings and audit annotations.
+    pub recorder: &'a dyn Recorder,
+    /// The request is for a collection, so admission gets no name.
+    pub of_collection: bool,
+}
+
+/// Deletes objects of a kind, for clients and for the server itself.
+pub struct Deletion<'a> {
+    /// The registry.
+    pub registry: &'a Registry,
+    /// The resource, in the version of the request.
+    pub resource: &'a Arc<Resource>,
+    /// The store of its objects.
+    pub store: &'a ObjectStore,
+}
+
+/// One attempt to delete the object that `entry` holds.
+#[derive(Clone, Copy)]
+struct Attempt<'a> {
+    key: &'a str,
+    entry: &'a ObjectEntry,
+    options: &'a DeleteOptions,
+    /// `None` if the server itself deletes.
+    deleter: Option<Deleter<'a>>,
+}
+
+/// Whether a client asked for this one object, as opposed to a `deletecollection` or a controller.
+fn is_single_delete(deleter: Option<Deleter<'_>>) -> bool {
+    deleter.is_some_and(|deleter| !deleter.of_collection)
+}
+
+fn is_collection_delete(deleter: Option<Deleter<'_>>) -> bool {
+    deleter.is_some_and(|deleter| deleter.of_collection)
+}
+
+impl Deletion<'_> {
+    /// Deletes an object as the server itself, or marks it for deletion if it has to wait.
+    pub async fn delete(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+    ) -> Result<Deleted, Status> {
+        self.delete_for(key, name, options, None).await
+    }
+
+    /// Like [`Self::delete`], on behalf of `deleter` if there is one.
+    pub async fn delete_for(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+        deleter: Option<Deleter<'_>>,
+    ) -> Result<Deleted, Status> {
+        self.boxed_delete(key, name, options, deleter).await
+    }
+
+    #[inline(never)]
+    fn boxed_delete<'a>(
+        &'a self,
+        key: &'a str,
+        name: &'a str,
+        options: &'a DeleteOptions,
+        deleter: Option<Deleter<'a>>,
+    ) -> BoxFuture<'a, Result<Deleted, Status>> {
+        Box::pin(self.admit_and_delete(key, name, options, deleter))
+    }
+
+    /// Checks the request and deletes the object. It starts again if the object changes meanwhile.
+    async fn admit_and_delete(
+        &self,
+        key: &str,
+        name: &str,
+        options: &DeleteOptions,
+        deleter: Option<Deleter<'_>>,
+    ) -> Result<Deleted, Status> {
+        // The rest of the key is `namespace/name`, or only the name of a cluster-scoped object.
+        let scope = key.strip_prefix(self.resource.key_prefix()).unwrap_or_default();
+        let (namespace, _) = scope.split_once('/').unwrap_or_default();
+        let request = Attributes {
+            user: deleter.map(|deleter| deleter.user),
+            recorder: deleter.map(|deleter| deleter.recorder),
+            dry_run: options.dry_run,
+            delete_options: Some(options),
+            ..Attributes::new(self.registry, self.resource, Operation::Delete, namespace, name)
+        };
+        if let Some(why) = self.resource.strategy.deletion_refusal(name) {
+            return Err(request.forbidden(&Value::Null, why));
+        }
+        self.registry.admission.restrict_async(&request, &Value::Null).await?;
+        for _ in 0..CONFLICT_TRIES {
+            let found = self.store.cache.get(key, Freshness::Consistent).await;
+            let Some(entry) = found.map_err(|error| errors::read(&error))? else {
+                return Err(Status::not_found(self.resource.group_resource(), name));
+            };
+            // A client can delete a custom resource only if that converts to the request's version. A
+            // collection was converted when it was listed, and the server itself may delete anything.
+            if is_single_delete(deleter) && !self.resource.is_typed() {
+                let read = vec![Arc::clone(&entry)];
+                Box::pin(conversion::as_served(self.registry, self.resource, read)).await?;
+            }
+            let conflict =
+                |why: &str| storage_conflict(self.resource, (namespace, name), false, why);
+            // This option is for corrupt objects, and an object in the cache is never corrupt.
+            if options.only_unreadable {
+                return Err(conflict(
+                    "unsafe deletion is not allowed because the object is decodable from storage",
+                ));
+            }
+            self.check_preconditions(&entry, name, options)?;
+
+            // A quirk of kube-apiserver: if the delete itself removes the last finalizer, it continues with
+            // an empty object. A resourceVersion precondition then fails, and a dry run returns that object.
+            let continues_empty = deleter.is_some() && self.removes_last_finalizer(&entry, options);
+            if continues_empty
+                && !options.dry_run
+                && let Some(version) = &options.resource_version
+                && let Some(why) = precondition_failure("ResourceVersion", Some(""), version)
+            {
+                return Err(conflict(&why));
+            }
+            let needs_admission = self.registry.admission.handles_unstored(&request)
+                && !self.is_repeated(&entry.object.value(self.resource), options);
+            if needs_admission {
+                let name = if is_collection_delete(deleter) { "" } else { name };
+                Box::pin(self.admit(Attributes { name, ..request }, &entry)).await?;
+            }
+            if continues_empty && options.dry_run {
+                return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
+            }
+
+            // A pod is marked and removed in two writes. Both must happen even if the client leaves.
+            let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
+            match self.try_delete(Attempt { key, entry: &entry, options, deleter }).await {
+                Ok(deleted) => return Ok(deleted),
+                Err(Error::Conflict(_) | Error::KeyNotFound) => {}
+                Err(error) => return Err(errors::storage(&error)),
+            }
+        }
+        Err(Status::conflict(self.resource.group_resource(), name, errors::MODIFIED))
+    }
+
+    /// Whether this delete only sets the deletionTimestamp at first, as for a CRD or a Namespace, so
+    /// that a controller can clean up. As in kube-apiserver, a `deletecollection` skips that step.
+    fn marks_first(&self, deleter: Option<Deleter<'_>>) -> bool {
+        self.resource.strategy.traits().marks_first && !is_collection_delete(deleter)
+    }
+
+    /// Runs admission on the stored object, which may call a conversion webhook.
+    async fn admit(&self, request: Attributes<'_>, entry: &ObjectEntry) -> Result<(), Status> {
+        let served = vec![Arc::clone(entry)];
+        let served = conversion::as_served(self.registry, self.resource, served).await?;
+        let old = served.first().unwrap_or(entry).object.value(self.resource);
+        let request = Attributes { old: Some(&old), ..request };
+        self.registry.admission.admit_unstored(&request, &Value::Null).await.map(drop)
+    }
+
+    /// Removes the object if nothing holds it. Otherwise stores its deletionTimestamp and finalizers.
+    async fn try_delete(&self, attempt: Attempt<'_>) -> Result<Deleted, Error> {
+        let Attempt { key, entry, options, deleter } = attempt;
+        let stored = &entry.object;
+        let mut object =
+            stored.undecorated(self.resource).unwrap_or_else(|| stored.value(self.resource));
+        let raw = stored.raw();
+        if self.is_repeated(&object, options) {
+            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+        }
+        let marks_first = self.marks_first(deleter);
+        let only_marks = marks_first && !metadata::is_being_deleted(&object);
+        let finalizers_before = metadata::finalizers(&object);
+        let finalizers =
+            self.finalizers_after_delete(finalizers_before.clone(), options, only_marks);
+        let grace = self.new_grace(&object, options);
+
+        let must_wait = !finalizers.is_empty()
+            || grace.unwrap_or(0) != 0
+            || only_marks
+            || self.resource.strategy.holds(&object);
+        if !must_wait {
+            return self.remove(attempt, object, raw, grace.is_some()).await;
+        }
+        let is_marked = !object["metadata"]["deletionGracePeriodSeconds"].is_null();
+        let changes_nothing = is_marked && finalizers == finalizers_before && grace.is_none();
+        if changes_nothing {
+            return Ok(Deleted::Waiting(self.unstored(object, raw)));
+        }
+
+        let finalizers = if finalizers.is_empty() { Value::Null } else { json!(finalizers) };
+        metadata::set(&mut object, "finalizers", finalizers);
+        self.mark_deleted(&mut object, grace.unwrap_or(0), marks_first);
+        if !options.dry_run {
+            let mut written = self.resource.to_stored(object.clone());
+            lossy::restore(self.resource, &["spec", "status"], &mut written, stored);
+            let updated = self.store.update(key, &written, raw.clone(), entry.modified).await?;
+            metadata::set_resource_version(&mut object, updated.modified.0);
+        }
+        Ok(Deleted::Waiting(self.unstored(object, raw)))
+    }
+
+    /// Removes the object from the store. If its kind has a grace period, as a Pod does, watchers first
+    /// see an update with the deletionTimestamp, even though the period is 0.
+    async fn remove(
+        &self,
+        Attempt { key, entry, options, deleter }: Attempt<'_>,
+        mut object: Value,
+        raw: RawTexts,
+        has_grace_period: bool,
+    ) -> Result<Deleted, Error> {
+        let was_in_grace_period = current_grace(&object).is_some();
+        if has_grace_period {
+            metadata::set(&mut object, "finalizers", Value::Null);
+            self.mark_deleted(&mut object, 0, self.marks_first(deleter));
+        }
+        if !options.dry_run {
+            let mut revision = entry.modified;
+            if has_grace_period {
+                let marked = self.resource.to_stored(object.clone());
+                match self.store.update(key, &marked, raw.clone(), revision).await {
+                    // A full store rejects the update, but still takes the deletion.
+                    Err(Error::NoSpace) => {}
+                    marked => revision = marked?.modified,
+                }
+                if !was_in_grace_period && is_single_delete(deleter) {
+                    self.registry.hooks.before_removal(self.resource).await;
+                }
+            }
+            let gone = self.store.delete(key, revision).await?;
+            metadata::set_resource_version(&mut object, gone.0);
+            self.registry.hooks.after_delete(self.registry, self.resource, &object).await;
+        }
+        if self.resource.is_typed() {
+            object = self.resource.strategy.read_stored(object);
+        }
+        Ok(Deleted::Gone(self.unstored(object, raw)))
+    }
+
+    /// The object for the response.
+    fn unstored(&self, object: Value, raw: RawTexts) -> Box<Object> {
+        let stored = self.resource.to_stored(object);
+        Box::new(Object::with_raw(stored, None, self.resource.layout, raw))
+    }
+}
