@@ -74,6 +74,13 @@ pub(super) async fn list(call: &Call<'_>) -> Result<Reply, Status> {
     Box::pin(call.respond_with_list(form, page)).await
 }
 
+/// The objects from which a page is cut.
+struct Snapshot {
+    list: List<Object>,
+    /// The key at which a continued list resumes, relative to the namespace's prefix.
+    start: Option<String>,
+}
+
 /// One page of a list.
 pub(super) struct Page {
     pub(super) entries: Entries,
@@ -125,6 +132,7 @@ impl Call<'_> {
         object: &Object,
         accepted: Accepted,
     ) -> Result<Reply, Status> {
+        // A subresource also shows the stored fields that a read of the main resource hides.
         let whole =
             if self.subresource.is_none() { None } else { object.undecorated(&self.resource) };
         let whole = whole.map(|value| Object::unstored(value, self.resource.layout));
@@ -133,7 +141,7 @@ impl Call<'_> {
 
     /// The part of the list that the options ask for.
     pub(super) async fn page(&self, options: &ListOptions) -> Result<Page, Status> {
-        let (list, start, consistent) = self.snapshot(options).await?;
+        let Snapshot { list, start } = self.snapshot(options).await?;
         let prefix = self.resource.key_prefix_in(&self.namespace);
         let mut ahead = list.positions_below(&prefix);
         if let Some(start) = start {
@@ -145,20 +153,19 @@ impl Call<'_> {
         let limit = page_size(options);
         let unfiltered = options.labels.is_empty() && options.fields.is_empty();
         let count = limit.min(ahead.len());
-        let (entries, looked_at) =
+        let (entries, examined) =
             if unfiltered && !conversion::is_needed(&self.resource, &candidates[..count]) {
                 (Entries::Stretch(list.clone(), ahead.start..ahead.start + count), count)
             } else {
                 self.pick(candidates, options, limit).await?
             };
-        let rest = if self.is_of_one(options) { 0 } else { candidates.len() - looked_at };
+        let rest = if self.selects_one_name(options) { 0 } else { candidates.len() - examined };
         let mut meta = ListMeta { resource_version: list.revision.0, ..ListMeta::default() };
         if rest > 0
-            && let Some(last) = candidates[..looked_at].last()
+            && let Some(last) = candidates[..examined].last()
         {
             let key = last.key.as_str().strip_prefix(&prefix).unwrap_or_default();
-            let revision = consistent.then_some(list.revision.0);
-            meta.continue_token = ContinueToken::after(key, revision).encode();
+            meta.continue_token = ContinueToken::after(key, Some(list.revision.0)).encode();
             meta.remaining_items = unfiltered.then_some(rest);
         }
         Ok(Page { entries, meta })
@@ -172,21 +179,24 @@ impl Call<'_> {
         limit: usize,
     ) -> Result<(Entries, usize), Status> {
         let mut candidates = Cow::Borrowed(candidates);
-        let by_fields = self.resource.reviewed.is_some() && needs_whole(options.fields.fields());
-        if by_fields {
+        // Selectable fields of a custom resource are read in the served version. With a conversion
+        // webhook, all candidates must therefore be converted before they are filtered.
+        let converts_first =
+            self.resource.reviewed.is_some() && needs_whole(options.fields.fields());
+        if converts_first {
             candidates = self.as_served(candidates.into_owned()).await?.into();
         }
         let mut rest = candidates.iter();
         let is_taken = |entry: &&ObjectEntry| selects(options, &self.resource, &entry.object);
         let mut entries: Vec<_> = rest.by_ref().filter(is_taken).take(limit).cloned().collect();
-        if !by_fields {
+        if !converts_first {
             entries = self.as_served(entries).await?;
         }
         Ok((Entries::Picked(entries.into()), candidates.len() - rest.len()))
     }
 
     /// Whether the field selector narrows the list to one object by name.
-    fn is_of_one(&self, options: &ListOptions) -> bool {
+    fn selects_one_name(&self, options: &ListOptions) -> bool {
         let name = options.fields.required("metadata.name");
         self.is_in_one_scope() && name.is_some_and(|name| !name.is_empty())
     }
@@ -197,22 +207,20 @@ impl Call<'_> {
         options: &ListOptions,
         freshness: Freshness,
     ) -> Result<List<Object>, ReadError> {
-        let (cache, filter) = (&self.store.cache, self.filter(options));
+        let cache = &self.store.cache;
+        let filter = self.filter(options);
         let list = cache.list_matching(&filter, freshness).await?;
         if filter.values.is_empty() || list.entries.len() < page_size(options) {
             return Ok(list);
         }
-        // A full page has a continue token if any object follows it, matching or not.
+        // A full page gets a continue token if any object follows it, even one that does not match. The
+        // index cannot tell that, so all objects of the namespace are candidates.
         let prefix = self.resource.key_prefix_in(&self.namespace);
         cache.list_matching(&Filter { prefix, values: Vec::new() }, freshness).await
     }
 
-    /// The snapshot to list, the key to start at, and whether later pages can use the same
-    /// snapshot.
-    async fn snapshot(
-        &self,
-        options: &ListOptions,
-    ) -> Result<(List<Object>, Option<String>, bool), Status> {
+    /// The state to list, as `continue`, `resourceVersion` and `resourceVersionMatch` select it.
+    async fn snapshot(&self, options: &ListOptions) -> Result<Snapshot, Status> {
         let cache = &self.store.cache;
         let version = options.resource_version.as_str();
         if !options.continue_token.is_empty() {
@@ -243,20 +251,19 @@ impl Call<'_> {
             None if version.is_empty() => self.candidates(options, Freshness::Consistent).await,
             None => self.candidates(options, Freshness::Any).await,
         };
-        Ok((list.map_err(|error| errors::read(&error))?, None, true))
+        Ok(Snapshot { list: list.map_err(|error| errors::read(&error))?, start: None })
     }
 
-    async fn continued(
-        &self,
-        token: ContinueToken,
-    ) -> Result<(List<Object>, Option<String>, bool), Status> {
+    /// The state that a continue token names. If that is compacted, the 410 carries a new token, with which
+    /// the client can go on from the same key in the current state.
+    async fn continued(&self, token: ContinueToken) -> Result<Snapshot, Status> {
         let cache = &self.store.cache;
         let list = match token.revision {
             None => cache.list(Freshness::Consistent).await,
             Some(revision) => cache.list_exact(Revision(revision)).await,
         };
         match list {
-            Ok(list) => Ok((list, Some(token.start), true)),
+            Ok(list) => Ok(Snapshot { list, start: Some(token.start) }),
             Err(ReadError::TooOld { .. }) => {
                 let inconsistent = ContinueToken { revision: None, start: token.start };
                 let mut status = Status::expired(EXPIRED);
@@ -268,6 +275,10 @@ impl Call<'_> {
     }
 }
 
+/// The most objects that a page may have. With `resourceVersion=0` the limit is ignored, as in kube-apiserver.
 fn page_size(options: &ListOptions) -> usize {
-    options.limit.filter(|_| !options.takes_any_version()).unwrap_or(usize::MAX)
+    match options.limit {
+        Some(limit) if !options.takes_any_version() => limit,
+        _ => usize::MAX,
+    }
 }

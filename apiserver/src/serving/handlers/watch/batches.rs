@@ -11,7 +11,8 @@ use registry::objects::Object;
 use registry::resources::Resource;
 use storage::cache::Entry;
 
-use super::{Framing, Pending, Watcher};
+use super::events::Pending;
+use super::{Framing, Watcher};
 use crate::serving::response::buffers;
 
 /// Events that are ready go out together, up to this size: a write to the socket costs far more
@@ -26,8 +27,8 @@ thread_local! {
     static RECENT: RefCell<VecDeque<Batch>> = const { RefCell::new(VecDeque::new()) };
 }
 
-/// Encoded events, with all that their bytes depend on. A `Weak` keeps its address from being
-/// reused, but not its object alive.
+/// Encoded events, with all that their bytes depend on. Objects are compared by address. A `Weak` keeps
+/// that address from being reused, without keeping the object in memory.
 struct Batch {
     resource: Weak<Resource>,
     accepted: Accepted,
@@ -42,7 +43,8 @@ struct Encoded {
 }
 
 impl Batch {
-    fn is_of(&self, watcher: &Watcher, events: &[Pending]) -> bool {
+    /// Whether this watcher would encode these events to the same bytes.
+    fn matches(&self, watcher: &Watcher, events: &[Pending]) -> bool {
         let is_same = |(own, event): (&Encoded, &Pending)| {
             matches!(event, Pending::Object(event_type, entry)
                 if own.entry.as_ptr() == Arc::as_ptr(entry) && own.event_type == *event_type)
@@ -57,10 +59,10 @@ impl Batch {
 /// Encodes events and counts them as sent. The result is empty if none of them can be encoded.
 pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: usize) -> Bytes {
     let form = watcher.form;
-    // A Table depends on the time and on the events before it.
-    let is_shared =
+    // A Table cannot be shared, because its ages depend on the time and only the first one has columns.
+    let can_share =
         !matches!(form.accepted.transform, Transform::Table(_)) && form.framing == Framing::Stream;
-    if is_shared && let Some(bytes) = reuse(watcher, events) {
+    if can_share && let Some(bytes) = reuse(watcher, events) {
         return bytes;
     }
     let mut out = buffers::take(expected_bytes);
@@ -78,7 +80,9 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: 
         }
     }
     let bytes = buffers::lend(out);
-    if is_shared && encoded.len() == events.len() && bytes.len() <= BATCH_BYTES {
+    // Bookmarks and errors belong to one watch, so only a batch of nothing but objects is remembered.
+    let has_only_objects = encoded.len() == events.len();
+    if can_share && has_only_objects && bytes.len() <= BATCH_BYTES {
         let resource = Arc::downgrade(&watcher.resource);
         RECENT.with_borrow_mut(|recent| {
             recent.truncate(RECENT_MAX - 1);
@@ -93,9 +97,10 @@ pub(super) fn encode(watcher: &mut Watcher, events: &[Pending], expected_bytes: 
     bytes
 }
 
+/// The bytes that another watch on this thread has just encoded for the same events, which then count as sent.
 fn reuse(watcher: &Watcher, events: &[Pending]) -> Option<Bytes> {
     RECENT.with_borrow(|recent| {
-        let batch = recent.iter().find(|batch| batch.is_of(watcher, events))?;
+        let batch = recent.iter().find(|batch| batch.matches(watcher, events))?;
         batch.events.iter().for_each(|event| watcher.metrics.sent(event.length));
         Some(batch.bytes.clone())
     })

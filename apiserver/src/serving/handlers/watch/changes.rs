@@ -20,7 +20,8 @@ pub(super) struct Changes {
     held: Option<Box<Held>>,
 }
 
-/// The changes that were taken from the channel, so that the cache does not find the watch slow.
+/// The changes that wait for their delay. They are taken out of the channel at once, because the cache
+/// ends a watch whose channel is full.
 struct Held {
     delay: Delay,
     /// Each with the time when it is due.
@@ -29,7 +30,7 @@ struct Held {
 }
 
 impl Changes {
-    /// Takes over the changes of `backlog` that are not due yet.
+    /// With a `delay`, this moves the changes that are not due yet from `backlog` into its own queue.
     pub(super) fn new(
         channel: Receiver<Change>,
         backlog: &mut Vec<Change>,
@@ -67,8 +68,9 @@ impl Changes {
         Some(Revision(first.revision().0.saturating_sub(1)))
     }
 
-    /// The revision for a bookmark that overtakes no change; `None` if that is not known now.
-    /// `progress` is the cache's, read before this call.
+    /// The revision up to which this watch has been handed every change, so that a bookmark may name it.
+    /// `None` if changes are still waiting in the channel. `progress` is the cache's revision, which the
+    /// caller must read before this call.
     pub(super) fn complete_up_to(&self, progress: Revision) -> Option<Revision> {
         // A closed channel may hide events that were never sent.
         let is_complete = self.channel.is_empty() && !self.channel.is_closed();
@@ -82,12 +84,13 @@ impl Held {
         self.changes.push_back((self.delay.hold(&change), change));
     }
 
-    /// The bounds are those of the cache's history, with which all watches share the objects.
+    /// The limits are those of the cache's history. The held objects are shared with that history, so
+    /// within these limits they take little extra memory.
     fn is_full(&self) -> bool {
         self.changes.len() >= HISTORY_EVENTS_MAX || self.bytes >= HISTORY_BYTES_MAX
     }
 
-    /// When it is full, the oldest change goes out early, so that none is lost.
+    /// The oldest change, if it is due. When the queue is full, that change goes out early, so that none is lost.
     fn try_next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
         while !self.is_full()
             && let Ok(change) = channel.try_recv()
@@ -103,6 +106,7 @@ impl Held {
         Some(change)
     }
 
+    /// Waits until the oldest change is due, and keeps emptying the channel meanwhile.
     async fn next(&mut self, channel: &mut Receiver<Change>) -> Option<Change> {
         loop {
             if let Some(change) = self.try_next(channel) {
@@ -113,8 +117,8 @@ impl Held {
                 self.push(channel.recv().await?);
                 continue;
             };
-            // What is held outlasts the channel: the client cannot ask again for the deletions of
-            // a resource whose CRD is gone.
+            // Held changes are still delivered after the channel has closed. If that was because the CRD
+            // is gone, the client has no other way to learn that its objects were deleted.
             tokio::select! {
                 Some(change) = channel.recv() => self.push(change),
                 () = tokio::time::sleep_until(due) => {}

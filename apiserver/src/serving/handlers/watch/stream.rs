@@ -1,6 +1,7 @@
 //! The event stream of a watch: initial events, then changes and bookmarks, until it ends.
 
 use std::collections::VecDeque;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +15,8 @@ use tokio::time::Instant;
 
 use super::batches::{self, BATCH_BYTES};
 use super::changes::Changes;
-use super::{Framing, Pending, Watcher, refusal};
+use super::events::Pending;
+use super::{Framing, Watcher, refusal};
 use crate::connections::{Abort, BYTES_IN_A_ROW_MAX, when_woken};
 use crate::serving::request::seats::{Seats, Sending};
 use registry::internal::work::{self, Cost};
@@ -34,6 +36,7 @@ const FLUSH_WAIT: Duration = Duration::from_millis(20);
 /// The watch's subscription to the cache.
 pub(super) struct Live {
     pub(super) changes: Changes,
+    /// Changes up to this revision are not sent, because the client has them already.
     pub(super) skip_up_to: Revision,
     /// The newest revision that the client has asked for or been sent. No bookmark is below it.
     pub(super) position: Revision,
@@ -45,10 +48,12 @@ pub(super) struct Live {
 /// The seats that a watch holds until its initial events are sent. Later events need no seat.
 struct Initial {
     _seats: Sending,
+    /// How many initial events are not sent yet.
     left: usize,
 }
 
 impl Initial {
+    /// Counts one sent event. After the last one it returns `None`, which frees the seats.
     fn after_one(self) -> Option<Self> {
         (self.left > 1).then(|| Self { left: self.left - 1, ..self })
     }
@@ -56,14 +61,19 @@ impl Initial {
 
 /// What a watch waits for besides changes.
 enum Alarm {
+    /// The watch has timed out, or this replica has stopped following etcd.
     End,
+    /// A bookmark is due.
     Bookmark,
+    /// The server has begun to shut down.
     Shutdown,
 }
 
 impl Alarm {
+    /// A future for whichever alarm comes first. `bookmark` is when the next bookmark is due.
     fn next(watcher: &Watcher, bookmark: Option<Instant>) -> BoxFuture<'static, Self> {
-        let (server, user) = (Arc::clone(&watcher.server), Arc::clone(&watcher.user));
+        let server = Arc::clone(&watcher.server);
+        let user = Arc::clone(&watcher.user);
         let Watcher { ends_at, is_ending, .. } = *watcher;
         let (due, alarm) = match bookmark {
             Some(due) if due < ends_at => (due, Self::Bookmark),
@@ -97,9 +107,9 @@ pub(super) struct Stream {
     live: Option<Live>,
     /// The injected Faults, with `--enable-rehearsal`.
     faults: Option<Box<OpenWatch>>,
-    /// Kept between changes, because setting it takes locks that all watches share.
+    /// The next alarm. It is kept between changes, because creating it takes locks that all watches share.
     alarm: Option<BoxFuture<'static, Alarm>>,
-    /// What was sent since the watch last yielded its thread on purpose.
+    /// The bytes sent since the watch last let other tasks use its thread.
     bytes_in_a_row: usize,
 }
 
@@ -112,6 +122,7 @@ impl Stream {
         faults: Option<Box<OpenWatch>>,
     ) -> Self {
         watcher.metrics.begins_with(pending.len());
+        // A client that does not read its initial events loses the seats at this deadline.
         let deadline = watcher.ends_at.min(Instant::now() + watcher.server.request_timeout);
         let left = pending.len();
         let initial = (left > 0).then(|| Initial { _seats: seats.sending_until(deadline), left });
@@ -124,8 +135,10 @@ impl Stream {
         self.live = None;
     }
 
-    /// The pending events that go out together.
+    /// Decides how many pending events go out together: at least one, and more while they are small and
+    /// cheap to encode. `order` is what an injected Fault wants of this watch.
     fn plan_batch(&self, order: Order) -> Plan {
+        // A WebSocket message holds one event, and a Fault that counts events needs them one by one.
         let is_single = self.watcher.form.framing == Framing::Messages || order == Order::Count;
         let room = if is_single { 0 } else { BATCH_BYTES };
         let presenter = self.watcher.presenter();
@@ -135,8 +148,9 @@ impl Stream {
             if plan.count > 0 && (bytes > room || plan.cost.is_long()) {
                 break;
             }
-            plan =
-                Plan { count: plan.count + 1, bytes, cost: plan.cost + pending.cost(&presenter) };
+            plan.count += 1;
+            plan.bytes = bytes;
+            plan.cost = plan.cost + pending.cost(&presenter);
         }
         plan
     }
@@ -154,8 +168,10 @@ impl Stream {
         let events = &self.pending.make_contiguous()[..count];
         let out = batches::encode(&mut self.watcher, events, bytes);
         for pending in self.pending.drain(..count) {
-            if let (Some(faults), Order::Count, Pending::Object(..) | Pending::Unselected(..)) =
-                (&self.faults, order, &pending)
+            let is_object = matches!(pending, Pending::Object(..) | Pending::Unselected(..));
+            if is_object
+                && order == Order::Count
+                && let Some(faults) = &self.faults
             {
                 faults.delivered();
             }
@@ -168,23 +184,26 @@ impl Stream {
         out
     }
 
-    /// Queues a change, and those already waiting behind it.
-    async fn take(&mut self, first: Arc<Event<Object>>) {
+    /// Queues the event of a change, and those of the changes that are already waiting behind it, up
+    /// to the size of a batch. A change that cannot be converted ends the watch with an error.
+    async fn queue_changes(&mut self, first: Arc<Event<Object>>) {
         let mut next = Some(first);
-        while let (Some(event), Some(live)) = (next, &mut self.live) {
-            let has_room = self.pending.len() < BATCH_EVENTS;
-            next = has_room.then(|| live.changes.try_next()).flatten();
-            live.position = live.position.max(event.revision());
-            if event.revision() > live.skip_up_to {
-                match self.watcher.change(event).await {
-                    Ok(pending) => self.pending.extend(pending),
+        while let Some(change) = next
+            && let Some(live) = &mut self.live
+        {
+            next = if self.pending.len() < BATCH_EVENTS { live.changes.try_next() } else { None };
+            live.position = live.position.max(change.revision());
+            if change.revision() > live.skip_up_to {
+                match self.watcher.event_of(change).await {
+                    Ok(event) => self.pending.extend(event),
                     Err(status) => self.end_with(status),
                 }
             }
         }
     }
 
-    /// Ends the watch as a Fault has ordered.
+    /// Ends the watch as a Fault has ordered: cleanly, with a 410 event, or, by returning `Abort`, with a
+    /// reset of the connection.
     async fn break_off(&mut self, end: WatchEnd) -> Result<(), Abort> {
         if let Some(mut faults) = self.faults.take() {
             faults.end().await;
@@ -205,7 +224,8 @@ impl Stream {
         Ok(())
     }
 
-    /// The next chunk of the response; `None` at the end.
+    /// The next chunk of the response; `None` at the end. Each round of the loop obeys an injected Fault,
+    /// sends pending events if there are any, and otherwise waits for a change or an alarm.
     pub(super) async fn next(&mut self) -> Option<Result<Bytes, Abort>> {
         loop {
             let order = self.faults.as_mut().map_or(Order::None, |faults| faults.order());
@@ -240,28 +260,36 @@ impl Stream {
                 self.alarm.get_or_insert_with(|| Alarm::next(&self.watcher, live.next_bookmark));
             tokio::select! {
                 () = order_changed(&mut self.faults) => {}
-                event = live.changes.next() => match event {
-                    Some(event) => self.take(event).await,
+                change = live.changes.next() => match change {
+                    Some(change) => self.queue_changes(change).await,
+                    // The cache ended the watch, because it was too slow or its resource changed.
                     None if self.watcher.store.cache.resets() == live.resets => return None,
+                    // The cache has dropped its history, so the client must list again.
                     None => {
-                        let (requested, oldest) = (live.position, self.watcher.store.cache.progress());
+                        let requested = live.position;
+                        let oldest = self.watcher.store.cache.progress();
                         self.end_with(refusal(&ReadError::TooOld { requested, oldest }));
                     }
                 },
-                alarm = alarm => self.answer(&alarm)?,
+                alarm = alarm => {
+                    if self.handle_alarm(&alarm).is_break() {
+                        return None;
+                    }
+                }
             }
         }
     }
 
-    /// Acts on an alarm; `None` if the watch ends.
-    fn answer(&mut self, alarm: &Alarm) -> Option<()> {
+    /// Queues a bookmark, or shortens the watch for a shutdown. Returns `Break` if the watch ends now.
+    fn handle_alarm(&mut self, alarm: &Alarm) -> ControlFlow<()> {
         self.alarm = None;
-        let (live, now) = (self.live.as_mut()?, Instant::now());
+        let Some(live) = &mut self.live else { return ControlFlow::Break(()) };
+        let now = Instant::now();
         match alarm {
-            Alarm::End => return None,
+            Alarm::End => return ControlFlow::Break(()),
             Alarm::Bookmark => {
-                // Read before checking that the channel is empty, so the bookmark cannot overtake
-                // an event.
+                // The cache's revision is read before the channel is found empty. In the other order, a
+                // change could arrive in between, and the bookmark would overtake it.
                 let progress = self.watcher.store.cache.progress();
                 if let Some(revision) = live.changes.complete_up_to(progress) {
                     self.pending.push_back(Pending::Bookmark(revision.max(live.position)));
@@ -273,16 +301,17 @@ impl Stream {
             Alarm::Shutdown => {
                 let rest = self.watcher.server.draining.watch_may_last();
                 if rest.is_zero() {
-                    return None;
+                    return ControlFlow::Break(());
                 }
                 self.watcher.is_ending = true;
                 self.watcher.ends_at = self.watcher.ends_at.min(now + rest);
             }
         }
-        Some(())
+        ControlFlow::Continue(())
     }
 }
 
+/// Waits until a Fault gives the watch another order. Without Faults it waits for ever.
 async fn order_changed(faults: &mut Option<Box<OpenWatch>>) {
     match faults {
         Some(faults) => faults.changed().await,

@@ -1,0 +1,153 @@
+//! Turns changes into the events of one watch, and encodes them.
+
+use std::sync::Arc;
+
+use api::status::Status;
+use bytes::Bytes;
+use codec::accept::{Accepted, Transform};
+use codec::{MediaType, json};
+use registry::conversion;
+use registry::internal::work::Cost;
+use registry::objects::{Object, ObjectEntry};
+use storage::cache::Event;
+use storage::{EventKind, Revision};
+
+use super::{Form, Watcher};
+use crate::serving::handlers::frame;
+use crate::serving::handlers::present::{self, Presenter};
+use crate::serving::handlers::selection::selects;
+
+/// The approximate overhead of an event over its stored object: the frame and the resourceVersion.
+const EVENT_BYTES: usize = 80;
+
+/// An event that is not sent yet. It is encoded only when the connection is ready, so a stalled
+/// client holds references to objects, not copies.
+pub(super) enum Pending {
+    /// The type of the event, and its object.
+    Object(&'static str, ObjectEntry),
+    /// An object that no longer matches the selectors, which is sent as `DELETED`. This holds its last
+    /// matching state, and the revision at which it stopped matching.
+    Unselected(ObjectEntry, Revision),
+    Bookmark(Revision),
+    /// The bookmark that ends the initial events of a streaming list.
+    InitialEventsEnd(Revision),
+    Error(Box<Status>),
+}
+
+impl Pending {
+    fn object(&self) -> Option<&Object> {
+        match self {
+            Self::Object(_, entry) | Self::Unselected(entry, _) => Some(&entry.object),
+            Self::Bookmark(_) | Self::InitialEventsEnd(_) | Self::Error(_) => None,
+        }
+    }
+
+    /// The approximate encoded size.
+    pub(super) fn size(&self, presenter: &Presenter<'_>) -> usize {
+        self.object().map_or(0, |object| presenter.size(object)) + EVENT_BYTES
+    }
+
+    /// The work of encoding it.
+    pub(super) fn cost(&self, presenter: &Presenter<'_>) -> Cost {
+        self.object().map_or(Cost::NONE, |object| presenter.cost(object))
+    }
+}
+
+impl Form {
+    /// Frames an event whose object is given as JSON; `None` if the media type cannot represent it.
+    fn write(self, event_type: &str, object: &[u8]) -> Option<Bytes> {
+        frame::write(self.accepted.media_type, self.framing, event_type, object)
+    }
+}
+
+impl Watcher {
+    /// Whether the object is in the watched namespace, has the watched name, and matches the selectors.
+    pub(super) fn selects(&self, object: &Object) -> bool {
+        (self.namespace.is_empty() || object.metadata.namespace == self.namespace)
+            && (self.name.is_empty() || object.metadata.name == self.name)
+            && selects(&self.options, &self.resource, object)
+    }
+
+    /// Converts a change to the served version, and returns its event for this watch, if any.
+    pub(super) async fn event_of(
+        &self,
+        change: Arc<Event<Object>>,
+    ) -> Result<Option<Pending>, Status> {
+        let change =
+            conversion::event_as_served(&self.server.registry, &self.resource, change).await?;
+        Ok(self.event_of_converted(&change))
+    }
+
+    /// For a watch, an object is added when it starts to match the selectors, and deleted when it stops.
+    fn event_of_converted(&self, change: &Event<Object>) -> Option<Pending> {
+        let matched_before = change.previous.as_ref().filter(|entry| self.selects(&entry.object));
+        let matches_now = change.kind == EventKind::Put && self.selects(&change.current.object);
+        let current = |event_type| Some(Pending::Object(event_type, Arc::clone(&change.current)));
+        match (matched_before, matches_now) {
+            (None, false) => None,
+            (None, true) => current("ADDED"),
+            (Some(_), true) => current("MODIFIED"),
+            (Some(_), false) if change.kind == EventKind::Delete => current("DELETED"),
+            (Some(before), false) => {
+                Some(Pending::Unselected(Arc::clone(before), change.revision()))
+            }
+        }
+    }
+
+    /// Encodes an event and appends it to `out`. Appends nothing if the requested format cannot represent it.
+    pub(super) fn push(&mut self, pending: &Pending, out: &mut Vec<u8>) {
+        let Accepted { media_type, transform, .. } = self.form.accepted;
+        let is_plain_json = media_type != MediaType::Protobuf && transform == Transform::None;
+        match pending {
+            // The common case copies the stored text without parsing it.
+            Pending::Object(event_type, entry) if is_plain_json => {
+                let object = |out: &mut Vec<u8>| entry.object.push_full_json(&self.resource, out);
+                frame::push_line(out, event_type, object);
+            }
+            Pending::Object(event_type, entry) => self.push_object(event_type, &entry.object, out),
+            Pending::Unselected(entry, revision) => {
+                let object = entry.object.at(revision.0, &self.store.resource);
+                self.push_object("DELETED", &object, out);
+            }
+            Pending::Bookmark(revision) | Pending::InitialEventsEnd(revision) => {
+                let ends_initial_events = matches!(pending, Pending::InitialEventsEnd(_));
+                let bookmark = self.presenter().bookmark(revision.0, ends_initial_events);
+                self.push_json("BOOKMARK", &bookmark, out);
+            }
+            Pending::Error(status) => self.push_json("ERROR", &json::to_vec(status), out),
+        }
+    }
+
+    /// What turns an object into the form that the client asked for, such as a Table.
+    pub(super) fn presenter(&self) -> Presenter<'_> {
+        let form = present::Form {
+            accepted: self.form.accepted,
+            include_object: self.form.include_object,
+            now: self.server.clock.timestamp(),
+            is_audited: false,
+        };
+        Presenter { resource: &self.resource, form }
+    }
+
+    /// Appends an object's event in the requested form, unless that cannot represent the object.
+    fn push_object(&mut self, event_type: &str, object: &Object, out: &mut Vec<u8>) {
+        let presenter = self.presenter();
+        // An object keeps its protobuf message, so that all watches share one encoding.
+        if let Some(kind) = presenter.protobuf_kind()
+            && let Some(message) = presenter.message(object)
+        {
+            frame::push_message(out, self.form.framing, event_type, &kind, &message);
+            return;
+        }
+        let Ok(text) = presenter.object_text(object, self.needs_columns) else { return };
+        self.needs_columns = false;
+        self.push_json(event_type, &text, out);
+    }
+
+    /// Appends an event whose object is given as JSON, in the watch's media type.
+    fn push_json(&self, event_type: &str, object: &[u8], out: &mut Vec<u8>) {
+        if let Some(event) = self.form.write(event_type, object) {
+            out.extend_from_slice(&event);
+        }
+    }
+}

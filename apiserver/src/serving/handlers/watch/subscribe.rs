@@ -1,0 +1,153 @@
+//! The beginning of a watch: it subscribes to the cache, and queues its initial events.
+
+use std::collections::VecDeque;
+use std::pin::pin;
+use std::sync::Arc;
+
+use api::status::Status;
+use bytes::Bytes;
+use features::Gate;
+use registry::errors;
+use registry::objects::Object;
+use rehearsal::OpenWatch;
+use storage::Revision;
+use storage::cache::{Filter, Freshness, ReadError, Subscription};
+
+use super::changes::Changes;
+use super::events::Pending;
+use super::stream::{Live, Stream};
+use super::{Start, Watcher, refusal};
+use crate::connections::Abort;
+use crate::serving::cpu::StreamJob;
+use crate::serving::request::seats::Seats;
+
+/// A new store has used at most this many revisions when its caches are opened.
+const REVISIONS_BEFORE_CACHES_MAX: Revision = Revision(16);
+
+impl Watcher {
+    /// Subscribes to the cache, and returns the chunks of the response. If the cache cannot serve the
+    /// requested revision, the watch still starts, and its only event is the error.
+    pub(super) async fn start(
+        self,
+        filter: Filter,
+        start: Start,
+        seats: Seats,
+        faults: Option<Box<OpenWatch>>,
+        job: StreamJob,
+    ) -> Result<impl futures_util::Stream<Item = Result<Bytes, Abort>> + use<>, Status> {
+        let mut pending = VecDeque::new();
+        let live = match self.subscribe(filter, start).await {
+            Ok((subscription, resets)) => {
+                Some(self.queue_first_events(subscription, start, resets, &mut pending).await?)
+            }
+            Err(error @ ReadError::Store(_)) => return Err(errors::read(&error)),
+            Err(error) => {
+                pending.push_back(Pending::Error(Box::new(refusal(&error))));
+                None
+            }
+        };
+        let cpu = Arc::clone(&self.server.cpu);
+        // The state is boxed, because `unfold` moves it for every chunk.
+        let state = Box::new((Stream::new(self, pending, seats, live, faults), cpu, job));
+        Ok(futures_util::stream::unfold(state, |mut state| async move {
+            let (stream, cpu, job) = &mut *state;
+            let chunk = cpu.run(job, pin!(stream.next())).await?;
+            Some((chunk, state))
+        }))
+    }
+
+    /// Waits until the cache is as fresh as the watch requires, and subscribes. Also returns the cache's
+    /// count of resets, by which the watch can later tell that the cache has dropped its history.
+    async fn subscribe(
+        &self,
+        filter: Filter,
+        start: Start,
+    ) -> Result<(Subscription<Object>, u64), ReadError> {
+        let cache = &self.store.cache;
+        let wants_state = self.options.wants_state();
+        let freshness = match start {
+            Start::Latest => Freshness::Consistent,
+            Start::After(revision) if wants_state => Freshness::NotOlderThan(revision),
+            Start::Any | Start::After(_) => Freshness::Any,
+        };
+        cache.wait_until(freshness).await?;
+        let resets = cache.resets();
+        let subscription = match start {
+            Start::After(revision) if !wants_state => {
+                let revision = self.first_revision_needed(revision).await;
+                // A future revision is not an error: the watch skips changes until it is reached.
+                cache.subscribe_matching(filter, revision.min(cache.progress()))?
+            }
+            _ => cache.subscribe_matching_with_state(filter),
+        };
+        Ok((subscription, resets))
+    }
+
+    /// The revision to watch from, which is `asked` except for Events in a new store.
+    ///
+    /// Some clients watch Events from resourceVersion 1, which works on kube-apiserver because it has no
+    /// cache for them. Our cache begins a few revisions later, so those are skipped if they had no Event.
+    async fn first_revision_needed(&self, asked: Revision) -> Revision {
+        let group = self.resource.kind.group.as_str();
+        let watches_events =
+            self.resource.described.plural == "events" && matches!(group, "" | "events.k8s.io");
+        if !watches_events {
+            return asked;
+        }
+        let cache = &self.store.cache;
+        let last = REVISIONS_BEFORE_CACHES_MAX.min(cache.progress());
+        let mut needed = asked;
+        for revision in (asked.0..=last.0).map(Revision) {
+            let stored = Box::pin(cache.list_exact(revision)).await;
+            if !stored.is_ok_and(|stored| stored.entries.is_empty()) {
+                break;
+            }
+            needed = revision;
+        }
+        needed
+    }
+
+    /// Queues what the watch sends first: the existing objects if it wants them, and the changes since
+    /// the requested revision. Returns the state with which it follows later changes.
+    async fn queue_first_events(
+        &self,
+        Subscription { initial, mut backlog, events, revision }: Subscription<Object>,
+        start: Start,
+        resets: u64,
+        pending: &mut VecDeque<Pending>,
+    ) -> Result<Live, Status> {
+        let wants_state = self.options.wants_state();
+        let requested = match start {
+            Start::After(revision) => revision,
+            Start::Latest | Start::Any => Revision(0),
+        };
+        if wants_state && let Some(list) = initial {
+            let entries = list.entries.to_vec();
+            let entries =
+                registry::internal::as_read(&self.server.registry, &self.resource, entries).await?;
+            let selected = entries.into_iter().filter(|entry| self.selects(&entry.object));
+            pending.extend(selected.map(|entry| Pending::Object("ADDED", entry)));
+            let is_streaming_list = self.options.marks_end_of_state()
+                && self.server.catalog.features().on(Gate::WatchList);
+            if is_streaming_list {
+                pending.push_back(Pending::InitialEventsEnd(revision));
+            }
+        }
+        // With `--watch-lag`, this moves the changes that are not due yet out of the backlog.
+        let delay = self.server.watch_lag.as_ref().and_then(|lag| lag.delay_of(&self.store));
+        let changes = Changes::new(events, &mut backlog, delay);
+        for change in backlog {
+            if change.revision() > requested {
+                pending.extend(self.event_of(change).await?);
+            }
+        }
+        Ok(Live {
+            // The existing objects already include every change up to `revision`.
+            skip_up_to: if wants_state { requested.max(revision) } else { requested },
+            position: requested.max(changes.before_held().unwrap_or(revision)),
+            resets,
+            changes,
+            next_bookmark: self.first_bookmark(),
+        })
+    }
+}
