@@ -103,6 +103,7 @@ impl<T> Level<T> {
         self.demand
     }
 
+    /// Changes the queue set, and then records its new totals as the level's demand and utilization.
     fn change<R>(&mut self, now: Moment, change: impl FnOnce(&mut QueueSet<T>) -> R) -> R {
         let result = change(&mut self.queue_set);
         self.ratios.set(now, self.queue_set.totals());

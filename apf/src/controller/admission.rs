@@ -105,11 +105,13 @@ impl FlowController {
                 return submitted;
             }
             drop(in_use);
-            // `digest` holds this lock until the retired level's replacement is published.
+            // The level was retired by a change of the configuration. That change holds this lock until it
+            // has published the new configuration, so taking the lock waits for it.
             drop(self.levels.lock());
         }
     }
 
+    /// Estimates the request's work, and submits it to the gate of its FlowSchema's priority level.
     fn enter_level(
         &self,
         now: Moment,
@@ -131,6 +133,7 @@ impl FlowController {
         Ok(Submitted { classification, work, entered })
     }
 
+    /// Estimates how many seats the request needs and for how long, and records that in the metrics.
     fn estimate(&self, schema: &ActiveSchema, request: &Request<'_>) -> WorkEstimate {
         let estimator = Estimator {
             config: self.options.estimator,

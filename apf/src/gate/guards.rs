@@ -79,11 +79,10 @@ impl Ticket {
         let dispatched = matches!(in_time, Ok(Ok(())));
         // Never `None`: only this method and `drop` take it, and both consume the ticket.
         let Some(handle) = self.held.take() else { return Err(0) };
-        if !dispatched
-            // At the deadline the request may just have been dispatched: then it executes.
-            && let Some(seconds) = handle.gate.cancel(handle.id)
-        {
-            return Err(seconds);
+        // The request may be dispatched just after its deadline. `cancel` then finds it in no queue,
+        // and it executes after all.
+        if !dispatched && let Some(retry_after_seconds) = handle.gate.cancel(handle.id) {
+            return Err(retry_after_seconds);
         }
         Ok(Seats::new(handle))
     }
@@ -91,10 +90,11 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        if let Some(handle) = self.held.take()
-            && handle.gate.cancel(handle.id).is_none()
-        {
-            drop(Seats::new(handle));
+        let Some(handle) = self.held.take() else { return };
+        let was_dispatched = handle.gate.cancel(handle.id).is_none();
+        if was_dispatched {
+            // Nobody will use the seats, so they are freed at once.
+            Seats::new(handle).release();
         }
     }
 }

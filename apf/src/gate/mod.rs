@@ -31,6 +31,7 @@ pub use self::flow::{RequestDescription, RequestDetails};
 pub use self::guards::Seats;
 pub(crate) use self::guards::{RequestHandle, Ticket};
 
+/// The entrance of one priority level. Requests [`enter`](Self::enter) it, and leave through their guards.
 #[repr(C)] // Puts the lock next to the `Arc`'s reference count: every request writes both.
 pub(crate) struct Gate {
     state: Mutex<State>,
@@ -91,7 +92,8 @@ impl Gate {
         Self { state: Mutex::new(State { level, stage: Stage::Active }), listeners }
     }
 
-    /// Dispatches, queues or rejects a request.
+    /// Dispatches, queues or rejects a request. `hash` identifies its flow, and selects the queues that
+    /// shuffle sharding offers it.
     pub(crate) fn enter(
         self: &Arc<Self>,
         now: Moment,
@@ -104,7 +106,8 @@ impl Gate {
             return Err(Retired);
         }
         let data = TrackedRequest { attributes, arrived: now, dispatched: None };
-        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let level = &mut state.level;
+        let effects = &mut Effects::new();
         let entered = match level.arrive(now, Arrival { work, hash, data }, effects) {
             Arrived::Executing(id) => {
                 Entered::Executing(Seats::new(RequestHandle { gate: Arc::clone(self), id }))
@@ -126,7 +129,7 @@ impl Gate {
                 Entered::Rejected(reason, level.note_rejection(now))
             }
         };
-        self.settle(state, now, effects);
+        self.report_and_unlock(state, now, effects);
         Ok(entered)
     }
 
@@ -135,7 +138,9 @@ impl Gate {
     fn cancel(&self, id: RequestId) -> Option<u64> {
         let now = Moment::now();
         let mut state = self.state.lock();
-        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let level = &mut state.level;
+        let effects = &mut Effects::new();
+        // The queue set does not say how many seats the request waited for, but its total does.
         let seats_before = level.totals().seats_waiting;
         let cancelled = level.cancel(now, id, effects);
         if let Some(request) = &cancelled {
@@ -148,26 +153,29 @@ impl Gate {
             self.listeners.in_flight.leave(now, Phase::Waiting, request.attributes.kind);
         }
         let retry_after_seconds = cancelled.map(|_| level.note_rejection(now));
-        self.settle(state, now, effects);
+        self.report_and_unlock(state, now, effects);
         retry_after_seconds
     }
 
     /// Ends a request's execution and frees its seats, now or after its additional latency.
     fn finish(self: &Arc<Self>, now: Moment, id: RequestId) {
         let mut state = self.state.lock();
-        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let level = &mut state.level;
+        let effects = &mut Effects::new();
         if let Some((request, started)) = level.queue_set.executing(id) {
             let RequestAttributes { flow, kind, execution, .. } = &request.attributes;
             flow.observer().executed(*execution, now.since(started));
             self.listeners.in_flight.leave(now, Phase::Executing, *kind);
         }
         let finished = level.finish(now, id, effects);
-        self.settle(state, now, effects);
+        self.report_and_unlock(state, now, effects);
         if let Finished::Lingering { until } = finished {
             self.free_seats_at(until);
         }
     }
 
+    /// Frees the seats of a finished request later. A write keeps them for its additional latency, which
+    /// stands for the work of notifying watchers.
     fn free_seats_at(self: &Arc<Self>, until: Moment) {
         let gate = Arc::clone(self);
         match tokio::runtime::Handle::try_current() {
@@ -183,15 +191,17 @@ impl Gate {
         }
     }
 
+    /// Frees the seats whose additional latency has passed, and dispatches the requests that then fit.
     fn free_lingering_seats(&self, now: Moment) {
         let mut state = self.state.lock();
-        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let level = &mut state.level;
+        let effects = &mut Effects::new();
         level.advance(now, effects);
-        self.settle(state, now, effects);
+        self.report_and_unlock(state, now, effects);
     }
 
     /// Reports `effects` to observers and waiting tasks, then unlocks. Every operation ends here.
-    fn settle(
+    fn report_and_unlock(
         &self,
         mut state: MutexGuard<'_, State>,
         now: Moment,
@@ -208,6 +218,7 @@ impl Gate {
         }
     }
 
+    /// Records one effect of the queue set in the metrics. For a dispatch, this also wakes the request.
     fn report(
         &self,
         effect: &Effect<TrackedRequest>,
@@ -216,6 +227,7 @@ impl Gate {
     ) {
         match *effect {
             Effect::Enqueued { id, queue_length } => {
+                // The same call may have dispatched the request already. It then never counts as waiting.
                 let waits = queue_set.is_waiting(id);
                 let Some((request, seats)) = queue_set.data_and_seats(id) else { return };
                 let observer = request.attributes.flow.observer();
@@ -243,6 +255,8 @@ impl Gate {
         }
     }
 
+    /// Counts a request as executing, and wakes its task if that is waiting. `seats_waited_for` is `None`
+    /// if the level has no queues.
     fn report_dispatched(
         &self,
         request: &mut TrackedRequest,
@@ -252,7 +266,8 @@ impl Gate {
         now: Moment,
     ) {
         let observer = request.attributes.flow.observer();
-        let (in_flight, kind) = (&self.listeners.in_flight, request.attributes.kind);
+        let in_flight = &self.listeners.in_flight;
+        let kind = request.attributes.kind;
         match (seats_waited_for, request.dispatched.take()) {
             (Some(seats), Some(sender)) => {
                 observer.dequeued(seats);
@@ -280,19 +295,22 @@ impl Gate {
     pub(crate) fn reconfigure(&self, configuration: Configuration, denominator: u64) {
         let now = Moment::now();
         let mut state = self.state.lock();
-        let (level, effects) = (&mut state.level, &mut Effects::new());
+        let level = &mut state.level;
+        let effects = &mut Effects::new();
         level.reconfigure(now, configuration, effects);
         let waiting = level.queue_set.waiting_capacity();
         level.ratios.set_denominators(now, waiting, denominator);
-        self.settle(state, now, effects);
+        self.report_and_unlock(state, now, effects);
     }
 
+    /// Marks the level as removed from the configuration, or as part of it again. A removed level still
+    /// serves its requests, and notifies the controller when it is idle.
     pub(crate) fn set_active(&self, active: bool) {
         let stage = if active { Stage::Active } else { Stage::Quiescing };
         let now = Moment::now();
         let mut state = self.state.lock();
         state.stage = stage;
-        self.settle(state, now, &Effects::new());
+        self.report_and_unlock(state, now, &Effects::new());
     }
 
     /// Retires the level if it is idle, and returns whether it did.
@@ -311,6 +329,7 @@ impl Gate {
         self.report_progress(&self.state.lock());
     }
 
+    /// [`Self::tell_progress`] for a caller that holds the lock.
     fn report_progress(&self, state: &State) {
         self.listeners.observer.progressed(state.level.queue_set.progress());
         if let Some(order) = state.level.queue_set.order() {
@@ -318,10 +337,12 @@ impl Gate {
         }
     }
 
+    /// The histograms of the level's seat demand and utilization.
     pub(crate) fn ratios(&self) -> LevelRatios {
         self.state.lock().level.ratios.clone()
     }
 
+    /// The state of the level and its queues, for dumps.
     pub(crate) fn view(&self) -> GateView {
         let state = self.state.lock();
         GateView {
