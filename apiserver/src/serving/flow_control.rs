@@ -30,7 +30,7 @@ use crate::serving::response::Failure;
 use crate::settings::config::Config;
 use crate::telemetry::metrics::{Counting, Metrics};
 
-/// A request without a deadline waits at most `--request-timeout` divided by this.
+/// A request without a deadline waits in a queue for at most `--request-timeout` divided by this.
 const DEFAULT_WAIT_PARTS: u32 = 4;
 /// How often the high watermarks of concurrent requests are recorded.
 const WATERMARK_PERIOD: Duration = Duration::from_secs(1);
@@ -168,7 +168,10 @@ impl FlowControl {
     /// Waits until a removed priority level becomes idle. The configuration must then be digested
     /// again, although no object changed.
     #[doc(hidden)]
-    #[deprecated(since = "0.1.5", note = "use `apf::controller::FlowController::unwanted_level_idle`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `apf::controller::FlowController::unwanted_level_idle`"
+    )]
     pub async fn wants_digest(&self) {
         match &self.limiter {
             Limiter::Levels(controller) => controller.unwanted_level_idle().await,
@@ -199,6 +202,7 @@ impl FlowControl {
         }
     }
 
+    /// Classifies the request, and waits for seats in its priority level.
     async fn admit_to_level(
         &self,
         controller: &FlowController,
@@ -221,7 +225,7 @@ impl FlowControl {
             },
             details: Arc::new(Details { info: Arc::clone(info), user: Arc::clone(user) }),
         };
-        // A request is classified once, and waits once.
+        // The classification is recorded also for a rejected request, because its 429 has the headers too.
         let note = |classification, work, waited| {
             let headers = last.note(user, &classification);
             let _first = record.turn.set(Turn { classification, headers, work, waited });

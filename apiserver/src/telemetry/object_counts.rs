@@ -55,8 +55,7 @@ impl ObjectCounts {
         let Some(period) = self.period else { return };
         loop {
             self.count(metrics);
-            let random = u16::from_be_bytes(random_bytes());
-            let later = period.mul_f64(JITTER * f64::from(random) / f64::from(u16::MAX));
+            let later = period.mul_f64(JITTER * fastrand::f64());
             tokio::time::sleep(period + later).await;
         }
     }
@@ -78,11 +77,6 @@ impl ObjectCounts {
         }
         self.latest.store(Arc::new(counts));
     }
-}
-
-fn random_bytes() -> [u8; 2] {
-    let [first, second, ..] = *uuid::Uuid::new_v4().as_bytes();
-    [first, second]
 }
 
 impl ObjectStatisticsSource for ObjectCounts {

@@ -56,18 +56,20 @@ impl Cpu {
             let is_long = needs_turns || self.is_busy(job);
             // A write that holds reservations makes others wait, so it must not wait itself.
             let must_queue = is_long && !job.is_committing();
-            let turn = match must_queue {
-                true => Some(Box::pin(self.turns.take(job.lane().unwrap_or_default())).await),
-                false => None,
-            };
+            let mut turn = None;
+            if must_queue {
+                turn = Some(Box::pin(self.turns.take(job.lane().unwrap_or_default())).await);
+            }
             let place = if is_long { Place::Turn } else { Place::Connection };
-            let mut unused_turn = Some(turn);
-            let step = poll_fn(|context| match unused_turn.take() {
-                Some(_turn) => {
-                    self.step(job, place, &mut needs_turns, future.as_mut(), context).map(Some)
+            // A turn lasts for one poll of the future. If that is pending, `step` waits without a
+            // turn until the future is woken, and the loop then takes a new one.
+            let mut has_polled = false;
+            let step = poll_fn(|context| {
+                if std::mem::replace(&mut has_polled, true) {
+                    return Poll::Ready(None);
                 }
-                // The future has been woken for its next step.
-                None => Poll::Ready(None),
+                let _turn = turn.take();
+                self.step(job, place, &mut needs_turns, future.as_mut(), context).map(Some)
             });
             if let Some(output) = step.await {
                 return output;

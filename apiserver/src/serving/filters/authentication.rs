@@ -1,5 +1,7 @@
 //! The authentication filter, which also starts the request's audit events.
 
+use std::time::Duration;
+
 use api::status::Status;
 use auth::authenticate::{Authentication, Credentials, Outcome, bearer_token};
 use auth::user::UNAUTHENTICATED_GROUP;
@@ -12,10 +14,14 @@ use crate::identity::access::token_annotations;
 use crate::serving::request::{Authenticated, Received, WithDeadline};
 use crate::serving::response::Failure;
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Audited, NotStored, Part, Unidentified, Waiting};
+use crate::telemetry::audit::{Audited, NotStored, Part, Waiting};
 use crate::telemetry::metrics::Filter;
 
-/// Authenticates the request and strips its credentials.
+/// Keys and values for the request's audit events.
+type Annotations = Vec<(String, String)>;
+
+/// Finds the request's user, removes the credentials from its headers, and begins its audit events.
+/// Wrong credentials get a 401.
 pub(super) async fn authenticate(
     server: &Server,
     mut request: WithDeadline,
@@ -23,54 +29,36 @@ pub(super) async fn authenticate(
 ) -> Result<Authenticated, Failure> {
     let now = server.clock.timestamp().unix_seconds();
     let mut found = check_credentials(server, &request, now);
+    // A token that no local authenticator knows may still be an OIDC token, or known to a webhook.
     if matches!(found.outcome, Outcome::Unauthorized(_))
         && let Some(token) = bearer_token(&request.received.parts.headers)
     {
         let notes = &request.received.record.audit;
-        notes.waits_for(Waiting::Authentication, phases.0);
+        notes.waits_for(Waiting::Authentication, phases.phase_start);
         let audited = request.received.audited(&request.info);
-        found.outcome = Box::pin(review(server, audited, &token, now)).await?;
-        notes.waits_for(Waiting::Other, phases.0);
+        found.outcome = Box::pin(review_token(server, audited, &token, now)).await?;
+        notes.waits_for(Waiting::Other, phases.phase_start);
     }
     let took = phases.lap();
-    let Received { record, connection, parts, .. } = &mut request.received;
-    found.warnings.into_iter().for_each(|warning| record.warn(warning.to_owned()));
-    let mut annotations = match server.audit {
-        Some(_) => token_annotations(&parts.headers, &found.outcome, now),
-        None => Vec::new(),
-    };
-    let secret_tokens = server.access.secret_tokens.as_ref();
-    if let Some(token_use) = secret_tokens.and_then(|it| it.use_by(&parts.headers, &found.outcome))
-    {
-        token_use.warning().into_iter().for_each(|warning| record.warn(warning.to_owned()));
-        annotations.push(token_use.annotation());
+    for warning in found.warnings {
+        request.received.record.warn(warning.to_owned());
     }
-    server.access.authenticator.strip_credentials(&mut parts.headers);
-    server.metrics.requests.identified(&found.outcome, took);
-    let presented = connection.certificate.as_ref().filter(|it| !it.front_proxy);
-    if let Some(not_after) = presented.and_then(|it| it.not_after) {
-        server.metrics.requests.presented_certificate(not_after.saturating_sub(now));
-    }
-    let user = found.outcome.into_user();
-    server.metrics.requests.passed(Filter::Authentication, took);
-    record.audit.took(Part::Authentication, took);
-    let is_known = user.as_ref().is_ok_and(|user| !user.is_in(UNAUTHENTICATED_GROUP));
-    if !is_known && parts.version == Version::HTTP_2 {
-        // Only authenticated users may keep an HTTP/2 connection open.
-        connection.close();
-    }
+    let annotations = describe_token(server, &request.received, &found.outcome, now);
+    server.access.authenticator.strip_credentials(&mut request.received.parts.headers);
     let received = &request.received;
+    record_metrics(server, received, &found.outcome, took, now);
+
+    let user = found.outcome.into_user();
+    let is_known = user.as_ref().is_ok_and(|user| !user.is_in(UNAUTHENTICATED_GROUP));
+    if !is_known && received.parts.version == Version::HTTP_2 {
+        // Only authenticated users may keep an HTTP/2 connection open.
+        received.connection.close();
+    }
     let user = match user {
         Ok(user) => user,
         Err(why) => {
             tracing::debug!(%why, audit_id = received.record.audit_id, "unauthenticated");
-            if let Some(audit) = &server.audit {
-                audit.begin_rejected(&received.audited(&request.info));
-            }
-            annotations.into_iter().for_each(|(key, value)| received.record.annotate(key, value));
-            // The token's service account may be among the changes that this replica has missed.
-            server.health.following.check(&auth::User::anonymous(), &request.info)?;
-            return Err(Status::unauthorized().into());
+            return Err(reject(server, &request, annotations));
         }
     };
     if let Some(audit) = &server.audit {
@@ -88,6 +76,67 @@ pub(super) async fn authenticate(
     Ok(Authenticated { request, user })
 }
 
+/// Returns the audit annotations about the request's token. If that is a legacy token from a Secret,
+/// the response also gets a warning.
+fn describe_token(
+    server: &Server,
+    received: &Received,
+    outcome: &Outcome,
+    now: i64,
+) -> Annotations {
+    let headers = &received.parts.headers;
+    let mut annotations = match server.audit {
+        Some(_) => token_annotations(headers, outcome, now),
+        None => Vec::new(),
+    };
+    if let Some(secret_tokens) = &server.access.secret_tokens
+        && let Some(token_use) = secret_tokens.use_by(headers, outcome)
+    {
+        if let Some(warning) = token_use.warning() {
+            received.record.warn(warning.to_owned());
+        }
+        annotations.push(token_use.annotation());
+    }
+    annotations
+}
+
+/// Records the attempt, its duration, and how long a client's own certificate stays valid.
+fn record_metrics(
+    server: &Server,
+    received: &Received,
+    outcome: &Outcome,
+    took: Duration,
+    now: i64,
+) {
+    let requests = &server.metrics.requests;
+    requests.identified(outcome, took);
+    if let Some(certificate) = &received.connection.certificate
+        && !certificate.front_proxy
+        && let Some(not_after) = certificate.not_after
+    {
+        requests.presented_certificate(not_after.saturating_sub(now));
+    }
+    requests.passed(Filter::Authentication, took);
+    received.record.audit.took(Part::Authentication, took);
+}
+
+/// Audits a request with wrong credentials, and returns its failure, which is usually a 401.
+fn reject(server: &Server, request: &WithDeadline, annotations: Annotations) -> Failure {
+    let received = &request.received;
+    if let Some(audit) = &server.audit {
+        audit.begin_rejected(&received.audited(&request.info));
+    }
+    for (key, value) in annotations {
+        received.record.annotate(key, value);
+    }
+    // A replica that has stopped following etcd may not know a new service account yet. It must not
+    // call the token wrong then, and answers that it is unavailable.
+    match server.health.following.check(&auth::User::anonymous(), &request.info) {
+        Ok(()) => Status::unauthorized().into(),
+        Err(unavailable) => unavailable.into(),
+    }
+}
+
 /// Tries the authenticators that need not wait.
 fn check_credentials(server: &Server, request: &WithDeadline, now: i64) -> Authentication {
     let Received { connection, parts, .. } = &request.received;
@@ -102,16 +151,19 @@ fn check_credentials(server: &Server, request: &WithDeadline, now: i64) -> Authe
     server.access.authenticator.authenticate(&credentials, now)
 }
 
-/// Waits for an issuer's keys or for the webhook.
-async fn review(
+/// Checks a token with the authenticators that may have to wait: the OIDC issuers and the webhook.
+async fn review_token(
     server: &Server,
     request: Audited<'_>,
     token: &str,
     now: i64,
 ) -> Result<Outcome, Failure> {
+    // If the request is dropped while it waits, this guard still writes its audit events.
     let unidentified = server.audit.as_ref().map(|audit| audit.unidentified(request));
-    let reviewed = Box::pin(server.access.review_token(token, &[], now));
-    let reviewed = server.access.waiting.tokens.run(reviewed).await?;
-    unidentified.into_iter().for_each(Unidentified::end);
+    let reviewing = Box::pin(server.access.review_token(token, &[], now));
+    let reviewed = server.access.waiting.tokens.run(reviewing).await?;
+    if let Some(unidentified) = unidentified {
+        unidentified.end();
+    }
     Ok(reviewed.map_or_else(Outcome::Unauthorized, |known| Outcome::Authenticated(known.user)))
 }

@@ -13,17 +13,19 @@ use crate::serving::request::Record;
 /// How long an abandoned write may go on. After that the controllers repair what it leaked.
 const ABANDONED_MAX: Duration = Duration::from_secs(30);
 
+/// A running write handler. Dropping it before its end may hand the handler to a task.
 struct Write<T: 'static> {
     /// `None` once it has ended.
     handler: Option<BoxFuture<'static, T>>,
     record: Arc<Record>,
 }
 
-/// Runs a handler. If this is dropped while the write holds reservations, a task takes it over.
+/// Runs a write handler. If the request ends while the write is committing, for example while it
+/// holds quota or a ClusterIP, a background task finishes the commit, so that nothing leaks.
 pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture<'static, T>) -> T {
     let mut write = Write { handler: Some(handler), record };
     poll_fn(|context| {
-        // Taken out, so that a handler that panics is not resumed.
+        // The handler is taken out during the poll, so that `drop` does not resume it after a panic.
         let Some(mut handler) = write.handler.take() else { return Poll::Pending };
         let polled = handler.as_mut().poll(context);
         write.handler = polled.is_pending().then_some(handler);
@@ -34,12 +36,15 @@ pub(super) async fn shielded<T: 'static>(record: Arc<Record>, handler: BoxFuture
 
 impl<T> Drop for Write<T> {
     fn drop(&mut self) {
-        let Some(mut handler) = self.handler.take().filter(|_| self.record.is_committing()) else {
+        if !self.record.is_committing() {
             return;
-        };
+        }
+        let Some(mut handler) = self.handler.take() else { return };
         let Ok(runtime) = Handle::try_current() else { return };
         // The task keeps the seats, so flow control bounds the number of abandoned writes.
-        let (record, seats) = (Arc::clone(&self.record), self.record.take_seats());
+        let seats = self.record.take_seats();
+        let record = Arc::clone(&self.record);
+        // The handler runs only until its commit is over, because nobody reads its response.
         let committed = poll_fn(move |context| {
             let is_pending = handler.as_mut().poll(context).is_pending();
             if is_pending && record.is_committing() { Poll::Pending } else { Poll::Ready(()) }

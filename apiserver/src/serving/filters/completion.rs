@@ -13,29 +13,59 @@ use tokio::time::Instant;
 use crate::connections::in_chunks;
 use crate::serving::request::Record;
 use crate::serving::request::seats::Seats;
-use crate::serving::response::{self, Failure, Unfinished};
+use crate::serving::response::{self, Failure, Reply, Unfinished};
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Ending, Next, Trail};
+use crate::telemetry::audit::{Ending, Next, Part, Trail};
 use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
 
 /// Responses up to this size fit in the connection's buffer, so their seats are released at once.
 const BUFFERED_BYTES: u64 = 256 * 1024;
 
+/// Encodes the handler's result, releases the seats, and records the metrics and the audit event.
+/// `outcome` is an `Err` if the handler panicked, and `trail` is `None` without an audit log.
+pub(super) async fn complete(
+    server: &Server,
+    record: &Record,
+    outcome: std::thread::Result<Result<Reply, Failure>>,
+    trail: Option<Trail>,
+) -> Response<Body> {
+    // Encoding consumes the outcome, so what the audit log and the metrics need is taken first.
+    let ending = trail.is_some().then(|| match &outcome {
+        Ok(outcome) => Ending::of(outcome, &record.audit),
+        Err(panic) => Ending::of_panic(&**panic),
+    });
+    let is_terminated =
+        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
+    let begin = Instant::now();
+    let mut response = match outcome {
+        Ok(outcome) => response::write(record, outcome),
+        Err(_panic) => response::write_panic(record),
+    };
+    record.audit.took(Part::SerializeResponseObject, begin.elapsed());
+    release_seats(record.take_seats(), record.received + server.request_timeout, &mut response);
+    record_metrics(server, record, record.received, is_terminated, &mut response);
+    if let Some((trail, ending)) = trail.zip(ending) {
+        Box::pin(audit_response(trail, ending, record, &mut response)).await;
+    }
+    response
+}
+
 /// Releases the seats now or, for a large or unfinished response, when the client has read it or at
 /// `deadline`: the seats of a list account for its memory and its encoding.
-pub(super) fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
+fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
     if is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
     }
 }
 
+/// Whether the body is still being encoded while it is sent, as that of a large list is.
 pub(super) fn is_unfinished(response: &Response<Body>) -> bool {
     response.extensions().get::<Unfinished>().is_some()
 }
 
 /// Records the response in the audit log; for a stream, also its end.
-pub(super) async fn audit_response(
+async fn audit_response(
     trail: Trail,
     ending: Ending,
     record: &Record,
@@ -74,8 +104,11 @@ impl<'a> Unanswered<'a> {
 impl Drop for Unanswered<'_> {
     fn drop(&mut self) {
         let Some(record) = self.record else { return };
-        // Leaving is how a watch usually ends.
-        let Some(endpoint) = record.endpoint.get().filter(|it| !it.is_watch()) else { return };
+        let Some(endpoint) = record.endpoint.get() else { return };
+        // A client that leaves a watch is the usual end of that watch, not a timeout.
+        if endpoint.is_watch() {
+            return;
+        }
         // Only a request with a deadline can be terminated.
         let is_terminated = !endpoint.is_long_running();
         let mut response = response::write(record, Err(Failure::TimedOut));
@@ -83,8 +116,9 @@ impl Drop for Unanswered<'_> {
     }
 }
 
-/// Records the request's metrics; for a stream, when it ends.
-pub(super) fn record_metrics(
+/// Records the request's metrics; for a stream, when it ends. `is_terminated` means that the server
+/// ended the request itself, with a 429 or at its deadline.
+fn record_metrics(
     server: &Server,
     record: &Record,
     since: Instant,
@@ -95,11 +129,16 @@ pub(super) fn record_metrics(
     let code = response.status().as_u16();
     let watching = record.watching.lock().take();
     let body_bytes = record.body_bytes.get().copied();
-    // Once the body is read, the code is a handler's: a webhook can deny with any.
-    if !is_terminated && body_bytes.is_none() && endpoint.is_unrouted(code, &record.accept) {
+    // kube-apiserver does not count the errors of its router, such as a 405. Once the body has been
+    // read, the code comes from a handler or a webhook instead, whatever it is.
+    let is_router_error =
+        !is_terminated && body_bytes.is_none() && endpoint.is_unrouted(code, &record.accept);
+    if is_router_error {
         return;
     }
-    if let (Some(watching), 200, None) = (watching, code, response.body().size_hint().exact()) {
+    let is_open_stream = code == 200 && response.body().size_hint().exact().is_none();
+    if is_open_stream && let Some(watching) = watching {
+        // The body owns this guard, which records the request when the stream ends.
         let mut watching = watching.answered(code);
         let body = std::mem::take(response.body_mut()).map_frame(move |frame| {
             watching.sent(frame.data_ref().map_or(0, Bytes::len));

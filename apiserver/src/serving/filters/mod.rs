@@ -5,7 +5,10 @@ mod access_log;
 mod authentication;
 mod commit;
 mod completion;
+mod deadline;
+mod dispatch;
 mod faults;
+mod impersonation;
 
 use std::panic::AssertUnwindSafe;
 use std::pin::pin;
@@ -14,40 +17,37 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api::status::Status;
-use api::time::parse_go_duration;
-use auth::authorize::{Attributes, Deferred, Verdict};
-use auth::impersonate::{impersonate, requested_user, strip_headers};
-use auth::request_info::{RequestInfo, RequestInfoError};
+use auth::authorize::Verdict;
 use auth::user::UNAUTHENTICATED_GROUP;
 use axum::body::Body;
 use futures_util::FutureExt as _;
-use http::header::{CONTENT_TYPE, USER_AGENT};
-use http::{Request, Response, Version};
+use http::header::{CONTENT_TYPE, STRICT_TRANSPORT_SECURITY};
+use http::{Method, Request, Response, Version};
+use https::header_text;
+use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 use tracing::{Instrument as _, Span};
-use validation::text::go_quote;
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{Unanswered, audit_response, is_unfinished, record_metrics, release_seats};
+use self::completion::{Unanswered, complete, is_unfinished};
+use self::deadline::set_deadline;
+use self::dispatch::dispatch;
+use self::impersonation::apply_impersonation;
 use crate::connections::{Abort, Arriving, Connection, ConnectionInfo};
-use crate::identity::access::{Access, PoolFull};
+use crate::identity::access::PoolFull;
 use crate::serving::draining::Running;
 use crate::serving::flow_control::Applicant;
-use crate::serving::handlers::{self, Place, Route, route};
+use crate::serving::handlers::{Route, route};
 use crate::serving::nonresource;
-use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
 use crate::serving::request::seats::Seats;
 use crate::serving::request::{
     Admitted, Authenticated, Authorized, NotAuthorized, Received, Record, WithDeadline,
 };
 use crate::serving::response::{self, Failure, Reply};
 use crate::serving::server::Server;
-use crate::telemetry::audit::{Ending, Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
+use crate::telemetry::audit::{Part, REASON, REASON_OF_FAILURE, Trail, Waiting};
 use crate::telemetry::metrics::{Endpoint, Filter, Sent};
-use https::header_text;
-use registry::internal::in_context;
-use registry::internal::work::{self, Cost};
 
 /// The audit annotation for the authorizer's decision.
 const DECISION: &str = "authorization.k8s.io/decision";
@@ -74,141 +74,123 @@ impl Connection for Service {
     }
 }
 
-/// Serves one request.
+/// Serves one request: runs the filters and the handler, and turns their result into a response.
 async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     let record = Arc::clone(&received.record);
-    let (is_head, at) = (received.parts.method == http::Method::HEAD, received.at);
+    let is_head = received.parts.method == Method::HEAD;
     let log = AccessLog::of(&received);
     let trail = Trail::begin(server.audit.as_ref(), &record.audit);
     maybe_goaway(server, &received);
     let span = access_log::span(&received);
-    let unanswered = Unanswered::new(server, &record, at);
+
+    // If the client leaves, this future is dropped, and the guard counts the request as timed out.
+    let unanswered = Unanswered::new(server, &record, received.at);
     let mut running = None;
     let outcome = AssertUnwindSafe(pin!(process(server, received, &span, &mut running)))
         .catch_unwind()
         .instrument(span.clone())
         .await;
     unanswered.end();
+
+    // Encoding a large response is long work, which must not block the connection's thread.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
-    let completing = pin!(async {
-        if is_long {
+    let completing = pin!(complete(server, &record, outcome, trail));
+    let mut response = if is_long {
+        let in_a_turn = pin!(async {
             work::announce(Cost::LONG).await;
-        }
-        complete(server, &record, outcome, trail).await
-    });
-    let mut response = match is_long {
-        true => server.cpu.run(&*record, completing).await,
-        false => completing.await,
+            completing.await
+        });
+        server.cpu.run(&*record, in_a_turn).await
+    } else {
+        completing.await
     };
     if is_unfinished(&response) {
+        // A shutdown must wait until the rest of a streamed list is sent.
         response = response.map(|body| response::with_guard(body, running));
     }
     if let Some(log) = log {
         log.write(&record, &response);
     }
     if let Some(directives) = &server.strict_transport_security {
-        response.headers_mut().insert(http::header::STRICT_TRANSPORT_SECURITY, directives.clone());
+        response.headers_mut().insert(STRICT_TRANSPORT_SECURITY, directives.clone());
     }
     if is_head {
         *response.body_mut() = Body::empty();
     }
     if record.is_cut_off.load(Ordering::Relaxed) {
+        // The request's body broke off, so the connection sends no response.
         response.extensions_mut().insert(Abort);
-    }
-    response
-}
-
-/// Encodes the handler's result, releases the seats, and records the metrics and the audit event.
-async fn complete(
-    server: &Server,
-    record: &Record,
-    outcome: std::thread::Result<Result<Reply, Failure>>,
-    trail: Option<Trail>,
-) -> Response<Body> {
-    let ending = trail.is_some().then(|| match &outcome {
-        Ok(outcome) => Ending::of(outcome, &record.audit),
-        Err(panic) => Ending::of_panic(&**panic),
-    });
-    let is_terminated =
-        matches!(outcome, Ok(Err(Failure::TooManyRequests { .. } | Failure::TimedOut)));
-    let begin = Instant::now();
-    let mut response = match outcome {
-        Ok(outcome) => response::write(record, outcome),
-        Err(_panic) => response::write_panic(record),
-    };
-    record.audit.took(Part::SerializeResponseObject, begin.elapsed());
-    release_seats(record.take_seats(), record.received + server.request_timeout, &mut response);
-    record_metrics(server, record, record.received, is_terminated, &mut response);
-    if let Some((trail, ending)) = trail.zip(ending) {
-        Box::pin(audit_response(trail, ending, record, &mut response)).await;
     }
     response
 }
 
 /// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
 fn maybe_goaway(server: &Server, received: &Received) {
-    let chance = server.goaway_chance;
-    if chance > 0.0 && received.parts.version == Version::HTTP_2 && fraction() < chance {
+    if received.parts.version == Version::HTTP_2 && fastrand::f64() < server.goaway_chance {
         received.connection.close();
     }
 }
 
-/// A random number from 0 to 1.
-fn fraction() -> f64 {
-    let [a, b, c, d, ..] = *uuid::Uuid::new_v4().as_bytes();
-    f64::from(u32::from_be_bytes([a, b, c, d])) / (f64::from(u32::MAX) + 1.0)
-}
-
-/// Runs the filters in order, then the handler. A shutdown waits for as long as `running` is kept.
+/// Runs the filters in order and then the handler, all within the request's deadline.
+///
+/// `running` receives a guard for which a graceful shutdown waits. The caller owns it, because the
+/// request is not over until its response is written.
 async fn process(
     server: &Arc<Server>,
     received: Received,
     span: &Span,
     running: &mut Option<Running>,
 ) -> Result<Reply, Failure> {
-    let (request, token) = set_deadline(server, received).map_err(Failure::truncated)?;
-    *running = token;
+    let (request, guard) = set_deadline(server, received).map_err(Failure::truncated)?;
+    *running = guard;
     span.record("verb", request.info.verb.as_str());
-    let (deadline, record) = (request.deadline, Arc::clone(&request.received.record));
+    let deadline = request.deadline;
+    let record = Arc::clone(&request.received.record);
     let (route, endpoint) = destination(server, &request);
-    let late = || {
+    let timed_out = || {
         set_endpoint(&record, &endpoint);
         record.audit.time_out();
         Err(Failure::TimedOut)
     };
     // An expired deadline fails even a request that would complete at once.
     if deadline.is_some_and(|deadline| deadline <= Instant::now()) {
-        // Only so that its audit events name the user, or show that the credentials were wrong.
-        let mut phases = Stopwatch::start();
-        if let Some(Err(_)) = authenticate(server, request, &mut phases).now_or_never() {
-            record.audit.waits_for(Waiting::Authentication, phases.0);
-        }
-        return late();
+        authenticate_for_audit(server, request, &record);
+        return timed_out();
     }
-    let rest = pin!(async {
+    let filters_and_handler = pin!(async {
         let authorized = admit_and_authorize(server, request, &endpoint, span).await;
         let authorized = authorized.map_err(Failure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
+        set_endpoint(&record, &endpoint);
         let Some(faults) = &server.rehearsal else {
             return dispatch(server, authorized, route, &endpoint).await;
         };
-        set_endpoint(&record, &endpoint);
-        let serve = |request| dispatch(server, request, route, &endpoint);
-        Box::pin(faults::around_handler(faults, authorized, serve)).await
+        let handler = |request| dispatch(server, request, route, &endpoint);
+        Box::pin(faults::around_handler(faults, authorized, handler)).await
     });
-    let rest = server.cpu.run(&*record, rest);
+    let serving = server.cpu.run(&*record, filters_and_handler);
     match deadline {
-        None => rest.await,
+        None => serving.await,
         Some(deadline) => tokio::select! {
             biased;
-            outcome = rest => outcome,
-            // Lazy, so that requests that never wait create no timer.
-            () = async { tokio::time::sleep_until(deadline).await } => late(),
+            outcome = serving => outcome,
+            // The async block creates the timer only when it is polled. Most requests end before that.
+            () = async { tokio::time::sleep_until(deadline).await } => timed_out(),
         },
     }
 }
 
-/// The filters between the deadline and the handler.
+/// Authenticates a request that has already timed out, without waiting for a webhook. Its audit
+/// events then name the user, or show that the credentials were wrong.
+fn authenticate_for_audit(server: &Server, request: WithDeadline, record: &Record) {
+    let mut phases = Stopwatch::start();
+    if let Some(Err(_)) = authenticate(server, request, &mut phases).now_or_never() {
+        record.audit.waits_for(Waiting::Authentication, phases.phase_start);
+    }
+}
+
+/// Authenticates the request, waits for its seats, and authorizes it. As in kube-apiserver, flow
+/// control comes before authorization, so that forbidden requests are limited too.
 async fn admit_and_authorize(
     server: &Server,
     request: WithDeadline,
@@ -222,16 +204,21 @@ async fn admit_and_authorize(
     span.record("user", authenticated.user.name.as_str());
     let Authenticated { request, user } = &authenticated;
     if let Some(faults) = &server.rehearsal {
-        let met = faults::before_admission(faults, &server.flow_control, &authenticated);
-        Box::pin(met).await.inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+        let injected = faults::before_admission(faults, &server.flow_control, &authenticated);
+        Box::pin(injected)
+            .await
+            .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
     }
     let seats = admit(server, &authenticated, endpoint, &mut phases).await?;
-    // Again for an impersonated user, and because the request may have waited long.
+    // The check is repeated, because the user may now be an impersonated one, and the replica may have
+    // lost etcd while the request was queued.
     check_following(server, &authenticated, endpoint)?;
-    // Long-running requests may have no seats, and the health checks of anonymous users are exempt.
-    let is_unlimited =
+
+    // Authorization may wait for a webhook. Seats limit how many requests do so, but long-running
+    // requests and anonymous health checks hold none, so a bounded pool limits those instead.
+    let may_hold_no_seat =
         !request.info.is_subject_to_flow_control() || user.is_in(UNAUTHENTICATED_GROUP);
-    let pool = is_unlimited.then(|| server.access.waiting.of(user));
+    let pool = may_hold_no_seat.then(|| server.access.waiting.of(user));
     let authorizing = pin!(authorize(server, Admitted::new(authenticated, seats), &mut phases));
     match pool {
         Some(pool) => pool.run(authorizing).await?,
@@ -239,14 +226,18 @@ async fn admit_and_authorize(
     }
 }
 
-/// Rejects the request if this replica may have missed a revocation.
+/// Rejects the request if this replica has stopped following etcd, because it may then have missed
+/// a change that took the user's rights away.
 fn check_following(
     server: &Server,
     Authenticated { request, user }: &Authenticated,
     endpoint: &Arc<Endpoint>,
 ) -> Result<(), Failure> {
-    let checked = server.health.following.check(user, &request.info);
-    Ok(checked.inspect_err(|_| set_endpoint(&request.received.record, endpoint))?)
+    if let Err(rejection) = server.health.following.check(user, &request.info) {
+        set_endpoint(&request.received.record, endpoint);
+        return Err(rejection.into());
+    }
+    Ok(())
 }
 
 impl From<PoolFull> for Failure {
@@ -255,27 +246,31 @@ impl From<PoolFull> for Failure {
     }
 }
 
-/// Times consecutive phases.
-struct Stopwatch(Instant);
+/// Times the consecutive phases of a request, for its metrics and audit annotations.
+struct Stopwatch {
+    phase_start: Instant,
+}
 
 impl Stopwatch {
     fn start() -> Self {
-        Self(Instant::now())
+        Self { phase_start: Instant::now() }
     }
 
-    /// Ends the current phase and returns its duration.
+    /// Ends the current phase, begins the next, and returns how long the ended one took.
     fn lap(&mut self) -> Duration {
-        let begin = std::mem::replace(&mut self.0, Instant::now());
-        self.0.saturating_duration_since(begin)
+        let ended_start = std::mem::replace(&mut self.phase_start, Instant::now());
+        self.phase_start.saturating_duration_since(ended_start)
     }
 }
 
-/// The request's route and metric labels.
+/// Finds the request's route, and the labels under which the metrics count it.
 fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
     let WithDeadline { received, info, .. } = request;
-    let route = route(&server.catalog.peek().resources, &info.path);
-    let is_taken_over = nonresource::is_taken_over(server, &route, &info.path);
-    let route = if is_taken_over { Route::Other } else { route };
+    let mut route = route(&server.catalog.peek().resources, &info.path);
+    if nonresource::is_taken_over(server, &route, &info.path) {
+        // An APIService has given this group version to an aggregated server.
+        route = Route::Other;
+    }
     let sent = Sent {
         method: &received.parts.method,
         info,
@@ -287,117 +282,14 @@ fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>
     (route, Arc::new(endpoint))
 }
 
-/// Sets the endpoint under which the response is counted; without one it is not counted.
+/// Makes the request metrics count the response, under this endpoint. kube-apiserver does not count
+/// every rejection, so this is called only for those that it does.
 fn set_endpoint(record: &Record, endpoint: &Arc<Endpoint>) {
-    // Later calls pass the same endpoint.
+    // A second call changes nothing, because it passes the same endpoint.
     let _first = record.endpoint.set(Arc::clone(endpoint));
 }
 
-/// Resolves the request's `RequestInfo` and sets its deadline.
-fn set_deadline(
-    server: &Server,
-    received: Received,
-) -> Result<(WithDeadline, Option<Running>), Failure> {
-    let uri = &received.parts.uri;
-    if uri.query().is_some_and(has_too_many_parameters) {
-        let why = format!("the query has more than {PARAMETERS_MAX} parameters");
-        return Err(Status::bad_request(why).into());
-    }
-    let method = received.parts.method.as_str();
-    let info = RequestInfo::resolve(method, uri.path(), uri.query()).map_err(|error| {
-        if matches!(error, RequestInfoError::BadEscape(_)) {
-            received.connection.close();
-        }
-        request_info_failure(&error)
-    })?;
-    let running = enter(server, &received, &info)?;
-    let deadline = if info.is_long_running() {
-        None
-    } else {
-        let asked = received.query.first("timeout");
-        let allotted = allotted(asked, server.request_timeout).inspect_err(|_| {
-            if let Some(audit) = &server.audit {
-                audit.begin_rejected(&received.audited(&info));
-            }
-        });
-        Some(received.at + allotted?)
-    };
-    let info = Arc::clone(received.record.info.get_or_init(|| Arc::new(info)));
-    Ok((WithDeadline { received, info, deadline }, running))
-}
-
-/// Counts the request as running, or rejects it during shutdown.
-fn enter(
-    server: &Server,
-    received: &Received,
-    info: &RequestInfo,
-) -> Result<Option<Running>, Failure> {
-    let agent = header_text(&received.parts.headers, &USER_AGENT);
-    server.draining.enter(info, agent).inspect_err(|_| received.connection.close())
-}
-
-fn request_info_failure(error: &RequestInfoError) -> Failure {
-    match error {
-        // Plain text, because no media type has been negotiated.
-        RequestInfoError::NoResource { url } => {
-            let text = format!(
-                "Internal Server Error: {}: failed to create RequestInfo: {error}\n",
-                go_quote(url)
-            );
-            let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
-            Failure::Undetermined { text: escaped }
-        }
-        RequestInfoError::BadEscape(_) => Failure::Malformed,
-    }
-}
-
-/// The request's `timeout` parameter, capped at the server's limit.
-fn allotted(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
-    let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
-    let nanos = parse_go_duration(asked).map_err(|why| {
-        Status::bad_request(format!("invalid timeout specified in the request URL - {why}"))
-    })?;
-    Ok(if nanos > 0 { Duration::from_nanos(nanos.unsigned_abs()).min(limit) } else { limit })
-}
-
-/// Replaces the user by the one in the `Impersonate-*` headers, if that is permitted.
-async fn apply_impersonation(
-    server: &Server,
-    Authenticated { request, user }: &mut Authenticated,
-    phases: &mut Stopwatch,
-) -> Result<(), Failure> {
-    let headers = &mut request.received.parts.headers;
-    let wanted = requested_user(headers)
-        .map_err(|error| Failure::Forbidden(Box::new(Status::bad_request(error.to_string()))))?;
-    let impersonates = wanted.is_some();
-    if let Some(wanted) = wanted {
-        let Access { chain, impersonation, waiting, .. } = &server.access;
-        let attributes = Attributes::of_request(user, &request.info);
-        let check = async {
-            let check = |authorizer: &Deferred<'_>| {
-                impersonate(authorizer, *impersonation, &attributes, &wanted)
-            };
-            Deferred::new(&**chain).settle(check).await
-        };
-        let notes = &request.received.record.audit;
-        notes.waits_for(Waiting::Impersonation, phases.0);
-        let found = waiting.of(user).run(Box::pin(check)).await??;
-        notes.waits_for(Waiting::Other, phases.0);
-        *user = Arc::new(found.user);
-        strip_headers(headers);
-        notes.impersonate(user, found.constraint);
-    }
-    let took = phases.lap();
-    if impersonates {
-        request.received.record.audit.took(Part::Impersonation, took);
-    }
-    server.metrics.requests.passed(Filter::Impersonation, took);
-    // Set once, here.
-    let _first = request.received.record.user.set(Arc::clone(user));
-    Ok(())
-}
-
-/// Waits until the request may run.
+/// Waits until flow control gives the request its seats, or rejects it with a 429.
 async fn admit(
     server: &Server,
     authenticated: &Authenticated,
@@ -405,12 +297,12 @@ async fn admit(
     phases: &mut Stopwatch,
 ) -> Result<Seats, Failure> {
     let record = &authenticated.request.received.record;
-    record.audit.waits_for(Waiting::Seats, phases.0);
+    record.audit.waits_for(Waiting::Seats, phases.phase_start);
     let waiting = server.metrics.requests.waiting(endpoint);
-    let admitted = server.flow_control.admit(applicant(authenticated, phases.0)).await;
+    let admitted = server.flow_control.admit(applicant(authenticated, phases.phase_start)).await;
     waiting.end();
     let took = phases.lap();
-    record.audit.waits_for(Waiting::Authorization, phases.0);
+    record.audit.waits_for(Waiting::Authorization, phases.phase_start);
     if let Some(turn) = record.turn.get() {
         record.audit.took(Part::ApfQueueWait, turn.waited);
     }
@@ -442,13 +334,17 @@ async fn authorize(
     request: Admitted,
     phases: &mut Stopwatch,
 ) -> Result<Authorized, Failure> {
-    let observe = |record: &Record, verdict @ Verdict { authorization, failure, .. }: &Verdict| {
-        let (took, allowed) = (phases.lap(), authorization.is_allowed());
+    let observe = |record: &Record, verdict: &Verdict| {
+        let Verdict { authorization, failure, .. } = verdict;
+        let allowed = authorization.is_allowed();
+        let took = phases.lap();
         server.metrics.requests.decided(verdict, took);
         record.audit.took(Part::Authorization, took);
-        record.audit.waits_for(Waiting::Other, phases.0);
+        record.audit.waits_for(Waiting::Other, phases.phase_start);
         if failure.is_some() {
-            return record.annotate(REASON, REASON_OF_FAILURE);
+            // A webhook failed, so there is no decision to record.
+            record.annotate(REASON, REASON_OF_FAILURE);
+            return;
         }
         record.annotate(DECISION, if allowed { "allow" } else { "forbid" });
         record.annotate(REASON, &*authorization.reason);
@@ -460,63 +356,4 @@ async fn authorize(
         NotAuthorized::Forbidden(forbidden) => forbidden.into(),
         NotAuthorized::Failed(why) => Status::internal_error(&why).into(),
     })
-}
-
-/// Calls the handler of the route.
-async fn dispatch(
-    server: &Arc<Server>,
-    request: Authorized,
-    route: Route,
-    endpoint: &Arc<Endpoint>,
-) -> Result<Reply, Failure> {
-    set_endpoint(&request.record, endpoint);
-    let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
-    work::announce(cost).await;
-    server.cpu.defer_if_busy(&*request.record).await;
-    match route {
-        Route::Objects(place) => {
-            if endpoint.is_watch() {
-                request.record.audit.waits_for(Waiting::Watch, Instant::now());
-            }
-            if endpoint.is_long_running() {
-                let watching = server.metrics.requests.watching(endpoint, request.record.received);
-                *request.record.watching.lock() = Some(watching);
-            }
-            if !matches!(
-                request.info.verb.as_str(),
-                "create" | "update" | "patch" | "delete" | "deletecollection"
-            ) {
-                return serve_objects(server, request, place).await;
-            }
-            let (server, record) = (Arc::clone(server), Arc::clone(&request.record));
-            commit::shielded(
-                record,
-                Box::pin(async move { serve_objects(&server, request, place).await }),
-            )
-            .await
-        }
-        Route::UnknownInGroup => Err(Status::unknown_resource().into()),
-        Route::GroupVersion { group, version } => {
-            nonresource::group_version(server, &request, &group, &version)
-        }
-        Route::Group(group) => nonresource::group(server, &request, &group),
-        Route::Other => Box::pin(nonresource::serve(server, request)).await,
-    }
-}
-
-async fn serve_objects(
-    server: &Arc<Server>,
-    request: Authorized,
-    place: Place,
-) -> Result<Reply, Failure> {
-    let is_write = !request.parts.method.is_safe() && !matches!(place, Place::Review(_));
-    let context = request.record.audit.context();
-    let serving = pin!(handlers::serve(server, request, place));
-    let reply = in_context(context, serving).await?;
-    // Operators' tests expect their informers to have a write by the time that the next request is
-    // served, as they usually do with the slower kube-apiserver.
-    if is_write && !server.settings.write_response_pause.is_zero() {
-        tokio::time::sleep(server.settings.write_response_pause).await;
-    }
-    Ok(reply)
 }

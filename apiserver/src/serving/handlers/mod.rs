@@ -67,8 +67,10 @@ const LIST_TYPES: [&str; 5] = [
     "application/vnd.kubernetes.protobuf;stream=watch",
 ];
 
-/// Serves a resource request. All handlers but reads are boxed: a future is as large as its largest
-/// branch, and is copied several times on its way to the connection.
+/// Serves a resource request: finds the resource's store, and calls the handler for the method.
+///
+/// The futures of all handlers except get and list are boxed. Otherwise this function's future would be
+/// as large as the largest of them, and every request would pay for copying it.
 pub(crate) async fn serve(
     server: &Arc<Server>,
     request: Authorized,
@@ -88,10 +90,9 @@ pub(crate) async fn serve(
     registry::internal::check_servable(&resource)?;
     note_deprecation(&request.record, &resource);
     let method = request.parts.method.clone();
-    let subresource = if let route::Kind::Subresource(subresource) = kind {
-        subresource
-    } else {
-        Subresource::NONE
+    let subresource = match kind {
+        route::Kind::Subresource(subresource) => subresource,
+        _ => Subresource::NONE,
     };
     let call = Call { server, request, resource, store, namespace, name, subresource };
     if !call.offers(kind, &method) {
@@ -172,7 +173,7 @@ impl Call<'_> {
         Err(self.not_supported().into())
     }
 
-    /// The response to a write that returns no object.
+    /// The response to a write that returns a Status instead of an object, as most deletions do.
     fn success(
         &self,
         code: u16,
@@ -189,6 +190,8 @@ impl Call<'_> {
         Reply::Json { code, text: codec::json::to_vec(&status).into(), accepted }
     }
 
+    /// The error for a method that the path does not support. kube-apiserver words it differently for
+    /// custom resources.
     fn not_supported(&self) -> Status {
         if self.resource.is_typed() {
             return Status::method_not_allowed();
@@ -208,6 +211,7 @@ impl Call<'_> {
         Ok(())
     }
 
+    /// Rejects a path without a namespace for a namespaced resource.
     fn check_namespaced(&self) -> Result<(), Status> {
         if self.resource.described.namespaced && self.namespace.is_empty() {
             return Err(Status::bad_request("Namespace parameter required."));
@@ -256,9 +260,8 @@ impl Call<'_> {
                     Method::PATCH => Verb::Patch,
                     _ => return true,
                 };
-                let known = described.subresources.iter();
-                let mut known = known.filter(|known| known.name == subresource.name);
-                known.any(|known| known.verbs.contains(&verb))
+                let mut known = described.subresources.iter();
+                known.any(|known| known.name == subresource.name && known.verbs.contains(&verb))
             }
             _ => true,
         }
@@ -301,7 +304,8 @@ fn check_name_parameter(name: &str) -> Result<(), Status> {
     match path_segment(name).as_slice() {
         [] => Ok(()),
         wrong => {
-            let (name, wrong) = (go_quote(name), wrong.join(";"));
+            let name = go_quote(name);
+            let wrong = wrong.join(";");
             Err(Status::bad_request(format!("Name parameter invalid: {name}: {wrong}")))
         }
     }

@@ -38,7 +38,7 @@ pub(crate) trait Chunked: Send + 'static {
 }
 
 /// A 200 response with the body from `source`. A small body is sent whole, with its length.
-pub(crate) async fn in_chunks(
+pub(crate) async fn stream_if_large(
     cpu: &Arc<Cpu>,
     request: &Authorized,
     content_type: &'static str,

@@ -61,7 +61,9 @@ pub(in super::super) async fn respond_with_list(
             Syntax::Yaml => MediaType::Yaml.name(),
             Syntax::Protobuf => MediaType::Protobuf.name(),
         };
-        return Ok(response::in_chunks(cpu, request, content_type, encoder(syntax).await).await);
+        return Ok(
+            response::stream_if_large(cpu, request, content_type, encoder(syntax).await).await
+        );
     }
     // The audit log needs the whole list, as JSON without the final newline.
     let mut json = encoder(Syntax::Json).await.whole().await;

@@ -1,0 +1,89 @@
+//! The first filter: it finds out what a request asks for, and sets its deadline.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::status::Status;
+use api::time::parse_go_duration;
+use auth::request_info::{RequestInfo, RequestInfoError};
+use http::header::USER_AGENT;
+use https::header_text;
+use tokio::time::Instant;
+use validation::text::go_quote;
+
+use crate::serving::draining::Running;
+use crate::serving::request::query::{PARAMETERS_MAX, has_too_many_parameters};
+use crate::serving::request::{Received, WithDeadline};
+use crate::serving::response::Failure;
+use crate::serving::server::Server;
+
+/// Resolves the request's `RequestInfo` and sets its deadline. Also returns the guard that makes a
+/// graceful shutdown wait for the request.
+pub(super) fn set_deadline(
+    server: &Server,
+    received: Received,
+) -> Result<(WithDeadline, Option<Running>), Failure> {
+    let info = resolve(&received)?;
+    let agent = header_text(&received.parts.headers, &USER_AGENT);
+    // During a shutdown the request is rejected, and its client should connect to another server.
+    let running =
+        server.draining.enter(&info, agent).inspect_err(|_| received.connection.close())?;
+    let deadline = deadline_of(server, &received, &info)?;
+    let info = Arc::clone(received.record.info.get_or_init(|| Arc::new(info)));
+    Ok((WithDeadline { received, info, deadline }, running))
+}
+
+/// Reads the verb and the resource from the method and the URL.
+fn resolve(received: &Received) -> Result<RequestInfo, Failure> {
+    let uri = &received.parts.uri;
+    if uri.query().is_some_and(has_too_many_parameters) {
+        let why = format!("the query has more than {PARAMETERS_MAX} parameters");
+        return Err(Status::bad_request(why).into());
+    }
+    let method = received.parts.method.as_str();
+    RequestInfo::resolve(method, uri.path(), uri.query()).map_err(|error| match &error {
+        // This error is plain text, because no media type has been negotiated yet.
+        RequestInfoError::NoResource { url } => {
+            let text = format!(
+                "Internal Server Error: {}: failed to create RequestInfo: {error}\n",
+                go_quote(url)
+            );
+            let escaped = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+            Failure::Undetermined { text: escaped }
+        }
+        RequestInfoError::BadEscape(_) => {
+            received.connection.close();
+            Failure::Malformed
+        }
+    })
+}
+
+/// When the request times out; `None` for a long-running request, such as a watch.
+fn deadline_of(
+    server: &Server,
+    received: &Received,
+    info: &RequestInfo,
+) -> Result<Option<Instant>, Status> {
+    if info.is_long_running() {
+        return Ok(None);
+    }
+    match timeout(received.query.first("timeout"), server.request_timeout) {
+        Ok(timeout) => Ok(Some(received.at + timeout)),
+        Err(status) => {
+            if let Some(audit) = &server.audit {
+                audit.begin_rejected(&received.audited(info));
+            }
+            Err(status)
+        }
+    }
+}
+
+/// The request's `timeout` parameter, capped at the server's limit. A parameter that is absent, zero
+/// or negative means the limit.
+fn timeout(asked: Option<&str>, limit: Duration) -> Result<Duration, Status> {
+    let Some(asked) = asked.filter(|asked| !asked.is_empty()) else { return Ok(limit) };
+    let nanos = parse_go_duration(asked).map_err(|why| {
+        Status::bad_request(format!("invalid timeout specified in the request URL - {why}"))
+    })?;
+    Ok(if nanos > 0 { Duration::from_nanos(nanos.unsigned_abs()).min(limit) } else { limit })
+}

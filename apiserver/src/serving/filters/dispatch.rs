@@ -1,0 +1,84 @@
+//! The end of the filter chain: it hands an authorized request to its handler.
+
+use std::pin::pin;
+use std::sync::Arc;
+
+use api::status::Status;
+use registry::internal::{in_context, work};
+use tokio::time::Instant;
+
+use super::commit;
+use crate::serving::handlers::{self, Place, Route};
+use crate::serving::nonresource;
+use crate::serving::request::Authorized;
+use crate::serving::response::{Failure, Reply};
+use crate::serving::server::Server;
+use crate::telemetry::audit::Waiting;
+use crate::telemetry::metrics::Endpoint;
+
+/// Calls the handler of the route. A request that is expected to need much CPU time, or whose user
+/// has lately used much, first waits for a turn on the CPU.
+pub(super) async fn dispatch(
+    server: &Arc<Server>,
+    request: Authorized,
+    route: Route,
+    endpoint: &Arc<Endpoint>,
+) -> Result<Reply, Failure> {
+    let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
+    work::announce(cost).await;
+    server.cpu.defer_if_busy(&*request.record).await;
+    match route {
+        Route::Objects(place) => {
+            note_long_running(server, &request, endpoint);
+            if !is_write_verb(&request.info.verb) {
+                return serve_objects(server, request, place).await;
+            }
+            // A write may have to outlive its request, so its future owns all that it uses.
+            let server = Arc::clone(server);
+            let record = Arc::clone(&request.record);
+            let write = Box::pin(async move { serve_objects(&server, request, place).await });
+            commit::shielded(record, write).await
+        }
+        Route::UnknownInGroup => Err(Status::unknown_resource().into()),
+        Route::GroupVersion { group, version } => {
+            nonresource::group_version(server, &request, &group, &version)
+        }
+        Route::Group(group) => nonresource::group(server, &request, &group),
+        Route::Other => Box::pin(nonresource::serve(server, request)).await,
+    }
+}
+
+fn is_write_verb(verb: &str) -> bool {
+    matches!(verb, "create" | "update" | "patch" | "delete" | "deletecollection")
+}
+
+/// Tells the audit log and the metrics that a watch or another long-running request has begun.
+fn note_long_running(server: &Server, request: &Authorized, endpoint: &Arc<Endpoint>) {
+    let record = &request.record;
+    if endpoint.is_watch() {
+        record.audit.waits_for(Waiting::Watch, Instant::now());
+    }
+    if endpoint.is_long_running() {
+        let watching = server.metrics.requests.watching(endpoint, record.received);
+        *record.watching.lock() = Some(watching);
+    }
+}
+
+/// Runs the handler of a resource request, in the context through which the registry reports its waits.
+async fn serve_objects(
+    server: &Arc<Server>,
+    request: Authorized,
+    place: Place,
+) -> Result<Reply, Failure> {
+    // A review, such as a TokenReview, is a POST that stores nothing.
+    let is_write = !request.parts.method.is_safe() && !matches!(place, Place::Review(_));
+    let context = request.record.audit.context();
+    let serving = pin!(handlers::serve(server, request, place));
+    let reply = in_context(context, serving).await?;
+    // Many operators' tests assume that their informers see a write before the next request is served.
+    // That usually holds with the slower kube-apiserver, so `--write-response-pause` delays the response.
+    if is_write && !server.settings.write_response_pause.is_zero() {
+        tokio::time::sleep(server.settings.write_response_pause).await;
+    }
+    Ok(reply)
+}

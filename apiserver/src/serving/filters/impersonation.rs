@@ -1,0 +1,55 @@
+//! The impersonation filter, which serves `kubectl --as`.
+
+use std::sync::Arc;
+
+use api::status::Status;
+use auth::authorize::{Attributes, Deferred};
+use auth::impersonate::{impersonate, requested_user, strip_headers};
+
+use super::Stopwatch;
+use crate::identity::access::Access;
+use crate::serving::request::Authenticated;
+use crate::serving::response::Failure;
+use crate::serving::server::Server;
+use crate::telemetry::audit::{Part, Waiting};
+use crate::telemetry::metrics::Filter;
+
+/// Replaces the user by the one in the `Impersonate-*` headers, if there are any. Fails if the
+/// authenticated user may not impersonate that user.
+pub(super) async fn apply_impersonation(
+    server: &Server,
+    Authenticated { request, user }: &mut Authenticated,
+    phases: &mut Stopwatch,
+) -> Result<(), Failure> {
+    let headers = &mut request.received.parts.headers;
+    let record = &request.received.record;
+    let wanted = requested_user(headers)
+        .map_err(|error| Failure::Forbidden(Box::new(Status::bad_request(error.to_string()))))?;
+    if let Some(wanted) = &wanted {
+        let Access { chain, impersonation, waiting, .. } = &server.access;
+        let attributes = Attributes::of_request(user, &request.info);
+        // `impersonate` cannot wait, so `settle` runs it again once a webhook has answered its questions.
+        let check = async {
+            let check = |authorizer: &Deferred<'_>| {
+                impersonate(authorizer, *impersonation, &attributes, wanted)
+            };
+            Deferred::new(&**chain).settle(check).await
+        };
+        record.audit.waits_for(Waiting::Impersonation, phases.phase_start);
+        // The request has no seats yet, so a bounded pool limits how many checks wait at once.
+        let checked = waiting.of(user).run(Box::pin(check)).await?;
+        let impersonated = checked?;
+        record.audit.waits_for(Waiting::Other, phases.phase_start);
+        *user = Arc::new(impersonated.user);
+        strip_headers(headers);
+        record.audit.impersonate(user, impersonated.constraint);
+    }
+    let took = phases.lap();
+    if wanted.is_some() {
+        record.audit.took(Part::Impersonation, took);
+    }
+    server.metrics.requests.passed(Filter::Impersonation, took);
+    // This cannot fail, because nothing else sets the record's user.
+    let _first = record.user.set(Arc::clone(user));
+    Ok(())
+}
