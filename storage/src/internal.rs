@@ -1,6 +1,10 @@
 //! Items for the other crates of the workspace. They may change in any commit.
+//!
+//! Futures are boxed here, so that the etcd client is not compiled again in the crates that await them.
 
+use crate::backend::BoxFuture;
 pub use crate::etcd::open_error::{ForeignData, OpenError};
+use crate::etcd::{Etcd, Settings};
 pub use crate::ticks::{next_tick, tick_after};
 
 /// How many changes a cache has received from its backend.
@@ -14,8 +18,8 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
 /// # Errors
 ///
 /// If etcd is unavailable, or does not tell.
-pub async fn etcd_bytes(settings: &crate::etcd::Settings) -> Result<u64, crate::Error> {
-    crate::etcd::database_bytes(settings).await
+pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error>> {
+    Box::pin(crate::etcd::database_bytes(settings))
 }
 
 /// A change with this fence may use the space that a full store keeps for deletions. Not for a
@@ -27,17 +31,17 @@ pub const RESERVE: crate::Fence = crate::Fence { name: "reserve", seen: crate::R
 /// # Errors
 ///
 /// If etcd is unavailable.
-pub async fn is_empty_prefix(settings: &crate::etcd::Settings) -> Result<bool, OpenError> {
-    Ok(crate::etcd::is_empty(settings).await?)
+pub fn is_empty_prefix(settings: &Settings) -> BoxFuture<'_, Result<bool, OpenError>> {
+    Box::pin(async { Ok(crate::etcd::is_empty(settings).await?) })
 }
 
-/// [`crate::etcd::Etcd::open`], with an error that tells its causes apart.
+/// [`Etcd::open`], with an error that tells its causes apart.
 ///
 /// # Errors
 ///
 /// [`OpenError`]
-pub async fn open_etcd(settings: &crate::etcd::Settings) -> Result<crate::etcd::Etcd, OpenError> {
-    crate::etcd::Etcd::try_open(settings).await
+pub fn open_etcd(settings: &Settings) -> BoxFuture<'_, Result<Etcd, OpenError>> {
+    Box::pin(Etcd::try_open(settings))
 }
 
 /// A store in memory with these entries and their revisions, and without a limit on its size.

@@ -147,7 +147,7 @@ where
 {
     let mut tries = 1;
     loop {
-        match Box::pin(ask_etcd()).await {
+        match ask_etcd().await {
             Err(OpenError::Unavailable(why)) if tries < ETCD_TRIES => {
                 tracing::warn!(why, "waiting for etcd");
             }

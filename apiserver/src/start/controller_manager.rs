@@ -110,7 +110,7 @@ impl<'a> ControllerManager<'a> {
     async fn create_roles(&self, has_kubeconfig: bool) -> Result<(), internal::Error> {
         internal::bootstrap_policy(&self.client, self.config.features()).await?;
         if has_kubeconfig {
-            let policy = access::kubeconfig_policy().into_iter().map(Ok);
+            let policy = access::kubeconfig_policy().into();
             internal::create_default_roles(&self.client, policy).await?;
         }
         Ok(())

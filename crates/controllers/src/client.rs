@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use api::flowcontrol::GROUP;
 use api::status::Status;
+use futures_util::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -47,6 +48,11 @@ impl Client {
 
     /// Runs a task until the server stops.
     pub fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(work));
+    }
+
+    /// With a box, the code that runs a task is compiled once instead of for each controller.
+    fn spawn_boxed(&self, work: BoxFuture<'static, ()>) {
         let work = registry::internal::work::run_controller(work);
         tokio::spawn(self.stop.clone().run_until_cancelled_owned(work));
     }

@@ -29,6 +29,7 @@ mod quota;
 pub mod rbac;
 mod role_aggregation;
 pub mod simulated;
+mod starts;
 mod storage_protection;
 pub mod system_objects;
 pub mod token_use;

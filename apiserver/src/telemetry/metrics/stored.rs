@@ -84,7 +84,7 @@ impl Files {
                 let path = path.clone();
                 tokio::task::spawn_blocking(move || allocated_below(&path)).await?
             }
-            Self::Etcd(settings) => Box::pin(etcd_bytes(settings)).await.map_err(io::Error::other),
+            Self::Etcd(settings) => etcd_bytes(settings).await.map_err(io::Error::other),
         }
     }
 }

@@ -21,7 +21,7 @@ use crate::error::Error;
 use crate::watched::find_all;
 
 /// Creates or reconciles the default roles and bindings of a release.
-pub async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {
+pub(crate) async fn bootstrap_policy(client: &Client, features: Features) -> Result<(), Error> {
     let clients = find_all(client, GROUP, &PLURALS)?;
     // Copies pass no admission, so they would not be charged to a quota.
     let quotas = ResourceClient::find(client, "", "resourcequotas").ok();

@@ -29,7 +29,7 @@ pub struct OptionalObjects {
 
 /// Like [`super::start_with`], with a choice of objects. Among replicas, the caller must run the
 /// reconciler once the server takes requests.
-pub async fn start_system_objects(
+pub(crate) async fn start_system_objects(
     client: &Client,
     info: &ClusterInfo<'_>,
     OptionalObjects { keeps_endpoints, keeps_account }: OptionalObjects,

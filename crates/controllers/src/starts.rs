@@ -1,0 +1,98 @@
+//! The functions with which the server starts each controller.
+//!
+//! They return boxed futures, so that the controllers are compiled once, in this crate. The code of an
+//! `async fn` would be generated again in the server's crate, for which a build waits longest.
+
+use std::sync::Arc;
+
+use admission::dynamic::DynamicAdmission;
+use apf::controller::FlowController;
+use auth::authorize::rbac::RbacAuthorizer;
+use delegation::aggregation::Aggregator;
+use features::Features;
+use futures_util::future::BoxFuture;
+use serde_json::Value;
+use simulation::internal::Signer;
+use tokio::sync::watch;
+
+use crate::error::Error;
+use crate::flow_control::{CountWatch, consumer, producer};
+use crate::leadership::{self, Needs};
+use crate::simulated::{self, writer::Rescale};
+use crate::system_objects::endpoints::EndpointReconciler;
+use crate::system_objects::start::OptionalObjects;
+use crate::system_objects::{self, ClusterInfo, TrustedCas};
+use crate::{Client, Controllers, api_service_availability, crd, dynamic_admission, rbac};
+
+/// Ends when the controller has made its first pass, and runs in the background.
+type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
+
+/// Creates the namespaces, the Service `kubernetes` and the other objects that every cluster has.
+/// Among replicas, the caller must run the returned reconciler once the server takes requests.
+pub fn start_system_objects<'a>(
+    client: &'a Client,
+    info: &'a ClusterInfo<'_>,
+    optional: OptionalObjects,
+    cas: watch::Receiver<TrustedCas>,
+) -> Starting<'a, Option<EndpointReconciler>> {
+    Box::pin(system_objects::start::start_system_objects(client, info, optional, cas))
+}
+
+/// Creates or reconciles Kubernetes' default roles and bindings.
+pub fn bootstrap_policy(client: &Client, features: Features) -> Starting<'_> {
+    Box::pin(rbac::first_start::bootstrap_policy(client, features))
+}
+
+/// Creates or reconciles further roles and bindings.
+pub fn create_default_roles(client: &Client, objects: Vec<Value>) -> Starting<'_> {
+    Box::pin(rbac::try_create_defaults(client, objects.into_iter().map(Ok)))
+}
+
+/// Feeds the stored roles and bindings to the authorizer.
+pub fn start_rbac<'a>(client: &'a Client, authorizer: &'a Arc<RbacAuthorizer>) -> Starting<'a> {
+    Box::pin(rbac::try_start(client, authorizer))
+}
+
+/// Serves the stored CRDs.
+pub fn start_crds(client: &Client) -> Starting<'_> {
+    Box::pin(crd::try_start(client))
+}
+
+/// Starts the controllers of `--controllers`, if this replica is to run them.
+pub fn start_leadership(client: &Client, needs: Needs) -> Starting<'_> {
+    Box::pin(leadership::try_start(client, needs))
+}
+
+/// Creates and restores the default FlowSchemas and priority levels.
+pub fn start_flow_control_producer(client: &Client) -> Starting<'_> {
+    Box::pin(producer::try_start(client))
+}
+
+/// Feeds the stored FlowSchemas and priority levels to flow control.
+pub fn start_flow_control_consumer<'a>(
+    client: &'a Client,
+    controller: Arc<FlowController>,
+    count: CountWatch<'a>,
+) -> Starting<'a> {
+    Box::pin(consumer::try_start(client, controller, count))
+}
+
+/// Starts the simulation, if nodes are simulated. With a signer it also issues tokens and certificates.
+pub fn start_simulation<'a>(
+    client: &'a Client,
+    enabled: &'a Controllers,
+    signer: Option<Arc<dyn Signer>>,
+    rescale: Rescale,
+) -> Starting<'a> {
+    Box::pin(simulated::start_with(client, enabled, signer, Some(rescale)))
+}
+
+/// Feeds the APIServices to the aggregator, and checks whether their servers are available.
+pub fn start_api_service_checks(client: &Client, aggregator: Arc<Aggregator>) -> Result<(), Error> {
+    api_service_availability::try_start(client, aggregator)
+}
+
+/// Feeds the stored webhook configurations and policies to admission.
+pub fn start_dynamic_admission(client: &Client, dynamic: DynamicAdmission) {
+    dynamic_admission::keep_reloading(client, dynamic);
+}
