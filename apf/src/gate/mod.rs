@@ -269,8 +269,9 @@ impl Gate {
         let in_flight = &self.listeners.in_flight;
         let kind = request.attributes.kind;
         match (seats_waited_for, request.dispatched.take()) {
-            (Some(seats), Some(sender)) => {
-                observer.dequeued(seats);
+            // The request has waited, and now moves from the waiting to the executing phase.
+            (Some(queued_seats), Some(sender)) => {
+                observer.dequeued(queued_seats);
                 in_flight.advance(now, kind);
                 // If the task is gone, dropping its ticket frees the seats.
                 let _gone = sender.send(());

@@ -242,7 +242,8 @@ impl FlowControl {
         }
     }
 
-    /// Classifies a request without admitting it, for the headers of a 429 from another source.
+    /// Classifies a request without admitting it, so that a 429 which a Fault injects has the headers of
+    /// Priority and Fairness too.
     pub(crate) fn classify(&self, info: &RequestInfo, user: &User, record: &Record) {
         let digest =
             RequestDigest { user_name: &user.name, groups: &user.groups, target: target(info) };

@@ -267,6 +267,7 @@ pub(super) fn administrator(pki: &Pki) -> Result<Arc<ConnectionInfo>, StartError
     Ok(Arc::new(ConnectionInfo::in_process(holder)))
 }
 
+/// What applies manifests to this server, through its usual filters, as the user of `connection`.
 pub(super) fn loader<'a>(
     server: &'a Arc<Server>,
     config: &'a Config,

@@ -50,6 +50,7 @@ pub(crate) struct ControllerManager<'a> {
 }
 
 impl<'a> ControllerManager<'a> {
+    /// Gathers what the controllers publish about the cluster: its address, its port and its CAs.
     pub(crate) fn new(
         server: &'a Arc<Server>,
         config: &'a Config,

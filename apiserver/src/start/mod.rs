@@ -76,6 +76,7 @@ pub(crate) async fn start_program(
 ) -> Result<Ready, StartError> {
     let mut workers = Workers::start().map_err(StartError::Threads)?;
     if settings.cluster_mode.is_some() {
+        // The first few connections stay on this runtime, which saves waking another thread.
         workers = workers.only_for_many();
     }
     start_with(settings, shutdown, Setup { clock, workers, tokens: None }).await
@@ -98,6 +99,7 @@ pub(crate) async fn start_with(
     std::mem::take(&mut prepared.certificates.unsaved).save().map_err(StartError::certificate)?;
     let backend = prepared.encryption.wrap(&raw);
     if settings.cluster_mode.is_some() {
+        // A CA that a standalone server once generated for this store must not stay trusted.
         store::withdraw_generated_ca(&*backend).await?;
     }
     agree_on_keys(settings, &mut prepared, &*backend).await?;
@@ -119,8 +121,8 @@ pub(crate) async fn start_with(
     let administrator = administrator(&pki)?;
     stop_on_failure.disarm();
 
-    // Replicas that lack the newest encryption key stop when they see this write, so it must wait
-    // until this start can no longer fail.
+    // This encrypts with the newest key what no client can rewrite, such as the server's private keys.
+    // Replicas that lack that key then stop, so it waits until this start can no longer fail.
     encryption.rewrite_unserved(&*raw).await;
     let ready = Ready {
         server,

@@ -26,6 +26,7 @@ pub(crate) fn check_files(settings: Settings, applies_manifests: bool) -> Result
     runtime.block_on(Box::pin(check(settings, applies_manifests)))
 }
 
+/// The steps of [`check_files`]. They read the same files as `prepare`, but create no audit log.
 async fn check(mut settings: Settings, applies_manifests: bool) -> Result<(), StartError> {
     settings.config.audit.log = None;
     // For a wildcard address the trial would look for this machine's own.

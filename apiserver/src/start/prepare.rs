@@ -44,6 +44,7 @@ pub(super) struct Files {
 }
 
 impl Files {
+    /// Reads and checks the files. It writes nothing and contacts nobody.
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
         let config = &settings.config;
         let (admission, restrictions, credentials) =

@@ -94,6 +94,7 @@ pub(super) async fn run(
     reported.await.map_err(|_| StartError::Panicked)?
 }
 
+/// The steps of the real start that can reject a manifest or miss a resource.
 async fn start(
     settings: &Settings,
     parts: Parts,

@@ -117,7 +117,7 @@ impl Drop for Unanswered<'_> {
 }
 
 /// Records the request's metrics; for a stream, when it ends. `is_terminated` means that the server
-/// ended the request itself, with a 429 or at its deadline.
+/// ended the request itself, with a 429 or at its deadline, or that the client left before the deadline.
 fn record_metrics(
     server: &Server,
     record: &Record,
@@ -148,7 +148,7 @@ fn record_metrics(
         return;
     }
     if code == StatusCode::SWITCHING_PROTOCOLS {
-        // The task that takes over the upgraded connection records them.
+        // The task that takes over the upgraded connection records the metrics.
         return;
     }
     let answer = Answer {
@@ -170,6 +170,7 @@ fn record_metrics(
     } else if record.is_authorized.load(Ordering::Relaxed) {
         server.metrics.requests.answered(endpoint, &answer);
     } else {
+        // The request ended before it was authorized, for example with a 429 or a timeout.
         server.metrics.requests.turned_away(endpoint, &answer);
     }
 }

@@ -8,7 +8,7 @@ use rehearsal::{Effect, Rehearsal, Stage};
 
 use crate::connections::Abort;
 use crate::serving::flow_control::FlowControl;
-use crate::serving::request::{Authenticated, Authorized, FAULT_ANNOTATION, caller};
+use crate::serving::request::{Authenticated, Authorized, FAULT_ANNOTATION, WithDeadline, caller};
 use crate::serving::response::{Failure, Reply};
 
 /// Injects a 429 before flow control, so the request is not counted there and takes no seat.
@@ -17,7 +17,7 @@ pub(super) async fn before_admission(
     flow_control: &FlowControl,
     Authenticated { request, user }: &Authenticated,
 ) -> Result<(), Failure> {
-    let (received, info) = (&request.received, &request.info);
+    let WithDeadline { received, info, .. } = request;
     let Some(verdict) = faults.meet(Stage::Admission, &caller(&received.parts, info, user)).await
     else {
         return Ok(());
@@ -33,19 +33,22 @@ pub(super) async fn around_handler<Served: Future<Output = Result<Reply, Failure
     request: Authorized,
     serve: impl FnOnce(Authorized) -> Served,
 ) -> Result<Reply, Failure> {
-    let (record, info) = (Arc::clone(&request.record), Arc::clone(&request.info));
+    let info = Arc::clone(&request.info);
     let Some(verdict) =
         faults.meet(Stage::Authorized, &caller(&request.parts, &info, &request.user)).await
     else {
         let served = serve(request).await;
+        // A write to a Fault is answered only once that Fault is in force.
         if info.api_group == rehearsal::GROUP {
             faults.settle().await;
         }
         return served;
     };
-    record.annotate(FAULT_ANNOTATION, verdict.fault);
+    request.record.annotate(FAULT_ANNOTATION, verdict.fault);
+    // A Fault that only delays has no response of its own.
     let Some(invented) = outcome(verdict.effect).transpose() else { return serve(request).await };
     if verdict.after_commit {
+        // The write takes effect, but the client gets the Fault's response instead.
         drop(serve(request).await);
     }
     invented

@@ -92,7 +92,8 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
         .await;
     unanswered.end();
 
-    // Encoding a large response is long work, which must not block the connection's thread.
+    // Encoding a large response must not block the connection's thread. Announcing it as long work
+    // makes `cpu.run` wait for a turn on the CPU.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long {
@@ -141,6 +142,8 @@ async fn process(
     span: &Span,
     running: &mut Option<Running>,
 ) -> Result<Reply, Failure> {
+    // The messages of early rejections are truncated. They can echo any client's input, and stay in
+    // memory for as long as that client does not read them.
     let (request, guard) = set_deadline(server, received).map_err(Failure::truncated)?;
     *running = guard;
     span.record("verb", request.info.verb.as_str());
@@ -303,8 +306,8 @@ async fn admit(
     waiting.end();
     let took = phases.lap();
     record.audit.waits_for(Waiting::Authorization, phases.phase_start);
-    if let Some(turn) = record.turn.get() {
-        record.audit.took(Part::ApfQueueWait, turn.waited);
+    if let Some(classified) = record.turn.get() {
+        record.audit.took(Part::ApfQueueWait, classified.waited);
     }
     match &admitted {
         Ok(_) => server.metrics.requests.passed(Filter::PriorityAndFairness, took),

@@ -70,6 +70,7 @@ pub async fn read_body(body: &mut RequestBody) -> Result<Bytes, Status> {
     Ok(whole)
 }
 
+/// Collects the frames of the body, and stops as soon as it exceeds the limit.
 async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
     let too_large = || Status::request_entity_too_large(&format!("limit is {BODY_BYTES_MAX}"));
     let mut whole = BytesMut::new();
@@ -81,18 +82,20 @@ async fn receive(body: &mut RequestBody) -> Result<Bytes, Status> {
         }
         whole.extend_from_slice(&data);
     }
-    // A body is read once.
+    // The size is for the metrics. Setting it cannot fail, because a body is read only once.
     let _first = body.record.body_bytes.set(whole.len());
     Ok(whole.freeze())
 }
 
+/// The error for a body that cannot be read to its end.
 fn unreadable(error: &hyper::Error, record: &Record) -> Status {
     let cause = error.source().and_then(|cause| cause.downcast_ref::<io::Error>());
     match cause.map(io::Error::kind) {
         Some(io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData) => {
             Status::bad_request(error.to_string())
         }
-        // Only the audit log and the metrics see this code, which is kube-apiserver's.
+        // The connection broke, so no response is sent. Only the audit log and the metrics see this
+        // 500, as in kube-apiserver.
         _ => {
             record.is_cut_off.store(true, Ordering::Relaxed);
             Status::failure(500, None, error.to_string())

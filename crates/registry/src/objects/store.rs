@@ -199,7 +199,12 @@ impl ObjectStore {
     }
 
     /// Whether writing a custom resource would store what `revision` did.
-    pub(crate) async fn holds(&self, key: &str, revision: Revision, object: &Value) -> bool {
+    pub(crate) async fn already_stores(
+        &self,
+        key: &str,
+        revision: Revision,
+        object: &Value,
+    ) -> bool {
         // A built-in object is cached without its kind and apiVersion.
         let stored = |held: &Object| {
             if self.resource.is_typed() && !held.is_outdated() {

@@ -79,6 +79,7 @@ impl WriteContext<'_> {
         Box::pin(self.create_from_apply(object))
     }
 
+    /// Like [`Self::create_from_body`], but the object has its name and its managedFields already.
     async fn create_from_apply(&self, mut object: Value) -> Result<Written, Status> {
         let version = metadata::text(&object, "resourceVersion");
         if !version.is_empty() {

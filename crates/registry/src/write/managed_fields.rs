@@ -148,6 +148,8 @@ impl Versions for ResourceVersions<'_> {
         self.convert_in_step("", object, from, to)
     }
 
+    /// Converts an object to the version of another field manager. If a custom resource does not fit that
+    /// version's schema, the failure is noted, with `step` at the start of its message.
     fn convert_in_step(&self, step: &str, object: &Value, from: &str, to: &str) -> Option<Value> {
         if self.written.crd_versions.is_empty() {
             return Some(self.find(to)?.to_served(self.find(from)?.to_stored(object.clone())));

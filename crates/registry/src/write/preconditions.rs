@@ -23,6 +23,7 @@ impl WriteContext<'_> {
         self.check_precondition("ResourceVersion", wanted, metadata::text(live, "resourceVersion"))
     }
 
+    /// Fails with a 409 if the request wants another value of `field` than the object has.
     fn check_precondition(
         &self,
         field: &str,
@@ -58,6 +59,7 @@ impl WriteContext<'_> {
         self.check_create(&*self.registry.authorizer)
     }
 
+    /// Fails with a 403 unless the user may create this object. The server itself always may.
     fn check_create(&self, authorizer: &dyn Authorizer) -> Result<(), Status> {
         let Some(user) = self.options.user.as_deref() else { return Ok(()) };
         let target = ResourceTarget {
@@ -141,7 +143,8 @@ pub(super) fn storage_conflict(
 
 /// Where kube-apiserver keeps a resource in etcd, which its errors show.
 fn etcd_folder(resource: &Resource) -> String {
-    let (group, plural) = (&*resource.kind.group, &*resource.described.plural);
+    let group = &resource.kind.group;
+    let plural = &resource.described.plural;
     if !resource.is_typed() {
         return format!("{group}/{plural}");
     }

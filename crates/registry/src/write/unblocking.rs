@@ -22,7 +22,8 @@ impl WriteContext<'_> {
         live: &Value,
         errors: &ErrorList,
     ) -> bool {
-        // In a custom resource, `spec.finalizers` is a field like any other.
+        // A Namespace's `spec.finalizers` block its deletion. In a custom resource that is an ordinary
+        // field, which must not change.
         let [new, old] = [object, live].map(|each| each.member("spec").member("finalizers"));
         if !self.resource.is_typed() && (new != old || !are_about_metadata(errors)) {
             return false;

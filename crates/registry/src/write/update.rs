@@ -121,6 +121,7 @@ impl<'c> WriteContext<'c> {
         object
     }
 
+    /// [`Self::attempt`] in a box, so that it is compiled once and not for each caller of `update`.
     #[inline(never)]
     fn boxed_attempt<'a>(
         &'a self,
@@ -215,7 +216,8 @@ impl<'c> WriteContext<'c> {
         if !self.subresource.is_none() {
             self.restrict(object, live).await?;
         }
-        // Mutating webhooks and policies get the object as it was sent. Built-in plugins get it reset.
+        // If a mutating webhook or policy matches, admission gets the object as it was sent, and it is
+        // reset afterwards. The first reset runs either way, because `with_empty` is taken from its result.
         let has_webhooks = admission.shows_object(Phase::Mutate, &request);
         let sent = has_webhooks.then(|| object.clone());
         self.reset_unwritable(object, live)?;
@@ -274,6 +276,8 @@ impl<'c> WriteContext<'c> {
         let Draft { object, raw, changed_raw, with_empty, has_zero_deletion_time } = draft;
         let strategy = &self.resource.strategy;
         let context = self.registry.validation();
+        // In `before`, changed raw JSON inside lists is replaced by a placeholder. Validation then sees a
+        // change even if only the text differs.
         let before = raw::masked(live, changed_raw);
         let (mut errors, warnings) =
             self.resource.check_update(self.subresource.name, object, &before, context);
@@ -342,7 +346,7 @@ impl<'c> WriteContext<'c> {
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
-        if may_equal_stored && self.store.holds(key, existing.modified, &stored).await {
+        if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let reserved = self.reserve(&request, &mut stored).await?;
@@ -352,7 +356,8 @@ impl<'c> WriteContext<'c> {
     /// Whether the request's view of the object differs from the stored one, through a conversion between
     /// versions or through defaults that a read adds.
     fn is_converted(&self, existing: &Object) -> bool {
-        self.resource.reviewed.is_some()
+        let has_conversion_webhook = self.resource.reviewed.is_some();
+        has_conversion_webhook
             || self.resource.crd_versions.are_several()
             || self.resource.is_lossy()
             || existing.is_outdated()

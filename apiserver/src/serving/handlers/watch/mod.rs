@@ -175,6 +175,7 @@ struct Watcher {
 }
 
 impl Watcher {
+    /// Decides when the watch ends, and registers it with flow control, the metrics and the shutdown.
     fn new(call: &Call<'_>, options: ListOptions, form: Form) -> Self {
         let lasts = match options.timeout_seconds {
             Some(seconds) => Duration::from_secs(seconds.into()),

@@ -38,7 +38,8 @@ pub(super) struct Live {
     pub(super) changes: Changes,
     /// Changes up to this revision are not sent, because the client has them already.
     pub(super) skip_up_to: Revision,
-    /// The newest revision that the client has asked for or been sent. No bookmark is below it.
+    /// The revision up to which changes have been queued or skipped, and at least the requested one.
+    /// No bookmark is below it.
     pub(super) position: Revision,
     /// The cache's reset count when the watch began.
     pub(super) resets: u64,
@@ -114,6 +115,7 @@ pub(super) struct Stream {
 }
 
 impl Stream {
+    /// A stream that begins with the `pending` events, and holds `seats` until those are sent.
     pub(super) fn new(
         watcher: Watcher,
         pending: VecDeque<Pending>,

@@ -144,6 +144,7 @@ impl Watcher {
         Ok(Live {
             // The existing objects already include every change up to `revision`.
             skip_up_to: if wants_state { requested.max(revision) } else { requested },
+            // Changes that `--watch-lag` still holds back have not been queued yet.
             position: requested.max(changes.before_held().unwrap_or(revision)),
             resets,
             changes,

@@ -22,7 +22,7 @@ impl Deletion<'_> {
     pub(super) fn new_grace(&self, object: &Value, options: &DeleteOptions) -> Option<i64> {
         let asked = requested_grace(options);
         if current_grace(object).is_some() {
-            // The request shortens a running period.
+            // The request shortens a running period, because `is_repeated` has ruled out the rest.
             asked
         } else if metadata::is_being_deleted(object) {
             // The object waits only for its finalizers.
