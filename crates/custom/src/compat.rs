@@ -56,7 +56,7 @@ impl Definition {
     /// CRD.
     #[deprecated(
         since = "0.1.5",
-        note = "assumes Kubernetes 1.37; use `custom::Definition::parse_valid_in`"
+        note = "assumes Kubernetes 1.37; use `custom::Definition::parse_valid_in` after `validate_create_in`, which checks the CEL rules"
     )]
     pub fn parse(definition: &Value) -> Result<Self, DefinitionError> {
         let definition = Self::parse_valid_in(definition, Release::default())?;

@@ -23,7 +23,10 @@ use crate::traits::Traits;
 
 /// The reason why an object must not be deleted, with the default admission plugins.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::deletion_refusal`")]
+#[deprecated(
+    since = "0.1.5",
+    note = "use `registry::resources::Strategy::deletion_refusal`; it does not cover the system namespaces, which the admission plugin NamespaceLifecycle protects"
+)]
 pub fn refusal(group: &str, kind: &str, name: &str) -> Option<&'static str> {
     match (group, kind) {
         ("", "Namespace") => crate::internal::namespace_refusal(name),
@@ -62,35 +65,44 @@ impl BuiltInKind {
 
     /// Whether a write to the main resource also writes the status.
     #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::main_writes_status`")]
     pub fn main_writes_status(&self) -> bool {
         Traits::of(self).main_writes_status
     }
 
     /// Whether the other versions cannot express all of the storage version exactly.
     #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `registry::resources::Strategy::has_lossy_conversion`"
+    )]
     pub fn has_lossy_conversion(&self) -> bool {
         self.row.traits.has_lossy_conversion
     }
 
     /// Whether an empty list or map in place of an absent one counts as a change.
     #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `registry::resources::Strategy::tells_empty_from_absent`"
+    )]
     pub fn tells_empty_from_absent(&self) -> bool {
         self.row.traits.tells_empty_from_absent
     }
 
     /// Whether an apply to the status creates a missing object.
     #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `registry::resources::Strategy::is_created_by_status_apply`"
+    )]
     pub fn is_created_by_status_apply(&self) -> bool {
         Traits::of(self).is_created_by_status_apply
     }
 
     /// Whether the first delete only sets the deletionTimestamp.
     #[must_use]
-    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+    #[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::marks_first`")]
     pub fn marks_first(&self) -> bool {
         self.row.traits.marks_first
     }
@@ -229,7 +241,7 @@ pub fn fill(group: &str, kind: &str, object: &mut Value) {
 /// [`BuiltInKind::prepare_create`] for the default release.
 #[deprecated(
     since = "0.1.5",
-    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_create`"
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_create`, then apply `on_read`"
 )]
 pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
     let kind = BuiltInKind::by_name(group, kind, object);
@@ -240,7 +252,7 @@ pub fn prepare_create(group: &str, kind: &str, object: &mut Value) {
 /// [`BuiltInKind::prepare_update`] for the default release.
 #[deprecated(
     since = "0.1.5",
-    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_update`"
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_update`, then apply `on_read`"
 )]
 pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) {
     let kind = BuiltInKind::by_name(group, kind, object);
@@ -252,7 +264,7 @@ pub fn prepare_update(group: &str, kind: &str, object: &mut Value, old: &Value) 
 /// object. `now` is an RFC 3339 timestamp.
 #[deprecated(
     since = "0.1.5",
-    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_subresource`"
+    note = "assumes Kubernetes 1.37; use `kinds::BuiltInKind::prepare_subresource`, then apply `on_read`, and call `drop_disabled` first"
 )]
 pub fn prepare_part_update(
     (group, kind, subresource): (&str, &str, &str),
@@ -270,7 +282,7 @@ pub fn prepare_part_update(
 /// The metadata fields that a status update also changes. By default, that is all client-set fields
 /// in the oldest API groups, and none in the others.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::metadata_with_status`")]
 pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] {
     groups::find(group, kind)
         .map_or(Traits::PLAIN, |kind| kind.traits)
@@ -279,14 +291,20 @@ pub fn metadata_with_status(group: &str, kind: &str) -> &'static [&'static str] 
 
 /// Whether an update may leave out `metadata.resourceVersion`.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(
+    since = "0.1.5",
+    note = "use `registry::resources::Strategy::allows_unconditional_update`"
+)]
 pub fn allows_unconditional_update(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_none_or(|kind| kind.traits.allows_unconditional_update)
 }
 
 /// Whether an update of an object that does not exist creates it.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(
+    since = "0.1.5",
+    note = "use `registry::resources::Strategy::allows_create_on_update`"
+)]
 pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.allows_create_on_update)
 }
@@ -294,21 +312,21 @@ pub fn allows_create_on_update(group: &str, kind: &str) -> bool {
 /// Whether deleting without a propagation policy adds the `orphan` finalizer, so that the object's
 /// dependents outlive it.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::orphans_by_default`")]
 pub fn orphans_dependents(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.orphans_by_default)
 }
 
 /// Whether the status that a client sends on create is passed to [`prepare_create`].
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::keeps_status_on_create`")]
 pub fn keeps_status_on_create(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.keeps_status_on_create)
 }
 
 /// Whether the server names an object that has neither `name` nor `generateName`.
 #[must_use]
-#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::traits`")]
+#[deprecated(since = "0.1.5", note = "use `registry::resources::Strategy::names_the_nameless`")]
 pub fn generates_name(group: &str, kind: &str) -> bool {
     groups::find(group, kind).is_some_and(|kind| kind.traits.generates_name)
 }

@@ -57,7 +57,10 @@ impl Authority {
     /// # Errors
     ///
     /// See [`Error`]. A broken authority is an error and not replaced, since clients trust it.
-    #[deprecated(since = "0.1.5", note = "use `apiserver::pki::Pki::prepare`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `apiserver::pki::Pki::prepare` for a server's own certificates, and the crate rcgen for others"
+    )]
     pub fn load_or_make(directory: &Path) -> Result<Self, Error> {
         let files = store::PairFiles::new(directory, AUTHORITY);
         let pair = match files.load()? {
@@ -98,7 +101,10 @@ impl Authority {
     /// # Errors
     ///
     /// See [`Error`].
-    #[deprecated(since = "0.1.5", note = "use `apiserver::pki::Pki::prepare`")]
+    #[deprecated(
+        since = "0.1.5",
+        note = "use `apiserver::pki::Pki::prepare` for a server's own certificates, and the crate rcgen for others"
+    )]
     pub fn load_or_issue(
         &self,
         directory: &Path,

@@ -1,1 +1,0 @@
-//! Items for the other crates of the workspace. They may change in any commit.
