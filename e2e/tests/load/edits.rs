@@ -164,8 +164,7 @@ fn an_edit_takes_effect_within_milliseconds() {
             .until(|| matched_schema(&loaded, &probe), |matched| *matched == uid);
         delays.push(begin.elapsed());
     }
-    // A busy machine can stall any one request, but a slow reconfiguration delays all of them.
-    delays.sort();
-    let median = delays[delays.len() / 2];
-    assert!(median < Duration::from_secs(1), "{delays:?}");
+    // A busy machine can stall one request, so one slow edit is allowed.
+    let slow = delays.iter().filter(|delay| **delay >= Duration::from_secs(1)).count();
+    assert!(slow <= 1, "{delays:?}");
 }

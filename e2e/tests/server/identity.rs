@@ -11,6 +11,8 @@ use eventually::wait_for;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
+/// How long a change may take to apply. A longer wait could be ended by a periodic pass instead.
+const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
 const ISSUER: &str = "https://issuer.example.com";
 const REVIEWS: &str = "/apis/authentication.k8s.io/v1/selfsubjectreviews";
 const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/default/leases";
@@ -69,7 +71,10 @@ fn allow(server: &Server, user: &str, name: &str, rules: &Value) {
 /// Repeats a request until the response has the status `code`, and returns its body.
 #[track_caller]
 fn wait_for_status(server: &Server, code: u16, request: impl Fn(&Server) -> (u16, Value)) -> Value {
-    wait_for(&format!("the status {code}")).until(|| request(server), |(found, _)| *found == code).1
+    wait_for(&format!("the status {code}"))
+        .within(PROMPTLY)
+        .until(|| request(server), |(found, _)| *found == code)
+        .1
 }
 
 #[test]
@@ -358,7 +363,9 @@ fn aggregated_cluster_roles_get_the_rules_of_their_parts() {
     });
     let path = format!("{RBAC}/clusterroles");
     assert_eq!(send(&server, "admin", "POST", &path, part).0, 201);
-    wait_for("the aggregated rule").until(|| rules(&server), |rules| rules.contains(&added));
+    wait_for("the aggregated rule")
+        .within(PROMPTLY)
+        .until(|| rules(&server), |rules| rules.contains(&added));
 }
 
 #[test]

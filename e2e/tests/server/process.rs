@@ -22,9 +22,8 @@ fn server_binary() -> PathBuf {
 
 const FLOW_SCHEMAS: &str = "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas";
 
-/// A server must exit within this time after a signal. One that waited for its open requests would
-/// take the request timeout, which is a minute.
-const STOP_WAIT: Duration = Duration::from_secs(15);
+/// A server must exit within this time after a signal.
+const STOP_WAIT: Duration = Duration::from_secs(2);
 
 fn folder() -> TempDir {
     tempfile::tempdir().unwrap()

@@ -257,5 +257,6 @@ fn quota_usage_is_counted_under_continuous_writes() {
         server.get(&format!("{quotas}/q")).unwrap()
     };
     wait_for("the quota's usage")
+        .within(super::support::PROMPTLY)
         .until(write_and_read, |quota| quota["status"]["used"]["pods"] == "0");
 }

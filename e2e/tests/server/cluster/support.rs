@@ -11,6 +11,10 @@ use serde_json::{Value, json};
 pub(crate) const NAMESPACES: &str = "/api/v1/namespaces";
 pub(crate) const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
 
+/// How long a controller may take to react. It is shorter than their periodic passes, which would
+/// otherwise hide a missed event.
+pub(crate) const PROMPTLY: std::time::Duration = std::time::Duration::from_secs(20);
+
 pub(crate) struct Running(Fresh);
 
 impl Running {
@@ -81,6 +85,7 @@ impl Running {
         is_expected: impl Fn(u16, &Value) -> bool,
     ) -> (u16, Value) {
         wait_for(&format!("the expected response to {} {}", call.method, call.path))
+            .within(PROMPTLY)
             .with_log(&|| self.log_tail())
             .until(|| self.call(call), |(status, body)| is_expected(*status, body))
     }
