@@ -93,7 +93,7 @@ impl Drop for Ticket {
         let Some(handle) = self.held.take() else { return };
         let was_dispatched = handle.gate.cancel(handle.id).is_none();
         if was_dispatched {
-            // Nobody will use the seats, so they are freed at once.
+            // Nobody will use the seats, so the request is finished at once.
             Seats::new(handle).release();
         }
     }

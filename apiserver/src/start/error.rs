@@ -3,10 +3,10 @@
 use std::io;
 
 use controllers::internal::Error as ControllerError;
-use storage::cache::ReadError;
 
 use super::load::ManifestError;
 use crate::data::store;
+use crate::identity::access::AccessError;
 
 type Cause = Box<dyn std::error::Error + Send + Sync>;
 
@@ -39,13 +39,13 @@ pub enum StartError {
     /// The store cannot be opened, read, decrypted or written.
     #[error(transparent)]
     Store(Cause),
-    /// A built-in controller could not create the first objects.
+    /// A built-in controller could not create the first objects, or gave up after retrying for minutes.
     #[error(transparent)]
     Controller(Cause),
     /// The operating system gave the server no thread.
     #[error("cannot start threads: {0}")]
     Threads(io::Error),
-    /// The start panicked, which is a bug in the server.
+    /// The start panicked, which is a bug in the server. The panic has printed its own message.
     #[error("the start panicked")]
     Panicked,
 }
@@ -72,10 +72,17 @@ impl StartError {
             ControllerError::ResourceDisabled { .. } | ControllerError::SimulationRules(_) => {
                 Self::flag(error.to_string())
             }
-            ControllerError::Store(_) | ControllerError::Read(ReadError::Store(_)) => {
-                Self::store(error)
-            }
+            _ if error.is_store_failure() => Self::store(error),
             _ => Self::Controller(error.into()),
+        }
+    }
+}
+
+impl From<AccessError> for StartError {
+    fn from(error: AccessError) -> Self {
+        match error {
+            AccessError::Flags(why) => Self::flag(why),
+            AccessError::File(why) => Self::file(why),
         }
     }
 }

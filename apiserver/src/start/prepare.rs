@@ -47,12 +47,13 @@ impl Files {
     /// Reads and checks the files. It writes nothing and contacts nobody.
     pub(super) fn read(settings: &Settings) -> Result<Self, StartError> {
         let config = &settings.config;
+        files::admission::check_plugins(&config.admission).map_err(StartError::flag)?;
         let (admission, restrictions, credentials) =
             files::admission::complete(settings).map_err(StartError::file)?;
         let plan = Plan::read(&config.load)?;
         let encryption =
             Encryption::configured(settings.encryption.as_ref()).map_err(StartError::file)?;
-        let access = AccessFiles::read(config).map_err(StartError::file)?;
+        let access = AccessFiles::read(config)?;
         let aggregator =
             files::outgoing::aggregator(&config.aggregation).map_err(StartError::file)?;
         if let Some(Err(why)) = settings.kubelet.as_ref().map(files::outgoing::kubelet) {

@@ -25,11 +25,13 @@ async fn a_bad_flag_and_a_bad_manifest() {
 
 #[test]
 fn flags_that_are_refused_after_parsing() {
-    for (flag, cause) in [
-        ("--authorization-policy-file=policy.json", "ABAC is not supported"),
-        ("--runtime-config=rbac.authorization.k8s.io/v1=false", "--runtime-config disables"),
+    for (flags, cause) in [
+        (&["--authorization-policy-file=policy.json"][..], "ABAC is not supported"),
+        (&["--runtime-config=rbac.authorization.k8s.io/v1=false"], "--runtime-config disables"),
+        (&["--enable-admission-plugins=ImagePolicyWebhook"], "is not supported"),
+        (&["--oidc-issuer-url=http://127.0.0.1:1", "--oidc-client-id=a"], "must be https"),
     ] {
-        let error = refusal(&[flag]);
+        let error = refusal(flags);
         assert!(matches!(&error, StartError::Flags(all) if all[0].contains(cause)), "{error:?}");
     }
 }

@@ -54,6 +54,19 @@ pub enum Error {
 }
 
 impl Error {
+    /// Whether the store is the cause. The registry reports that as a Status with a 5xx code, which has
+    /// no other source here, because the server's own writes call no admission webhook.
+    #[must_use]
+    pub fn is_store_failure(&self) -> bool {
+        match self {
+            Self::Store(_) | Self::Read(ReadError::Store(_)) => true,
+            Self::Request(status) | Self::SimulatedObject(status) => status.code >= 500,
+            Self::Object { cause, .. } => cause.is_store_failure(),
+            Self::Several(errors) => errors.iter().any(Self::is_store_failure),
+            _ => false,
+        }
+    }
+
     /// Names the object whose write failed.
     pub(crate) fn of_object(resource: &str, name: &str, cause: impl Into<Self>) -> Self {
         let cause = Box::new(cause.into());
@@ -71,5 +84,25 @@ impl From<Status> for Error {
 impl From<Error> for Status {
     fn from(error: Error) -> Self {
         Self::other(error.to_string())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_store_failure_is_recognised_inside_the_error_of_an_object() {
+        let full = registry::errors::storage(&storage::Error::NoSpace);
+        let error = Error::of_object("namespaces", "default", full);
+        assert!(error.is_store_failure());
+        assert_eq!(
+            error.to_string(),
+            "namespaces default: etcdserver: mvcc: database space exceeded"
+        );
+        assert!(
+            !Error::of_object("namespaces", "default", Status::bad_request("no"))
+                .is_store_failure()
+        );
     }
 }

@@ -48,7 +48,11 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
 
 /// After a failed pass there are no selectors, so that any event causes another.
 fn logged(passed: Result<Vec<LabelSelector>, Error>) -> Option<Vec<LabelSelector>> {
-    passed.inspect_err(|error| tracing::error!(%error, "ClusterRoles could not be aggregated")).ok()
+    passed
+        .inspect_err(|error| {
+            tracing::error!(error = error.to_string(), "ClusterRoles could not be aggregated")
+        })
+        .ok()
 }
 
 fn matters(event: &InformerEvent, selectors: &[LabelSelector]) -> bool {

@@ -10,6 +10,15 @@ use super::authorizers::Authorizers;
 use crate::identity::jwt::{AuthenticationConfig, Reload};
 use crate::settings::config::Config;
 
+/// Why the settings of authentication or authorization cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AccessError {
+    #[error("{0}")]
+    Flags(String),
+    #[error("{0}")]
+    File(String),
+}
+
 /// All of [`super::Access`] that can be invalid.
 pub(crate) struct AccessFiles {
     pub(super) authorizers: Authorizers,
@@ -21,15 +30,16 @@ pub(crate) struct AccessFiles {
 }
 
 impl AccessFiles {
-    pub(crate) fn read(config: &Config) -> Result<Self, String> {
-        let authorizers = Authorizers::new(config)?;
+    pub(crate) fn read(config: &Config) -> Result<Self, AccessError> {
+        let authorizers = Authorizers::new(config).map_err(AccessError::File)?;
         let (external, reload) = super::external(config)?;
-        let anonymous = super::anonymous(config, &external)?;
+        let anonymous = super::anonymous(config, &external).map_err(AccessError::File)?;
         let tokens = config.token_auth_file.as_ref().map(|path| {
             TokenFile::read(path, config.api_audiences.clone())
                 .map_err(|error| format!("--token-auth-file {}: {error}", path.display()))
         });
-        let (tokens, token_webhook) = (tokens.transpose()?, super::token_webhook(config)?);
+        let tokens = tokens.transpose().map_err(AccessError::File)?;
+        let token_webhook = super::token_webhook(config).map_err(AccessError::File)?;
         Ok(Self { authorizers, external, reload, anonymous, tokens, token_webhook })
     }
 

@@ -29,7 +29,7 @@ use features::{Features, Gate};
 use serde_json::{Value, json};
 
 use self::authorizers::{Authorizers, WEBHOOK_TIMEOUT};
-pub(crate) use self::files::AccessFiles;
+pub(crate) use self::files::{AccessError, AccessFiles};
 use self::kubeconfig_account::{ACCOUNT, UnstoredAccountTokens};
 use self::secret_tokens::SecretTokens;
 use self::stored_objects::StoredObjects;
@@ -37,7 +37,7 @@ use self::token_reports::Counted;
 pub(crate) use self::token_reports::token_annotations;
 pub(crate) use self::waiting::PoolFull;
 use self::waiting::Waiting;
-use crate::identity::jwt::{AuthenticationConfig, Issuers, Reload};
+use crate::identity::jwt::{AuthenticationConfig, ConfigError, Issuers, Reload};
 use crate::identity::pki::{self, Pki};
 use crate::settings::config::{Config, IssuerFlags};
 use crate::telemetry::metrics::TokenMetrics;
@@ -83,7 +83,8 @@ impl Access {
     ///
     /// A one-line message if the token file or a configuration file is invalid.
     pub fn new(config: &Config, keys: &TokenKeys, catalog: &Arc<Catalog>) -> Result<Self, String> {
-        Ok(Self::with(AccessFiles::read(config)?, config, keys, catalog, &Arc::default(), true))
+        let files = AccessFiles::read(config).map_err(|error| error.to_string())?;
+        Ok(Self::with(files, config, keys, catalog, &Arc::default(), true))
     }
 
     /// `has_kubeconfig` says whether the server generates one, whose token it must then accept.
@@ -229,18 +230,21 @@ fn authenticator(
 }
 
 /// Reads the external JWT issuers from flags or a file, with the state for reloading the file.
-fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), String> {
+fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), AccessError> {
     let disallowed = &config.service_account_issuers;
     let path = match &config.issuers {
         IssuerFlags::None => return Ok((AuthenticationConfig::default(), None)),
         IssuerFlags::Oidc(flags) => {
-            let read = AuthenticationConfig::from_flags(flags, disallowed);
-            return Ok((read.map_err(|error| error.to_string())?, None));
+            return match AuthenticationConfig::from_flags(flags, disallowed) {
+                Ok(external) => Ok((external, None)),
+                Err(error @ ConfigError::Invalid(_)) => Err(AccessError::Flags(error.to_string())),
+                Err(error) => Err(AccessError::File(error.to_string())),
+            };
         }
         IssuerFlags::File(path) => path,
     };
-    let (external, text) =
-        AuthenticationConfig::from_file(path, disallowed).map_err(|error| error.to_string())?;
+    let (external, text) = AuthenticationConfig::from_file(path, disallowed)
+        .map_err(|error| AccessError::File(error.to_string()))?;
     let reload = Reload {
         path: path.clone(),
         disallowed: disallowed.clone(),
@@ -254,9 +258,11 @@ fn external(config: &Config) -> Result<(AuthenticationConfig, Option<Reload>), S
 fn anonymous(config: &Config, external: &AuthenticationConfig) -> Result<Anonymous, String> {
     match &external.anonymous {
         Some(_) if !config.features().on(Gate::AnonymousAuthConfigurableEndpoints) => {
-Err("anonymous: Forbidden: anonymous is not supported when AnonymousAuthConfigurableEndpoints \
-                 feature gate is disabled".to_owned()) }
-Some(_) if config.anonymous_auth_given => {
+            Err("anonymous: Forbidden: anonymous is not supported when \
+                 AnonymousAuthConfigurableEndpoints feature gate is disabled"
+                .to_owned())
+        }
+        Some(_) if config.anonymous_auth_given => {
             Err("anonymous: Forbidden: --anonymous-auth flag \
              cannot be set when anonymous field is configured in authentication configuration file"
                 .to_owned())
@@ -395,7 +401,7 @@ pub struct Issued {
 /// If the default ones cannot be read.
 #[deprecated(
     since = "0.1.5",
-    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`"
+    note = "assumes Kubernetes 1.37; use `auth::authorize::rbac::bootstrap::objects_for`, which leaves out the roles of the kubeconfig's users"
 )]
 pub fn default_policy() -> impl Iterator<Item = Result<Value, BootstrapError>> {
     bootstrap::objects_for(Features::default()).chain(kubeconfig_policy().map(Ok))

@@ -86,7 +86,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     call.warn_of_orphans(&options);
     for entry in page.entries.iter() {
         let name = &entry.object.metadata.name;
-        // Protected objects, such as the namespace `default`, are skipped, and the request still succeeds.
+        // Protected objects, such as the PriorityClass `system-node-critical`, are skipped, and the request still succeeds.
         if call.resource.strategy.deletion_refusal(name).is_some() {
             continue;
         }

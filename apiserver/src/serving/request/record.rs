@@ -130,11 +130,9 @@ impl Record {
     pub fn warnings(&self) -> Vec<String> {
         let warnings = self.warnings.lock();
         let too_many = warnings.iter().map(String::len).sum::<usize>() > WARNINGS_BYTES_MAX;
-        let cut = |text: &str| {
-            let end = text.char_indices().map(|(at, _)| at).find(|at| *at >= CUT_WARNING_BYTES);
-            text[..end.filter(|_| too_many).unwrap_or(text.len())].to_owned()
-        };
-        warnings.iter().map(|text| warning_header(&cut(text))).collect()
+        let bytes_max = if too_many { CUT_WARNING_BYTES } else { usize::MAX };
+        let header = |text: &String| warning_header(&text[..text.ceil_char_boundary(bytes_max)]);
+        warnings.iter().map(header).collect()
     }
 
     /// The representation for error responses; indented JSON if the client accepts none.

@@ -43,7 +43,7 @@ pub enum Error {
 }
 
 impl Error {
-    /// The variant in which released versions report a failure after the flags were parsed.
+    /// Released programs may match on `Start`, so every failure that has no released variant goes there.
     fn of_start(error: StartError) -> Self {
         match error {
             StartError::Manifest(error) => Self::Manifest(error),

@@ -33,7 +33,10 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
         loop {
             let begin = Instant::now();
             if let Err(error) = pass(&watches.clients[0]).await {
-                tracing::error!(%error, "the APIServices of CRDs are out of date");
+                tracing::error!(
+                    error = error.to_string(),
+                    "the APIServices of CRDs are out of date"
+                );
                 tokio::time::sleep(RETRY).await;
                 continue;
             }

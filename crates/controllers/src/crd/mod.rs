@@ -137,7 +137,7 @@ impl Controller {
     }
 
     fn fail(&mut self, error: &Error) {
-        tracing::error!(%error, "the CRD controller failed, and will try again");
+        tracing::error!(error = error.to_string(), "the CRD controller failed, and will try again");
         self.retry = true;
     }
 

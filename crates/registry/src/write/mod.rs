@@ -1,7 +1,7 @@
 //! Create, update and delete, for clients and controllers alike. Errors are the Status that the
 //! client gets.
 //!
-//! Start reading at `create.rs`, `update.rs` or `delete.rs`. Their large futures are boxed by functions
+//! Start reading at `create.rs`, `update.rs` or `delete/mod.rs`. Their large futures are boxed by functions
 //! named `boxed_…`, which are never inlined, because the compiler would otherwise generate the code of an
 //! `async fn` again in each crate that awaits it.
 

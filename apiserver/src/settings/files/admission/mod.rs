@@ -67,21 +67,27 @@ struct DynamicConfiguration {
     static_manifests_dir: String,
 }
 
-/// Returns the admission settings, or a one-line error for an invalid or unsupported setting.
-pub(crate) fn complete(
-    settings: &Settings,
-) -> Result<(admission::Config, Restrictions, WebhookCredentials), String> {
-    let config = &settings.config;
-    let (mut admission, mut restrictions) = (config.admission.clone(), Restrictions::default());
-    let mut credentials = WebhookCredentials::default();
-    admission.plugins.set("NodeRestriction", config.restricts_nodes);
-    restrictions.denies_privileged = !settings.allows_privileged;
-    for plugin in admission::without_effect(&admission) {
+/// Rejects an enabled plugin that is not implemented, unless it would reject nothing.
+pub(crate) fn check_plugins(config: &admission::Config) -> Result<(), String> {
+    for plugin in admission::without_effect(config) {
         if !HARMLESS.contains(&plugin) {
             return Err(format!("the admission plugin {plugin} is not supported"));
         }
         tracing::warn!("the admission plugin {plugin} is not implemented and does nothing");
     }
+    Ok(())
+}
+
+/// Returns the admission settings, or a one-line error about `--admission-control-config-file`.
+pub(crate) fn complete(
+    settings: &Settings,
+) -> Result<(admission::Config, Restrictions, WebhookCredentials), String> {
+    let config = &settings.config;
+    let mut admission = config.admission.clone();
+    let mut restrictions = Restrictions::default();
+    let mut credentials = WebhookCredentials::default();
+    admission.plugins.set("NodeRestriction", config.restricts_nodes);
+    restrictions.denies_privileged = !settings.allows_privileged;
     if let Some(path) = &config.admission_config {
         apply_file(path, &mut admission, &mut restrictions, &mut credentials)
             .map_err(|why| format!("--admission-control-config-file {why}"))?;
