@@ -129,9 +129,20 @@ async fn the_address_of_a_service_is_released_when_its_create_fails_and_when_it_
 #[tokio::test]
 async fn the_write_path_names_no_kind() {
     let served = TestCluster::start().await.registry.served();
-    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/src/write");
-    let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
-    let files: Vec<_> = files.filter(|path| path.file_stem().unwrap() != "tests").collect();
+    let mut directories =
+        vec![std::path::PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/src/write"))];
+    let mut files = Vec::new();
+    while let Some(directory) = directories.pop() {
+        let paths = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
+        for path in paths.filter(|path| path.file_stem().unwrap() != "tests") {
+            if path.is_dir() {
+                directories.push(path);
+            } else {
+                files.push(path);
+            }
+        }
+    }
+    assert!(files.iter().any(|path| path.ends_with("delete/grace.rs")));
     assert!(files.iter().any(|path| path.ends_with("create.rs")));
     for path in files {
         let source = std::fs::read_to_string(&path).unwrap();
