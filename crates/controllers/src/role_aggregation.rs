@@ -50,7 +50,7 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
 fn logged(passed: Result<Vec<LabelSelector>, Error>) -> Option<Vec<LabelSelector>> {
     passed
         .inspect_err(|error| {
-            tracing::error!(error = error.to_string(), "ClusterRoles could not be aggregated")
+            tracing::error!(error = error.to_string(), "ClusterRoles could not be aggregated");
         })
         .ok()
 }
