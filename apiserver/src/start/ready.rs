@@ -87,10 +87,14 @@ impl Ready {
             .map(|endpoints| tokio::spawn(endpoints.run_until(shutdown.initiated.clone())));
         let draining_server = Arc::clone(&server);
         tokio::spawn(async move { draining_server.draining.lead().await });
-        // The listener gets a clone, so that the connection threads stay until the audit log is
-        // closed below: streams that are cut off still write events to it.
+        // The listener cancels `immediate` itself to end connections that stay busy. It gets a child token,
+        // because here that must not count as a second signal, which would skip the last steps below.
+        let immediate = shutdown.immediate.child_token();
+        let listener_shutdown = Shutdown { immediate, ..shutdown.clone() };
+        // It gets a clone of `workers`, so that the connection threads stay until the audit log is closed:
+        // streams that are cut off still write events to it.
         let service = Service(Arc::clone(&server));
-        listener.with_workers(workers.clone()).run(service, shutdown.clone()).await;
+        listener.with_workers(workers.clone()).run(service, listener_shutdown).await;
 
         if let Some(mut task) = endpoints_task {
             let removed = tokio::time::timeout(LEAVE_MAX, &mut task);

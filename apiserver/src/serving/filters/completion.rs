@@ -53,14 +53,20 @@ pub(super) async fn complete(
 /// Releases the seats now or, for a large or unfinished response, when the client has read it or at
 /// `deadline`: the seats of a list account for its memory and its encoding.
 fn release_seats(seats: Seats, deadline: Instant, response: &mut Response<Body>) {
-    if is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES {
+    if waits_for_client(response) {
         let body = in_chunks(std::mem::take(response.body_mut()), || ());
         *response.body_mut() = response::with_guard(body, seats.sending_until(deadline));
     }
 }
 
+/// Whether the response is too large for the connection's buffer, so that sending it takes as long as
+/// the client needs to read it.
+pub(super) fn waits_for_client(response: &Response<Body>) -> bool {
+    is_unfinished(response) || response.body().size_hint().lower() > BUFFERED_BYTES
+}
+
 /// Whether the body is still being encoded while it is sent, as that of a large list is.
-pub(super) fn is_unfinished(response: &Response<Body>) -> bool {
+fn is_unfinished(response: &Response<Body>) -> bool {
     response.extensions().get::<Unfinished>().is_some()
 }
 

@@ -30,7 +30,7 @@ use tracing::{Instrument as _, Span};
 
 use self::access_log::AccessLog;
 use self::authentication::authenticate;
-use self::completion::{Unanswered, complete, is_unfinished};
+use self::completion::{Unanswered, complete, waits_for_client};
 use self::deadline::set_deadline;
 use self::dispatch::dispatch;
 use self::impersonation::apply_impersonation;
@@ -105,8 +105,8 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     } else {
         completing.await
     };
-    if is_unfinished(&response) {
-        // A shutdown must wait until the rest of a streamed list is sent.
+    if waits_for_client(&response) {
+        // A shutdown must wait until a large response has been sent.
         response = response.map(|body| response::with_guard(body, running));
     }
     if let Some(log) = log {

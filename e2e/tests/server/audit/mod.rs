@@ -3,6 +3,7 @@
 //! are masked in both.
 
 mod mask;
+mod shutdown;
 
 use std::collections::BTreeMap;
 use std::io::{Read as _, Write as _};

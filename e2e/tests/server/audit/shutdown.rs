@@ -1,0 +1,96 @@
+//! What a shutdown does for clients that read slowly or not at all.
+
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
+use std::path::Path;
+use std::sync::mpsc;
+use std::time::Duration;
+
+use e2e::case::{Body, Call};
+use e2e::http::Timeouts;
+use e2e::server::{Server, Signal};
+use eventually::wait_for;
+use serde_json::{Value, json};
+
+use super::{WAIT, start};
+
+const CONFIG_MAPS: &str = "/api/v1/namespaces/default/configmaps";
+/// Together they are larger than the buffers of a socket.
+const OBJECTS: usize = 16;
+
+fn store_large_objects(server: &Server) {
+    for number in 0..OBJECTS {
+        let name = format!("large-{number}");
+        let object =
+            json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(1_000_000) } });
+        let create = Call::of("POST", CONFIG_MAPS).with_body(Body::Json(object));
+        assert_eq!(server.target().call(&create).unwrap().head.status, 201);
+    }
+}
+
+fn policy(level: &str, verb: &str) -> String {
+    let rule = json!({ "level": level, "verbs": [verb], "users": ["admin"] });
+    json!({ "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule] }).to_string()
+}
+
+/// Starts an audit webhook for one call. Returns its flag, and the request that it gets.
+fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let kubeconfig = json!({
+        "apiVersion": "v1", "kind": "Config", "current-context": "audit",
+        "clusters": [{ "name": "audit", "cluster": { "server": url } }],
+        "contexts": [{ "name": "audit", "context": { "cluster": "audit" } }],
+    });
+    let path = folder.join("webhook.json");
+    std::fs::write(&path, kubeconfig.to_string()).unwrap();
+    let (sender, received) = mpsc::sync_channel(1);
+    std::thread::spawn(move || {
+        let (mut socket, _) = listener.accept().unwrap();
+        let mut request = Vec::new();
+        let mut byte = [0];
+        while !request.ends_with(b"}]}") && socket.read_exact(&mut byte).is_ok() {
+            request.extend(byte);
+        }
+        socket.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
+        sender.send(String::from_utf8(request).unwrap()).unwrap();
+    });
+    (format!("--audit-webhook-config-file={}", path.display()), received)
+}
+
+#[test]
+fn a_client_that_does_not_read_costs_no_audit_events() {
+    let folder = tempfile::tempdir().unwrap();
+    let (webhook, received) = audit_webhook(folder.path());
+    let flags = [&*webhook, "--audit-webhook-batch-max-wait=1h"];
+    let mut server = start(folder.path(), &policy("Metadata", "watch"), &flags);
+    store_large_objects(&server);
+    let watch = Call::of("GET", format!("{CONFIG_MAPS}?watch=1")).with_header("Audit-ID", "stalls");
+    let _unread = server.target().open(&watch, Timeouts::of_seconds(120)).unwrap();
+
+    server.signal(Signal::TERM);
+    assert_eq!(server.wait(WAIT).and_then(|status| status.code()), Some(0));
+    let events = received.recv_timeout(WAIT).expect("the last batch");
+    assert!(events.contains(r#""auditID":"stalls","stage":"ResponseComplete""#), "{events}");
+}
+
+#[test]
+fn a_slow_client_gets_the_whole_of_an_audited_list() {
+    let folder = tempfile::tempdir().unwrap();
+    let mut server = start(folder.path(), &policy("RequestResponse", "list"), &[]);
+    store_large_objects(&server);
+    let list = Call::of("GET", CONFIG_MAPS);
+    let (_, mut body) = server.target().open(&list, Timeouts::of_seconds(120)).unwrap();
+
+    server.signal(Signal::TERM);
+    let connect = || server.target().address.tcp(Duration::from_secs(5)).map(drop);
+    wait_for("the listener to close").until(connect, Result::is_err).unwrap_err();
+    // The client pauses for longer than the second that idle connections get.
+    std::thread::sleep(Duration::from_secs(2));
+    let mut text = Vec::new();
+    body.read_to_end(&mut text).unwrap();
+    let list: Value = serde_json::from_slice(&text).unwrap();
+    let items = list["items"].as_array().unwrap();
+    assert_eq!(items.iter().filter(|item| item["data"]["a"].is_string()).count(), OBJECTS);
+    assert_eq!(server.wait(WAIT).and_then(|status| status.code()), Some(0));
+}
