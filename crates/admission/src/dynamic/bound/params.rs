@@ -6,7 +6,6 @@ use api::selector::Selector;
 use serde_json::{Value, json};
 
 use super::super::request::Request;
-use registry::conversion;
 use registry::internal::is_damaged;
 use registry::internal::serving::{self, Location};
 use registry::objects::{ObjectEntry, ObjectStore};
@@ -151,7 +150,7 @@ impl ParamKind {
         if entries.is_empty() && !reference.allows_none {
             return Err(ParamError::NotFound);
         }
-        let entries = conversion::as_served(request.registry, &resource, entries).await;
+        let entries = registry::internal::as_read(request.registry, &resource, entries).await;
         let entries = entries.map_err(|status| ParamError::Unreadable(status.message))?;
         Ok(Params::Found(entries.iter().map(|entry| entry.object.value(&resource)).collect()))
     }

@@ -16,7 +16,7 @@ use validation::object_meta::{self, Metadata, NameRule};
 use super::{CrdVersions, decode};
 use crate::resources::GroupVersionKind;
 use codec::json as text;
-use https::internal::LogLimit;
+use https::internal::{LogLimit, response_code};
 use https::webhook::{ConfigError, Services, Webhook};
 
 /// How long a webhook may take.
@@ -34,6 +34,9 @@ pub struct ReviewError {
 enum Failure {
     #[error("failed: {0}")]
     Call(String),
+    /// The webhook answered 400 or 413, as a server does for a body above its limit.
+    #[error("failed: {0}")]
+    Refused(String),
     #[error("failed: {0}")]
     Response(String),
     #[error("returned {received} objects, expected {expected}")]
@@ -215,7 +218,8 @@ impl Reviewed {
         Ok(objects)
     }
 
-    /// kube-apiserver sends stored objects one at a time, so a webhook may drop or reorder others.
+    /// Converts the objects in one call if the webhook can do that, and otherwise one at a time. kube-apiserver
+    /// only ever sends single stored objects, so a working webhook may refuse, drop or reorder several.
     async fn convert_all(
         &self,
         services: &dyn Services,
@@ -223,7 +227,12 @@ impl Reviewed {
         wanted: &str,
     ) -> Result<Vec<Value>, Failure> {
         match self.call_webhook(services, objects, wanted).await {
-            Err(Failure::Count { .. } | Failure::Identity { .. }) if objects.len() > 1 => {}
+            Err(
+                Failure::Refused(_)
+                | Failure::Response(_)
+                | Failure::Count { .. }
+                | Failure::Identity { .. },
+            ) if objects.len() > 1 => {}
             together => return together,
         }
         let mut converted = Vec::new();
@@ -248,7 +257,10 @@ impl Reviewed {
             "request": { "uid": uid, "desiredAPIVersion": wanted, "objects": objects },
         });
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
-        let reply = reply.map_err(|error| Failure::Call(error.to_string()))?;
+        let reply = reply.map_err(|error| match response_code(&error) {
+            Some(400 | 413) => Failure::Refused(error.to_string()),
+            _ => Failure::Call(error.to_string()),
+        })?;
         let reply = https::webhook::decode(&reply).map_err(Failure::Call)?;
         if self.review_version == V1 {
             check_v1(&reply, &uid).map_err(Failure::Response)?;
@@ -456,6 +468,22 @@ mod tests {
                 reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
             assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), ["a", "b"]);
         }
+    }
+
+    #[tokio::test]
+    async fn a_webhook_that_refuses_several_objects_gets_them_one_at_a_time() {
+        let webhook = Answering::start(|sent| {
+            let mut reply = convert(&sent);
+            if sent["request"]["objects"].as_array().unwrap().len() > 1 {
+                reply["response"]["result"] = json!({ "status": "Failed", "message": "too many" });
+            }
+            reply
+        })
+        .await;
+        let stored = vec![widget("v1beta1", "a"), widget("v1beta1", "b")];
+        let served =
+            reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
+        assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), ["a", "b"]);
     }
 
     #[test]
