@@ -94,7 +94,8 @@ impl Sender {
         if call.is_empty() {
             return;
         }
-        let list = Bytes::from(line::list(call.iter().map(|(_, line)| line.as_str())));
+        let lines = call.iter().map(|(_, line)| line.as_str());
+        let list = Bytes::from(blocking::run(true, || line::list(lines)));
         let events: Vec<_> = call.into_iter().map(|(waiting, _)| waiting).collect();
         let (mut sent, mut pause) =
             (self.receiver.send(list.clone()).await, self.flags.initial_backoff);
