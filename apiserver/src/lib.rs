@@ -44,6 +44,6 @@ mod telemetry;
 #[doc(hidden)]
 pub use compat::*;
 pub use settings::config::ManifestSource;
-pub use start::StartError;
+pub use start::error::StartError;
 pub use start::load::{Location, ManifestError, ManifestFault};
 pub use start::test_server::{Error, TestServer, TestServerBuilder};

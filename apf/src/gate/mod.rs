@@ -231,6 +231,7 @@ impl Gate {
                 let waits = queue_set.is_waiting(id);
                 let Some((request, seats)) = queue_set.data_and_seats(id) else { return };
                 let observer = request.attributes.flow.observer();
+                // `queued` records the queue's length, and `enqueued` counts a waiting request.
                 observer.queued(queue_length);
                 if waits {
                     observer.enqueued(seats);

@@ -158,13 +158,13 @@ where
 }
 
 /// Writes the installation note into a new store, and returns whether the store is new. The note
-/// also uses up a revision, so that a watch from the very first one is too old, as on kube-apiserver.
+/// also uses up a revision, so that a watch from revision 1 is too old, as on kube-apiserver.
 pub(crate) async fn note_installation(
     backend: &dyn Backend,
     now: i64,
     release: Release,
 ) -> Result<bool, Error> {
-    // A new store on etcd already has one entry, the keys that its replicas share.
+    // A new store on etcd already has one entry, the `ClusterKeys` that its replicas share.
     let entries_when_new = usize::from(backend.is_shared());
     let is_new = backend.status().keys <= entries_when_new;
     if is_new {
@@ -174,7 +174,7 @@ pub(crate) async fn note_installation(
             EVENTS_EXPIRE_SINCE: now,
             RELEASES: [release.to_string()],
         });
-        first_value(backend, INSTALLATION_KEY, note.to_string().into()).await?;
+        get_or_create(backend, INSTALLATION_KEY, note.to_string().into()).await?;
     }
     Ok(is_new)
 }
@@ -294,12 +294,12 @@ pub(crate) async fn set_cluster_keys(
     offered: &ClusterKeys,
 ) -> Result<ClusterKeys, Error> {
     let stored =
-        first_value(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
+        get_or_create(backend, CLUSTER_KEYS_KEY, serde_json::to_vec(offered)?.into()).await?;
     Ok(serde_json::from_slice(&stored)?)
 }
 
 /// Stores a value unless another replica has, and returns what is stored.
-async fn first_value(
+async fn get_or_create(
     backend: &dyn Backend,
     key: &str,
     value: bytes::Bytes,
@@ -321,7 +321,7 @@ mod tests {
     async fn events_expire_from_the_first_start_of_a_release_that_removes_them() {
         let (new, released) = (Memory::new(), Memory::new());
         note_installation(&new, 10, Release::LATEST).await.unwrap();
-        first_value(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
+        get_or_create(&released, INSTALLATION_KEY, r#"{"unixSeconds":10}"#.into()).await.unwrap();
         for now in [20, 30] {
             assert_eq!(events_expire_since(&new, now).await, 10);
             assert_eq!(events_expire_since(&released, now).await, 20);

@@ -90,7 +90,7 @@ impl Draining {
     }
 
     /// Waits until the server starts rejecting new requests.
-    pub(crate) async fn refuses(&self) {
+    pub(crate) async fn until_refusing(&self) {
         self.shutdown.refusing.cancelled().await;
     }
 
@@ -201,7 +201,7 @@ mod tests {
         let leading = Arc::clone(&draining);
         let leading = tokio::spawn(async move { leading.lead().await });
         draining.shutdown.initiated.cancel();
-        draining.refuses().await;
+        draining.until_refusing().await;
         tokio::time::sleep(Duration::from_secs(30)).await;
         assert!(!draining.shutdown.graceful.is_cancelled());
         assert!(matches!(draining.enter(&info(PODS), ""), Err(Failure::Elsewhere { .. })));

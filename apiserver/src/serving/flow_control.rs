@@ -179,7 +179,8 @@ impl FlowControl {
         }
     }
 
-    /// Waits until a request may run. Long-running requests other than watches are not limited.
+    /// Admits a request. Priority and Fairness may queue it, whereas the max-in-flight limits never wait.
+    /// Long-running requests are not limited, except watches under Priority and Fairness.
     ///
     /// # Errors
     ///

@@ -9,7 +9,7 @@
 
 mod build;
 mod controller_manager;
-mod error;
+pub(crate) mod error;
 pub(crate) mod load;
 pub(crate) mod offline;
 mod prepare;
@@ -26,7 +26,7 @@ use tokio::sync::watch;
 
 use self::build::{Logs, administrator, build, populate, url};
 use self::controller_manager::{ControllerManager, Run};
-pub use self::error::StartError;
+pub(crate) use self::error::StartError;
 use self::prepare::{Certificates, Prepared, on_another_thread, prepare};
 pub use self::ready::Ready;
 use crate::connections::{Shutdown, Workers, secure_serving};

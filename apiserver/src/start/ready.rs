@@ -85,6 +85,7 @@ impl Ready {
         // This task lists the server in the Service `kubernetes`, and removes it when shutdown begins.
         let endpoints_task = endpoints
             .map(|endpoints| tokio::spawn(endpoints.run_until(shutdown.initiated.clone())));
+        // This task waits for the signal, and then takes the server through the steps of its shutdown.
         let draining_server = Arc::clone(&server);
         tokio::spawn(async move { draining_server.draining.lead().await });
         // The listener cancels `immediate` itself to end connections that stay busy. It gets a child token,
@@ -101,6 +102,7 @@ impl Ready {
             let _in_time = shutdown.immediate.run_until_cancelled(removed).await;
             task.abort();
         }
+        // These name the resources in `--watch-lag` that never matched one, and so may be misspelt.
         for warning in server.watch_lag.iter().flat_map(|lag| lag.warnings()) {
             tracing::warn!("{warning}");
         }

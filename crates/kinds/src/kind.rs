@@ -286,7 +286,7 @@ pub struct Conversion {
 pub struct RawMember {
     /// The field names that lead to it; [`EACH`] matches every item of a list.
     pub path: &'static [&'static str],
-    /// The immutable top-level field that contains it, if any.
+    /// The path of the immutable field that is or contains it, such as `status.allocation`.
     pub immutable: Option<&'static str>,
 }
 
@@ -298,7 +298,7 @@ impl RawMember {
         Self { path, immutable: None }
     }
 
-    /// Marks it as part of the immutable top-level `field`.
+    /// Marks it as part of the immutable `field`.
     pub(crate) const fn kept_with(mut self, field: &'static str) -> Self {
         self.immutable = Some(field);
         self

@@ -118,7 +118,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     if is_head {
         *response.body_mut() = Body::empty();
     }
-    if record.is_cut_off.load(Ordering::Relaxed) {
+    if record.is_body_cut_off.load(Ordering::Relaxed) {
         // The request's body broke off, so the connection sends no response.
         response.extensions_mut().insert(Abort);
     }

@@ -48,7 +48,7 @@ pub(super) async fn delete(mut call: Call<'_>) -> Result<Reply, Status> {
                 uid: object.metadata.uid.clone(),
                 ..call.resource.group_resource().details(&call.name)
             };
-            Ok(call.success(
+            Ok(call.status_reply(
                 200,
                 &Status::success(details),
                 &object.metadata.resource_version,
@@ -77,7 +77,7 @@ pub(super) async fn delete_collection(mut call: Call<'_>) -> Result<Reply, Statu
     let mut list_options = ListOptions::read(&call.request.query, false)?;
     // kube-apiserver lists with a limit here, so all pages have one resource version.
     list_options.limit.get_or_insert(usize::MAX);
-    call.check_fields(&list_options)?;
+    call.check_field_selector(&list_options)?;
     let page = call.page(&list_options).await?;
     if !page.entries.is_empty() {
         // A path without a namespace lists all namespaces, but cannot delete their objects.

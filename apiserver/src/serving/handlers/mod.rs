@@ -174,7 +174,7 @@ impl Call<'_> {
     }
 
     /// The response to a write that returns a Status instead of an object, as most deletions do.
-    fn success(
+    fn status_reply(
         &self,
         code: u16,
         status: &Status,

@@ -17,7 +17,7 @@ const NAMESPACE: &str = "metadata.namespace";
 impl Call<'_> {
     /// Rejects a field selector that the resource does not support, or that does not require the
     /// name in the path.
-    pub(super) fn check_fields(&self, options: &ListOptions) -> Result<(), Status> {
+    pub(super) fn check_field_selector(&self, options: &ListOptions) -> Result<(), Status> {
         check_supported(options, &self.resource)?;
         let ListOptions { fields, .. } = options;
         if self.name.is_empty() || fields.is_empty() || fields.required(NAME) == Some(&self.name) {

@@ -97,7 +97,7 @@ fn unreadable(error: &hyper::Error, record: &Record) -> Status {
         // The connection broke, so no response is sent. Only the audit log and the metrics see this
         // 500, as in kube-apiserver.
         _ => {
-            record.is_cut_off.store(true, Ordering::Relaxed);
+            record.is_body_cut_off.store(true, Ordering::Relaxed);
             Status::failure(500, None, error.to_string())
         }
     }

@@ -56,19 +56,21 @@ pub struct Record {
     pretty: bool,
     is_patch: bool,
     /// How many `Committing` guards its write holds.
-    commits: AtomicI32,
+    committing_guards: AtomicI32,
     /// Whether it has passed authorization.
     pub(crate) is_authorized: AtomicBool,
     /// Whether its connection or stream broke within the body.
-    pub(crate) is_cut_off: AtomicBool,
+    pub(crate) is_body_cut_off: AtomicBool,
 }
 
 impl Record {
     /// Whether its write must go on if the request ends.
     pub(crate) fn is_committing(&self) -> bool {
-        self.commits.load(Ordering::Relaxed) > 0
+        self.committing_guards.load(Ordering::Relaxed) > 0
     }
 
+    /// The context of a new request: what its headers say about the response, and empty slots that the
+    /// filters and the handler fill in.
     pub(super) fn new(parts: &Parts, query: &Query, at: Instant) -> Self {
         let audit_id = match header_text(&parts.headers, &AUDIT_ID) {
             given if (1..=AUDIT_ID_BYTES_MAX).contains(&given.len()) => given.to_owned(),
@@ -82,9 +84,9 @@ impl Record {
         Self {
             audit_id,
             turn: OnceLock::new(),
-            commits: AtomicI32::new(0),
+            committing_guards: AtomicI32::new(0),
             is_authorized: AtomicBool::new(false),
-            is_cut_off: AtomicBool::new(false),
+            is_body_cut_off: AtomicBool::new(false),
             is_patch: parts.method == http::Method::PATCH,
             seats: Mutex::default(),
             user: OnceLock::new(),
@@ -174,7 +176,7 @@ impl registry::admission::Recorder for Record {
     }
 
     fn set_committing(&self, is_committing: bool) {
-        self.commits.fetch_add(if is_committing { 1 } else { -1 }, Ordering::Relaxed);
+        self.committing_guards.fetch_add(if is_committing { 1 } else { -1 }, Ordering::Relaxed);
     }
 }
 

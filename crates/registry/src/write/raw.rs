@@ -124,6 +124,7 @@ pub(super) fn check(
     errors: &mut ErrorList,
 ) {
     for field in changed {
+        // `name` is the path of the immutable field that holds this raw JSON. It gets at most one error.
         let Some(name) = field.immutable else { continue };
         if errors.iter().any(|error| error.field == name) {
             continue;
@@ -135,6 +136,7 @@ pub(super) fn check(
             }
             continue;
         }
+        // The error shows the text only if the raw JSON is itself a top-level field.
         let bad_value = match (field.path, &*raw.compacted().of_member(field, object)) {
             ([_], [(_, text)]) => Shown::plain(text.clone()),
             _ => Shown::null(),

@@ -149,5 +149,5 @@ fn done(call: &Call<'_>, resource_version: &str, accepted: Accepted) -> Reply {
     let mut status = Status::success(Details::default());
     status.details = None;
     status.code = 201;
-    call.success(201, &status, resource_version, accepted)
+    call.status_reply(201, &status, resource_version, accepted)
 }

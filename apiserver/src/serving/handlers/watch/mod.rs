@@ -84,7 +84,7 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     if !call.server.catalog.features().on(Gate::WatchList) {
         super::options::forbid_watch_list(&call.request.query)?;
     }
-    call.check_fields(&options)?;
+    call.check_field_selector(&options)?;
     let include_object = call.presenter(accepted)?.form.include_object;
     let start = Start::parse(&options.resource_version)?;
     accepted
@@ -101,14 +101,17 @@ pub(super) async fn serve(mut call: Call<'_>) -> Result<Reply, Status> {
     let filter = call.watch_filter(&options);
     let watcher = Watcher::new(&call, options, form);
     let faults = register_for_faults(&call).await;
-    let events = watcher.start(filter, start, seats, faults, StreamJob::of(&call.request)).await?;
+    // The stream outlives this request, and takes its turns on the CPU as this user and priority level.
+    let job = StreamJob::of(&call.request);
+    let events = watcher.start(filter, start, seats, faults, job).await?;
     let media_type = accepted.media_type;
     Ok(match framing {
         Framing::Stream => Reply::Raw(Box::new(streamed(events, media_type))),
         Framing::Messages => {
-            let form = web_socket::Form::of(media_type);
+            let socket_form = web_socket::Form::of(media_type);
+            // The only error is the `Abort` of an injected reset. Without it, the stream simply ends.
             let events = events.filter_map(|piece| std::future::ready(piece.ok()));
-            Reply::Handshake(Box::new(web_socket::answer(&mut call.request, events, form)))
+            Reply::Handshake(Box::new(web_socket::answer(&mut call.request, events, socket_form)))
         }
     })
 }

@@ -84,7 +84,7 @@ impl Alarm {
             tokio::select! {
                 () = tokio::time::sleep_until(due) => alarm,
                 () = server.health.following.ends_watch_of(&user) => Self::End,
-                () = server.draining.refuses(), if !is_ending => Self::Shutdown,
+                () = server.draining.until_refusing(), if !is_ending => Self::Shutdown,
             }
         })))
     }
@@ -238,7 +238,7 @@ impl Stream {
                     tokio::select! {
                         () = order_changed(&mut self.faults) => continue,
                         () = tokio::time::sleep_until(self.watcher.ends_at) => return None,
-                        () = self.watcher.server.draining.refuses() => return None,
+                        () = self.watcher.server.draining.until_refusing() => return None,
                     }
                 }
                 Order::End(end) => {
@@ -257,6 +257,7 @@ impl Stream {
             }
             // Free the capacity that the initial events needed, since watches are long-lived.
             self.pending.shrink_to(PENDING_ROOM);
+            // Without a subscription, nothing is left to send.
             let live = self.live.as_mut()?;
             let alarm =
                 self.alarm.get_or_insert_with(|| Alarm::next(&self.watcher, live.next_bookmark));
