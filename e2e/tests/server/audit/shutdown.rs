@@ -33,7 +33,8 @@ fn policy(level: &str, verb: &str) -> String {
     json!({ "apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [rule] }).to_string()
 }
 
-/// Starts an audit webhook for one call. Returns its flag, and the request that it gets.
+/// Starts a slow audit webhook for one call. Returns its flag, and the request that it gets. If the server
+/// hangs up instead of waiting for the response, the request does not count as received.
 fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -51,6 +52,10 @@ fn audit_webhook(folder: &Path) -> (String, mpsc::Receiver<String>) {
         let mut byte = [0];
         while !request.ends_with(b"}]}") && socket.read_exact(&mut byte).is_ok() {
             request.extend(byte);
+        }
+        socket.set_read_timeout(Some(Duration::from_secs(1))).unwrap();
+        if matches!(socket.read(&mut byte), Ok(0)) {
+            return;
         }
         socket.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n").unwrap();
         sender.send(String::from_utf8(request).unwrap()).unwrap();
