@@ -34,7 +34,7 @@ pub struct ReviewError {
 enum Failure {
     #[error("failed: {0}")]
     Call(String),
-    /// The webhook answered 400 or 413, as a server does for a body above its limit.
+    /// The webhook answered 400, 413 or 500, as servers do for a body above its limit.
     #[error("failed: {0}")]
     Refused(String),
     #[error("failed: {0}")]
@@ -218,26 +218,28 @@ impl Reviewed {
         Ok(objects)
     }
 
-    /// Converts the objects in one call if the webhook can do that, and otherwise one at a time. kube-apiserver
-    /// only ever sends single stored objects, so a working webhook may refuse, drop or reorder several.
+    /// Converts the objects in one call if the webhook can do that, and otherwise in smaller batches.
+    /// kube-apiserver only ever sends single stored objects, so a working webhook may refuse, drop or
+    /// reorder several.
     async fn convert_all(
         &self,
         services: &dyn Services,
         objects: &[Value],
         wanted: &str,
     ) -> Result<Vec<Value>, Failure> {
-        match self.call_webhook(services, objects, wanted).await {
-            Err(
-                Failure::Refused(_)
-                | Failure::Response(_)
-                | Failure::Count { .. }
-                | Failure::Identity { .. },
-            ) if objects.len() > 1 => {}
-            together => return together,
-        }
-        let mut converted = Vec::new();
-        for one in objects.chunks(1) {
-            converted.extend(self.call_webhook(services, one, wanted).await?);
+        let mut converted = Vec::with_capacity(objects.len());
+        let mut batch_size = objects.len();
+        while converted.len() < objects.len() {
+            let rest = &objects[converted.len()..];
+            let batch = &rest[..batch_size.min(rest.len())];
+            match self.call_webhook(services, batch, wanted).await {
+                Ok(part) => converted.extend(part),
+                Err(failure) if batch.len() == 1 => return Err(failure),
+                Err(Failure::Count { .. } | Failure::Identity { .. }) => batch_size = 1,
+                // Halving finds a size that the webhook takes, or the one bad object, in few calls.
+                Err(Failure::Refused(_) | Failure::Response(_)) => batch_size = batch.len() / 2,
+                Err(failure) => return Err(failure),
+            }
         }
         Ok(converted)
     }
@@ -258,7 +260,7 @@ impl Reviewed {
         });
         let reply = webhook.call(services, text::to_vec(&review).into()).await;
         let reply = reply.map_err(|error| match response_code(&error) {
-            Some(400 | 413) => Failure::Refused(error.to_string()),
+            Some(400 | 413 | 500) => Failure::Refused(error.to_string()),
             _ => Failure::Call(error.to_string()),
         })?;
         let reply = https::webhook::decode(&reply).map_err(Failure::Call)?;
@@ -484,6 +486,27 @@ mod tests {
         let served =
             reviewed(&webhook.client_config()).to_served(&NoServices, stored).await.unwrap();
         assert_eq!(Vec::from_iter(served.iter().map(|it| &it["metadata"]["name"])), ["a", "b"]);
+    }
+
+    #[tokio::test]
+    async fn one_bad_object_among_many_fails_after_few_calls() {
+        let calls = Arc::new(parking_lot::Mutex::new(0));
+        let counted = Arc::clone(&calls);
+        let webhook = Answering::start(move |sent| {
+            *counted.lock() += 1;
+            let mut reply = convert(&sent);
+            let objects = sent["request"]["objects"].as_array().unwrap();
+            if objects.iter().any(|object| object["metadata"]["name"] == "w63") {
+                reply["response"]["result"] = json!({ "status": "Failed", "message": "bad w63" });
+            }
+            reply
+        })
+        .await;
+        let stored = (0..64).map(|number| widget("v1beta1", &format!("w{number}"))).collect();
+        let failed = reviewed(&webhook.client_config()).to_served(&NoServices, stored).await;
+        assert!(failed.unwrap_err().to_string().ends_with("failed: bad w63"));
+        // The whole batch, and two calls for each of six halvings.
+        assert_eq!(*calls.lock(), 13);
     }
 
     #[test]
