@@ -1,11 +1,12 @@
 //! Graceful shutdown: rejects new requests and waits for the running ones.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use api::status::Status;
 use auth::request_info::RequestInfo;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -35,6 +36,8 @@ pub struct Draining {
     refusing: AtomicBool,
     /// The number of watches that have been scheduled to close.
     told: AtomicU32,
+    /// When the wait for running requests began.
+    drain_start: OnceLock<Instant>,
 }
 
 /// A token that a request holds while it runs.
@@ -44,9 +47,16 @@ impl Draining {
     /// Creates the state with no running requests.
     #[must_use]
     pub fn new(flags: ShutdownFlags, request_timeout: Duration, shutdown: Shutdown) -> Self {
-        let (running, watches) = (TaskTracker::new(), TaskTracker::new());
-        let (refusing, told) = Default::default();
-        Self { flags, shutdown, request_timeout, running, watches, refusing, told }
+        Self {
+            flags,
+            shutdown,
+            request_timeout,
+            running: TaskTracker::new(),
+            watches: TaskTracker::new(),
+            refusing: AtomicBool::new(false),
+            told: AtomicU32::new(0),
+            drain_start: OnceLock::new(),
+        }
     }
 
     /// Whether shutdown has begun.
@@ -128,7 +138,9 @@ impl Draining {
     pub async fn drained(&self) {
         self.running.close();
         self.watches.close();
-        let requests = timeout(self.request_timeout, self.running.wait());
+        // With `--shutdown-send-retry-after` this is called twice, and both calls share one time limit.
+        let waited = self.drain_start.get_or_init(Instant::now).elapsed();
+        let requests = timeout(self.request_timeout.saturating_sub(waited), self.running.wait());
         let watches = timeout(self.flags.watch_grace, self.watches.wait());
         // The caller aborts anything that is still running after the timeouts.
         let _in_time = tokio::join!(requests, watches);
@@ -143,8 +155,6 @@ fn is_served_to_the_last(info: &RequestInfo, user_agent: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
-
-    use tokio::time::Instant;
 
     use super::*;
 
@@ -177,6 +187,16 @@ mod tests {
         assert!(draining.enter(&info(WATCH), "").is_err());
         assert!(draining.enter(&info("/readyz"), "").is_ok());
         assert!(draining.enter(&info(PODS), "kube-apiserver/v1.37.2").is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn waiting_twice_for_a_stuck_request_takes_one_request_timeout() {
+        let draining = draining(ShutdownFlags::default());
+        let _stuck = draining.enter(&info(PODS), "").unwrap();
+        let begin = Instant::now();
+        draining.drained().await;
+        draining.drained().await;
+        assert_eq!(begin.elapsed(), Duration::from_secs(60));
     }
 
     #[tokio::test(start_paused = true)]
