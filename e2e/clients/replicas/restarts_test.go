@@ -105,8 +105,27 @@ func TestRequestsDuringARestartOfEtcdAreToldToRetry(t *testing.T) {
 }
 
 // An etcd that gets SIGTERM keeps its watches for a while, but takes no new call.
+//
+// A write can also be in flight when etcd closes the connection. Its outcome is then unknown, and it
+// rightly gets no Retry-After. That round says nothing about a refused write, so it is repeated.
 func TestAWriteThatAStoppingEtcdHasRefusedIsToldToRetry(t *testing.T) {
 	t.Parallel()
+	var status object
+	for round := 0; round < 6; round++ {
+		status = firstFailureWhileEtcdStops(t)
+		if at(status, "details.retryAfterSeconds") == "3" {
+			return
+		}
+		if !strings.HasSuffix(at(status, "message"), "the change may or may not have been made") {
+			break
+		}
+		t.Log("a write was in flight: ", status)
+	}
+	t.Fatal(status)
+}
+
+// firstFailureWhileEtcdStops sends SIGTERM to a new etcd, and writes until a write fails.
+func firstFailureWhileEtcdStops(t *testing.T) object {
 	members := startEtcd(t, 1, "http")
 	replica := startReplicas(t, 1, members)[0]
 	replica.expect(t, 201, "POST", configMaps, named("kept", nil))
@@ -114,13 +133,10 @@ func TestAWriteThatAStoppingEtcdHasRefusedIsToldToRetry(t *testing.T) {
 
 	for end := time.Now().Add(patience); time.Now().Before(end); {
 		code, status := replica.call("PATCH", configMaps+"/kept", object{"data": object{"a": time.Now().String()}})
-		if code == 200 {
-			continue
+		if code != 200 {
+			return status
 		}
-		if at(status, "details.retryAfterSeconds") != "3" {
-			t.Fatal(status)
-		}
-		return
 	}
 	t.Fatal("etcd has not stopped")
+	return nil
 }
