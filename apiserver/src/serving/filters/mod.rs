@@ -127,7 +127,8 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
 
 /// `--goaway-chance`: closes some HTTP/2 connections, so that clients spread over all servers.
 fn maybe_goaway(server: &Server, received: &Received) {
-    if received.parts.version == Version::HTTP_2 && fastrand::f64() < server.goaway_chance {
+    let chance = server.goaway_chance;
+    if chance > 0.0 && received.parts.version == Version::HTTP_2 && fastrand::f64() < chance {
         received.connection.close();
     }
 }

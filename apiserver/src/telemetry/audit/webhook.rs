@@ -7,6 +7,7 @@ use audit::line;
 use bytes::Bytes;
 use delegation::AuditWebhook;
 use registry::blocking;
+use registry::internal::work::Cost;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -95,7 +96,8 @@ impl Sender {
             return;
         }
         let lines = call.iter().map(|(_, line)| line.as_str());
-        let list = Bytes::from(blocking::run(true, || line::list(lines)));
+        let is_long = Cost::scanning(lines.clone().map(str::len).sum()).is_long();
+        let list = Bytes::from(blocking::run(is_long, || line::list(lines)));
         let events: Vec<_> = call.into_iter().map(|(waiting, _)| waiting).collect();
         let (mut sent, mut pause) =
             (self.receiver.send(list.clone()).await, self.flags.initial_backoff);

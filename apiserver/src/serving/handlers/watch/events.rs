@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use api::status::Status;
-use bytes::Bytes;
 use codec::accept::{Accepted, Transform};
 use codec::{MediaType, json};
 use registry::conversion;
@@ -50,13 +49,6 @@ impl Pending {
     /// The work of encoding it.
     pub(super) fn cost(&self, presenter: &Presenter<'_>) -> Cost {
         self.object().map_or(Cost::NONE, |object| presenter.cost(object))
-    }
-}
-
-impl Form {
-    /// Frames an event whose object is given as JSON; `None` if the media type cannot represent it.
-    fn write(self, event_type: &str, object: &[u8]) -> Option<Bytes> {
-        frame::write(self.accepted.media_type, self.framing, event_type, object)
     }
 }
 
@@ -144,9 +136,10 @@ impl Watcher {
         self.push_json(event_type, &text, out);
     }
 
-    /// Appends an event whose object is given as JSON, in the watch's media type.
+    /// Appends an event whose object is given as JSON, unless the watch's media type cannot represent it.
     fn push_json(&self, event_type: &str, object: &[u8], out: &mut Vec<u8>) {
-        if let Some(event) = self.form.write(event_type, object) {
+        let Form { accepted, framing, .. } = self.form;
+        if let Some(event) = frame::write(accepted.media_type, framing, event_type, object) {
             out.extend_from_slice(&event);
         }
     }
