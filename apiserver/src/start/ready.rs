@@ -141,8 +141,8 @@ pub(super) fn follow_changes(
     // One task feeds all caches, so any of them shows how far the server has followed the store.
     let any_cache = server.served().stores.find("", "namespaces").map(Arc::downgrade);
     let any_cache = any_cache.unwrap_or_default();
-    // On etcd, this spawns the task that notices when the replica misses changes. While it does, the
-    // server rejects most requests and ends watches.
+    // On etcd, this spawns the task that notices when the replica misses changes. While the replica
+    // is behind, it rejects most requests and ends watches.
     server.health.following.observe(raw, &server.backend, any_cache.clone());
     let reloading = encryption.keep_reloading(Arc::downgrade(raw), any_cache);
     tokio::spawn(shutdown.graceful.clone().run_until_cancelled_owned(reloading));

@@ -1,6 +1,5 @@
 //! The controllers' client: the regular write path, without HTTP.
 
-use crate::error::Error;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -17,6 +16,8 @@ use registry::Subresource;
 use registry::objects::{Object, ObjectStore};
 use registry::write::WriteContext;
 use tokio_util::sync::CancellationToken;
+
+use crate::error::Error;
 
 /// A controller's handle on the registry, and the signal to stop.
 #[derive(Clone)]

@@ -24,7 +24,7 @@ use crate::system_objects::start::OptionalObjects;
 use crate::system_objects::{self, ClusterInfo, TrustedCas};
 use crate::{Client, Controllers, api_service_availability, crd, dynamic_admission, rbac};
 
-/// Ends when the controller has made its first pass, and runs in the background.
+/// This future ends after the controller's first pass. The controller then runs on in the background.
 type Starting<'a, T = ()> = BoxFuture<'a, Result<T, Error>>;
 
 /// Creates the namespaces, the Service `kubernetes` and the other objects that every cluster has.
