@@ -206,6 +206,11 @@ impl Event {
     pub fn revision(&self) -> Revision {
         self.current.modified
     }
+
+    /// The size of the larger of its values. The other is usually shared with another event.
+    pub(crate) fn bytes(&self) -> usize {
+        self.current.value.len().max(self.previous.as_ref().map_or(0, |it| it.value.len()))
+    }
 }
 
 /// Why an operation failed.
@@ -257,7 +262,8 @@ pub enum Error {
 pub struct Status {
     /// The current revision.
     pub revision: Revision,
-    /// The revision up to which history is compacted.
+    /// The revision up to which history is compacted. If the old versions after it are too large, the
+    /// store drops some of them too, and [`Error::Compacted`] names the oldest revision that is left.
     pub compacted: Revision,
     /// The number of keys.
     pub keys: usize,

@@ -1,10 +1,11 @@
 //! The part that all backends share: the locked index and its watchers.
+//!
+//! Every request needs the index's lock, so work that grows with the store takes it in steps.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use parking_lot::{Mutex, RwLock};
-use tokio::sync::mpsc;
+use parking_lot::{Mutex, RwLock, RwLockWriteGuard};
 
 use crate::backend::{
     At, BoxFuture, Change, Committed, Error, Event, Fence, Key, KeyValue, Page, Revision, Snapshot,
@@ -12,12 +13,22 @@ use crate::backend::{
 };
 use crate::failure::Failure;
 use crate::mvcc::{Index, stored_bytes};
+use crate::queue::Queue;
 use crate::registry::Options;
 
 pub(crate) const RELOADING: &str = "its history has changed, and it is being read again";
 
 /// How far [`Room::Reserve`] may exceed the size limit of a store.
 const RESERVE_BYTES: u64 = 64 << 20;
+
+/// The most that overwritten versions and deletions may take, however young they are.
+const HISTORY_BYTES_MAX: u64 = 256 << 20;
+/// A history that is too large loses this part of its limit more, so that sled removes many records
+/// with one sync.
+const TRIMMED_PART: u64 = 256;
+
+/// How many keys or changes are visited before the lock is released.
+const STEP: usize = 512;
 
 /// The space that a change may take.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -38,6 +49,10 @@ impl From<Fence> for Room {
 pub(crate) struct Engine {
     index: RwLock<Index>,
     options: Options,
+    /// [`HISTORY_BYTES_MAX`], unless a test has lowered it.
+    pub(crate) history_bytes_max: AtomicU64,
+    /// How far a watcher may fall behind.
+    watch_bytes_max: usize,
     watchers: Mutex<Vec<Watcher>>,
     failure: Failure,
     full: AtomicBool,
@@ -50,7 +65,7 @@ struct Watcher {
     prefix: String,
     /// Events up to this revision are skipped, since a watch may start in the future.
     after: Revision,
-    events: mpsc::Sender<Arc<Event>>,
+    events: Queue<Arc<Event>>,
     too_slow: Arc<AtomicBool>,
 }
 
@@ -61,15 +76,25 @@ impl Watcher {
 }
 
 impl Engine {
+    /// An engine for a store that only this process writes to. Each write waits for the watch caches,
+    /// so the events that wait for them hold no more than the requests in flight do.
     pub(crate) fn new(index: Index, options: Options) -> Self {
         Self {
             index: RwLock::new(index),
             options,
+            history_bytes_max: AtomicU64::new(HISTORY_BYTES_MAX),
+            watch_bytes_max: usize::MAX,
             watchers: Mutex::default(),
             failure: Failure::default(),
             full: AtomicBool::new(false),
             is_suspended: AtomicBool::new(false),
         }
+    }
+
+    /// An engine for a copy of etcd. Other replicas do not wait for its watchers.
+    pub(crate) fn following(index: Index) -> Self {
+        let watch_bytes_max = HISTORY_BYTES_MAX as usize;
+        Self { watch_bytes_max, ..Self::new(index, Options::default()) }
     }
 
     pub(crate) fn get(&self, key: &Key, at: At) -> Result<Snapshot<Option<KeyValue>>, Error> {
@@ -82,7 +107,19 @@ impl Engine {
         at: At,
         page: &Page,
     ) -> Result<Snapshot<Vec<KeyValue>>, Error> {
-        self.index.read().range(prefix, at, page)
+        let mut read = Snapshot { revision: self.index.read().resolve(at)?, value: Vec::new() };
+        let mut rest = Some(page.clone());
+        while let Some(part) = rest {
+            let index = self.index.read();
+            rest = match index.range_step(prefix, &part, STEP, &mut read) {
+                // A compaction has passed the revision that was the latest.
+                Err(Error::Compacted { .. }) if at == At::Latest => {
+                    return index.range(prefix, at, page);
+                }
+                rest => rest?,
+            };
+        }
+        Ok(read)
     }
 
     /// Checks a change's precondition and the size limits, given `pending_bytes` of earlier changes
@@ -116,12 +153,18 @@ impl Engine {
         self.index.read().revision()
     }
 
+    /// The oldest revision that can be read.
+    pub(crate) fn oldest(&self) -> Revision {
+        self.index.read().compacted()
+    }
+
     /// Applies a change and notifies the watchers. The caller must serialize changes.
     pub(crate) fn apply(&self, change: &Change) -> Result<Committed, Error> {
         let mut index = self.index.write();
         let (committed, event) = index.apply(change)?;
         // Under the index's lock, so that a new watch misses nothing and sees nothing twice.
         self.notify(&Arc::new(event));
+        self.bound_history(index);
         Ok(committed)
     }
 
@@ -129,14 +172,27 @@ impl Engine {
     pub(crate) fn follow(&self, revision: Revision, key: Key, value: Option<bytes::Bytes>) {
         let mut index = self.index.write();
         self.notify(&Arc::new(index.follow(revision, key, value)));
+        self.bound_history(index);
     }
 
-    /// Replaces the index. Watches end as if they had been too slow.
-    pub(crate) fn reset(&self, new_index: Index) {
+    /// Drops the oldest versions if the history has become too large. A watch that is open has its
+    /// events already.
+    fn bound_history(&self, index: RwLockWriteGuard<'_, Index>) {
+        let bytes_max = self.history_bytes_max.load(Ordering::Relaxed);
+        let mut fits = index.history_bytes() <= bytes_max;
+        drop(index);
+        while !fits {
+            fits = self.index.write().trim_step(bytes_max - bytes_max / TRIMMED_PART, STEP);
+        }
+    }
+
+    /// Replaces the index, and returns the old one, which may take long to free. Watches end as if
+    /// they had been too slow.
+    pub(crate) fn reset(&self, new_index: Index) -> Index {
         let mut index = self.index.write();
-        *index = new_index;
         self.is_suspended.store(false, Ordering::Release);
         self.drop_watchers();
+        std::mem::replace(&mut *index, new_index)
     }
 
     /// Ends the watches, and rejects new ones until [`Self::reset`].
@@ -160,26 +216,30 @@ impl Engine {
     }
 
     fn notify(&self, event: &Arc<Event>) {
-        self.watchers.lock().retain(|watcher| {
+        self.watchers.lock().retain_mut(|watcher| {
             if !watcher.wants(event) {
                 return !watcher.events.is_closed();
             }
-            match watcher.events.try_send(Arc::clone(event)) {
-                Ok(()) => true,
-                Err(mpsc::error::TrySendError::Closed(_)) => false,
-                Err(mpsc::error::TrySendError::Full(_)) => {
-                    watcher.too_slow.store(true, Ordering::Release);
-                    false
-                }
+            let is_sent = watcher.events.try_send(Arc::clone(event), event.bytes());
+            if !is_sent {
+                watcher.too_slow.store(true, Ordering::Release);
             }
+            is_sent
         });
     }
 
-    pub(crate) fn watch(&self, prefix: &str, after: Revision) -> Result<Watch, Error> {
-        let index = self.index.read();
-        self.check_not_suspended()?;
-        let backlog = index.events_after(prefix, after)?;
-        let (events, live) = mpsc::channel(WATCH_EVENTS_MAX);
+    pub(crate) fn watch(&self, prefix: &str, mut after: Revision) -> Result<Watch, Error> {
+        let mut backlog = Vec::new();
+        // The last step's lock is kept, so that the watcher misses nothing.
+        let _index = loop {
+            let index = self.index.read();
+            self.check_not_suspended()?;
+            match index.events_step(prefix, after, STEP, &mut backlog)? {
+                Some(reached) => after = reached,
+                None => break index,
+            }
+        };
+        let (events, live) = Queue::new(WATCH_EVENTS_MAX, self.watch_bytes_max);
         let too_slow = Arc::new(AtomicBool::new(false));
         let watcher =
             Watcher { prefix: prefix.to_owned(), after, events, too_slow: Arc::clone(&too_slow) };
@@ -187,8 +247,12 @@ impl Engine {
         Ok(Watch::new(backlog, live, too_slow))
     }
 
-    pub(crate) fn compact(&self, up_to: Revision) -> Result<(), Error> {
-        self.index.write().compact(up_to)
+    /// Compacts in steps, between which the thread's other tasks run.
+    pub(crate) async fn compact(&self, up_to: Revision) -> Result<(), Error> {
+        while !self.index.write().compact_step(up_to, STEP)? {
+            tokio::task::yield_now().await;
+        }
+        Ok(())
     }
 
     /// Ends every watch.
@@ -218,27 +282,28 @@ impl Engine {
         self.full.load(Ordering::Relaxed)
     }
 
-    /// Whether the index is at `revision` and contains exactly `entries`.
+    /// Whether the index is at `revision` and contains exactly `entries`. The caller must keep it
+    /// from changing.
     pub(crate) fn holds(&self, revision: Revision, entries: &[KeyValue]) -> bool {
-        let index = self.index.read();
-        let known = |entry: &KeyValue| {
-            let read = index.get(&entry.key, At::Latest).ok().and_then(|read| read.value);
-            read.is_some_and(|known| known == *entry)
-        };
-        index.revision() == revision && index.keys() == entries.len() && entries.iter().all(known)
+        let status = self.status();
+        let is_known = |entry: &KeyValue| self.latest(&entry.key).as_ref() == Some(entry);
+        status.revision == revision && status.keys == entries.len() && entries.iter().all(is_known)
     }
 
     /// Whether `entries` can be a later state of the index: every entry that was created by the
-    /// index's revision is either unchanged or modified after that revision.
+    /// index's revision is either unchanged or modified after that revision. The caller must keep
+    /// the index from changing.
     pub(crate) fn may_lead_to(&self, entries: &[KeyValue]) -> bool {
-        let index = self.index.read();
-        entries.iter().filter(|entry| entry.created <= index.revision()).all(|entry| {
-            let known = index.get(&entry.key, At::Latest).ok().and_then(|read| read.value);
-            known.is_some_and(|known| {
-                known == *entry
-                    || (known.created == entry.created && entry.modified > index.revision())
+        let revision = self.revision();
+        entries.iter().filter(|entry| entry.created <= revision).all(|entry| {
+            self.latest(&entry.key).is_some_and(|known| {
+                known == *entry || (known.created == entry.created && entry.modified > revision)
             })
         })
+    }
+
+    fn latest(&self, key: &Key) -> Option<KeyValue> {
+        self.get(key, At::Latest).ok()?.value
     }
 
     /// The size of all retained versions.
@@ -258,7 +323,7 @@ impl Engine {
         let index = self.index.read();
         Status {
             revision: index.revision(),
-            compacted: index.compacted(),
+            compacted: index.expired(),
             keys: index.keys(),
             bytes: index.bytes(),
             failure: self.failure(),
@@ -266,3 +331,6 @@ impl Engine {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -3,8 +3,10 @@
 //! Futures are boxed here, so that the etcd client is not compiled again in the crates that await them.
 
 use crate::backend::BoxFuture;
+pub use crate::etcd::calls::{EtcdCall, EtcdCalls};
 pub use crate::etcd::open_error::{ForeignData, OpenError};
 use crate::etcd::{Etcd, Settings};
+pub use crate::sled::ownership::ownership_hint;
 pub use crate::ticks::{next_tick, tick_after};
 
 /// How many changes a cache has received from its backend.
@@ -20,6 +22,12 @@ pub fn events_received<D: crate::cache::Decoder>(cache: &crate::cache::Cache<D>)
 /// If etcd is unavailable, or does not tell.
 pub fn etcd_bytes(settings: &Settings) -> BoxFuture<'_, Result<u64, crate::Error>> {
     Box::pin(crate::etcd::database_bytes(settings))
+}
+
+/// The calls that a store makes to etcd.
+#[must_use]
+pub fn etcd_calls(store: &Etcd) -> EtcdCalls {
+    store.calls()
 }
 
 /// A change with this fence may use the space that a full store keeps for deletions. Not for a

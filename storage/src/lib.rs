@@ -19,6 +19,7 @@ pub mod memory;
 #[doc(hidden)]
 pub mod mvcc;
 mod os;
+mod queue;
 mod registry;
 pub mod sled;
 mod ticks;

@@ -91,10 +91,7 @@ impl Backend for Memory {
     }
 
     fn compact(&self, up_to: Revision) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async move {
-            let _writing = self.writing.lock();
-            self.engine.compact(up_to)
-        })
+        Box::pin(self.engine.compact(up_to))
     }
 
     fn status(&self) -> Status {

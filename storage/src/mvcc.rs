@@ -18,16 +18,30 @@ struct Version {
     value: Option<Bytes>,
 }
 
+/// A change in the log.
+#[derive(Debug)]
+struct Logged {
+    revision: Revision,
+    key: Key,
+    /// Whether compacting it frees a version, which is not so for a creation.
+    frees: bool,
+}
+
 /// All keys with their retained versions, and the order of the changes.
 #[derive(Debug)]
 pub struct Index {
-    keys: BTreeMap<Key, Vec<Version>>,
+    keys: BTreeMap<Key, VecDeque<Version>>,
     /// The changes after `compacted`, oldest first.
-    log: VecDeque<(Revision, Key)>,
+    log: VecDeque<Logged>,
     revision: Revision,
+    /// The oldest revision that can be read.
     compacted: Revision,
+    /// The revision of the last compaction that was asked for. Trimming does not move it.
+    expired: Revision,
     live_keys: usize,
     bytes: u64,
+    /// The part of `bytes` that overwritten versions and deletions take.
+    history_bytes: u64,
 }
 
 impl Default for Index {
@@ -44,14 +58,16 @@ impl Index {
             log: VecDeque::new(),
             revision,
             compacted: revision,
+            expired: revision,
             live_keys: 0,
             bytes: 0,
+            history_bytes: 0,
         };
         for KeyValue { key, value, created, modified } in entries {
             index.live_keys += 1;
             index.bytes += stored_bytes(&key, Some(&value));
             let version = Version { revision: modified, created, value: Some(value) };
-            index.keys.insert(key, vec![version]);
+            index.keys.insert(key, VecDeque::from([version]));
         }
         index
     }
@@ -66,6 +82,16 @@ impl Index {
     #[must_use]
     pub fn compacted(&self) -> Revision {
         self.compacted
+    }
+
+    /// The revision up to which history is compacted for its age, and not for its size.
+    pub(crate) fn expired(&self) -> Revision {
+        self.expired
+    }
+
+    /// The size of what a compaction up to the current revision would free.
+    pub(crate) fn history_bytes(&self) -> u64 {
+        self.history_bytes
     }
 
     /// The number of keys.
@@ -137,9 +163,13 @@ impl Index {
             (Some(_), None) => self.live_keys -= 1,
             _ => {}
         }
+        let replaced = previous.as_ref().map_or(0, |old| stored_bytes(&key, Some(&old.value)));
+        let outdated = replaced + if value.is_none() { stored_bytes(&key, None) } else { 0 };
+        self.history_bytes += outdated;
         let version = Version { revision, created, value: value.clone() };
-        self.keys.entry(key.clone()).or_default().push(version);
-        self.log.push_back((revision, key.clone()));
+        let versions = self.keys.entry(key.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        versions.push_back(version);
+        self.log.push_back(Logged { revision, key: key.clone(), frees: outdated > 0 });
 
         let kind = if value.is_some() { EventKind::Put } else { EventKind::Delete };
         let last_value = value.or_else(|| previous.as_ref().map(|previous| previous.value.clone()));
@@ -171,16 +201,33 @@ impl Index {
         at: At,
         page: &Page,
     ) -> Result<Snapshot<Vec<KeyValue>>, Error> {
-        let revision = self.resolve(at)?;
+        let mut read = Snapshot { revision: self.resolve(at)?, value: Vec::new() };
+        self.range_step(prefix, page, usize::MAX, &mut read)?;
+        Ok(read)
+    }
+
+    /// Adds to `read` the entries of up to `keys_max` keys, deleted ones included. Returns the rest
+    /// of the page, if there is one.
+    pub(crate) fn range_step(
+        &self,
+        prefix: &str,
+        page: &Page,
+        keys_max: usize,
+        read: &mut Snapshot<Vec<KeyValue>>,
+    ) -> Result<Option<Page>, Error> {
+        let revision = self.resolve(At::Exact(read.revision))?;
         let from = page.from.as_deref().filter(|from| *from > prefix).unwrap_or(prefix);
-        let value = self
-            .keys
-            .range::<str, _>((Bound::Included(from), Bound::Unbounded))
-            .take_while(|(key, _)| key.as_str().starts_with(prefix))
-            .filter_map(|(key, versions)| live_at(key, versions, revision))
-            .take(page.limit.unwrap_or(usize::MAX))
-            .collect();
-        Ok(Snapshot { revision, value })
+        let keys = self.keys.range::<str, _>((Bound::Included(from), Bound::Unbounded));
+        for (visited, (key, versions)) in keys.enumerate() {
+            if !key.as_str().starts_with(prefix) || page.limit == Some(read.value.len()) {
+                break;
+            }
+            if visited == keys_max {
+                return Ok(Some(Page { from: Some(key.as_str().to_owned()), limit: page.limit }));
+            }
+            read.value.extend(live_at(key, versions, revision));
+        }
+        Ok(None)
     }
 
     /// The events after a revision, for the keys that start with `prefix`.
@@ -189,16 +236,28 @@ impl Index {
     ///
     /// [`Error::Compacted`] if the revision is compacted.
     pub fn events_after(&self, prefix: &str, after: Revision) -> Result<Vec<Arc<Event>>, Error> {
+        let mut events = Vec::new();
+        self.events_step(prefix, after, usize::MAX, &mut events)?;
+        Ok(events)
+    }
+
+    /// Adds to `events` those among the next `changes_max` changes. If more changes follow, returns
+    /// the revision after which they come.
+    pub(crate) fn events_step(
+        &self,
+        prefix: &str,
+        after: Revision,
+        changes_max: usize,
+        events: &mut Vec<Arc<Event>>,
+    ) -> Result<Option<Revision>, Error> {
         if after < self.compacted {
             return Err(Error::Compacted { oldest: self.compacted });
         }
-        let start = self.log.partition_point(|(revision, _)| *revision <= after);
-        let events = self
-            .log
-            .range(start..)
-            .filter(|(_, key)| key.as_str().starts_with(prefix))
-            .filter_map(|(revision, key)| self.event_at(key, *revision).map(Arc::new));
-        Ok(events.collect())
+        let start = self.log.partition_point(|change| change.revision <= after);
+        let end = start.saturating_add(changes_max).min(self.log.len());
+        let changes = self.log.range(start..end).filter(|it| it.key.as_str().starts_with(prefix));
+        events.extend(changes.filter_map(|it| self.event_at(&it.key, it.revision).map(Arc::new)));
+        Ok(self.log.get(end).map(|next| Revision(next.revision.0 - 1)))
     }
 
     /// Discards the versions that were overwritten or deleted up to a revision.
@@ -207,31 +266,56 @@ impl Index {
     ///
     /// [`Error::FutureRevision`]; the index is then unchanged.
     pub fn compact(&mut self, up_to: Revision) -> Result<(), Error> {
+        self.compact_step(up_to, usize::MAX).map(drop)
+    }
+
+    /// Compacts at most `changes_max` changes, and returns whether `up_to` is reached.
+    pub(crate) fn compact_step(
+        &mut self,
+        up_to: Revision,
+        changes_max: usize,
+    ) -> Result<bool, Error> {
         if up_to > self.revision {
             return Err(Error::FutureRevision { current: self.revision });
         }
-        while let Some((revision, key)) = self.log.front() {
-            if *revision > up_to {
-                break;
+        for _ in 0..changes_max {
+            if self.log.front().is_none_or(|change| change.revision > up_to) {
+                self.compacted = self.compacted.max(up_to);
+                self.expired = self.expired.max(up_to);
+                return Ok(true);
             }
-            let key = key.clone();
-            self.log.pop_front();
-            self.forget(&key, up_to);
+            self.forget_oldest();
         }
-        self.compacted = self.compacted.max(up_to);
-        Ok(())
+        Ok(false)
     }
 
-    /// Drops the versions of a key that are unreachable once `up_to` is compacted.
-    fn forget(&mut self, key: &Key, up_to: Revision) {
-        let Some(versions) = self.keys.get_mut(key) else { return };
-        let readable = versions.partition_point(|version| version.revision <= up_to);
-        let deleted = readable > 0 && versions[readable - 1].value.is_none();
-        let keep_from = if deleted { readable } else { readable.saturating_sub(1) };
-        let dropped = versions.drain(..keep_from);
-        self.bytes -= dropped.map(|version| stored_bytes(key, version.value.as_ref())).sum::<u64>();
+    /// Compacts at most `changes_max` changes, and returns whether the history fits `bytes_max`.
+    pub(crate) fn trim_step(&mut self, bytes_max: u64, changes_max: usize) -> bool {
+        for _ in 0..changes_max {
+            if self.history_bytes <= bytes_max || self.log.is_empty() {
+                return true;
+            }
+            self.forget_oldest();
+        }
+        false
+    }
+
+    /// Compacts the oldest change: drops the version that it replaced, and its own if it deleted.
+    fn forget_oldest(&mut self) {
+        let Some(Logged { revision, key, frees }) = self.log.pop_front() else { return };
+        self.compacted = revision;
+        let Some(versions) = frees.then(|| self.keys.get_mut(&key)).flatten() else { return };
+        while let Some(dropped) = versions.pop_front_if(|version| {
+            version.revision < revision || (version.revision == revision && version.value.is_none())
+        }) {
+            let bytes = stored_bytes(&key, dropped.value.as_ref());
+            self.bytes -= bytes;
+            self.history_bytes -= bytes;
+        }
         if versions.is_empty() {
-            self.keys.remove(key);
+            self.keys.remove(&key);
+        } else if versions.len() * 4 < versions.capacity() {
+            versions.shrink_to(versions.len() * 2);
         }
     }
 
@@ -239,7 +323,7 @@ impl Index {
         self.keys.get(key).and_then(|versions| live_at(key, versions, self.revision))
     }
 
-    fn resolve(&self, at: At) -> Result<Revision, Error> {
+    pub(crate) fn resolve(&self, at: At) -> Result<Revision, Error> {
         match at {
             At::Latest => Ok(self.revision),
             At::Exact(revision) if revision > self.revision => {
@@ -275,7 +359,7 @@ pub(crate) fn stored_bytes(key: &Key, value: Option<&Bytes>) -> u64 {
     key.as_str().len() as u64 + value.map_or(0, |value| value.len() as u64) + OVERHEAD_BYTES
 }
 
-fn live_at(key: &Key, versions: &[Version], revision: Revision) -> Option<KeyValue> {
+fn live_at(key: &Key, versions: &VecDeque<Version>, revision: Revision) -> Option<KeyValue> {
     let at = versions.partition_point(|version| version.revision <= revision).checked_sub(1)?;
     live(key, &versions[at])
 }

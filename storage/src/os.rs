@@ -25,3 +25,8 @@ pub(crate) fn disk_space(path: &Path) -> io::Result<DiskSpace> {
 pub(crate) fn exchange(one: &Path, other: &Path) -> io::Result<()> {
     Ok(renameat_with(CWD, one, CWD, other, RenameFlags::EXCHANGE)?)
 }
+
+/// The user whose permissions the process has.
+pub(crate) fn user_id() -> u32 {
+    rustix::process::geteuid().as_raw()
+}

@@ -7,16 +7,21 @@ use std::time::Duration;
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::fill::decode_all;
+use super::fill::{decode_all, read_all};
+use super::routes::Routes;
+use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES, EVENT_OVERHEAD_BYTES, share};
 use super::state::State;
 use super::timeline::Timeline;
 use super::{Cache, Decoder};
 use crate::backend::{At, Backend, Error, Event, KeyValue, Page, Revision, Watch, WatchEnd};
+use crate::internal::run_blocking;
 
 /// The maximum number of new caches that wait to join the feed.
 const JOINS_MAX: usize = 16;
 /// The maximum number of waiting changes that are applied together.
 const GROUP_MAX: usize = 32;
+/// A group also ends at this size, and the thread's other tasks run before the next.
+const GROUP_BYTES_MAX: usize = 1 << 20;
 /// The retry interval while the backend is reloading.
 const RELOAD_POLL: Duration = Duration::from_millis(20);
 /// The retry interval while the backend has unreadable values, as with an unknown encryption key.
@@ -31,6 +36,8 @@ trait AnyCache: Send + Sync {
     /// Serves nothing until [`Self::replace`].
     fn invalidate(&self);
     fn prune(&self, fresh_since: Revision);
+    fn past_bytes(&self) -> u64;
+    fn shrink_past(&self, bytes_max: u64);
     fn close(&self);
 }
 
@@ -73,6 +80,14 @@ impl<D: Decoder> AnyCache for Cache<D> {
         self.state.lock().prune(fresh_since);
     }
 
+    fn past_bytes(&self) -> u64 {
+        self.state.lock().past_bytes()
+    }
+
+    fn shrink_past(&self, bytes_max: u64) {
+        self.state.lock().shrink_past(bytes_max);
+    }
+
     fn close(&self) {
         self.state.lock().close();
     }
@@ -81,8 +96,7 @@ impl<D: Decoder> AnyCache for Cache<D> {
 /// The caches of one backend, before their [`Feed`] runs.
 pub struct CacheSet {
     backend: Arc<dyn Backend>,
-    /// Weak, so that an unused cache is freed.
-    caches: RwLock<Vec<Weak<dyn AnyCache>>>,
+    caches: RwLock<Routes<dyn AnyCache>>,
     progress: watch::Sender<Revision>,
     timeline: Arc<Mutex<Timeline>>,
     /// `None` if the backend was reloading.
@@ -146,7 +160,7 @@ impl CacheSet {
             timeline: Arc::clone(&self.timeline),
         });
         let fed: Arc<dyn AnyCache> = Arc::clone(&cache) as _;
-        self.caches.write().push(Arc::downgrade(&fed));
+        self.caches.write().add(prefix, &fed);
         Ok(cache)
     }
 
@@ -168,6 +182,7 @@ impl CacheSet {
             changes: self.changes.filter(|_| !self.is_incomplete.into_inner()),
             joins,
             pruned: Revision::default(),
+            unchecked_bytes: 0,
         };
         (feed, caches)
     }
@@ -231,7 +246,7 @@ impl std::fmt::Debug for Caches {
 /// Feeds the caches of a [`CacheSet`].
 pub struct Feed {
     backend: Weak<dyn Backend>,
-    caches: Vec<Weak<dyn AnyCache>>,
+    caches: Routes<dyn AnyCache>,
     progress: watch::Sender<Revision>,
     timeline: Arc<Mutex<Timeline>>,
     /// `None` while the caches must be filled again.
@@ -239,6 +254,8 @@ pub struct Feed {
     joins: mpsc::Receiver<Join>,
     /// The revision up to which all caches have pruned their history.
     pruned: Revision,
+    /// The size of the changes since all histories were last added up.
+    unchecked_bytes: u64,
 }
 
 impl Feed {
@@ -255,7 +272,7 @@ impl Feed {
                         UNREADABLE_PAUSE
                     }
                 };
-                self.caches.iter().filter_map(Weak::upgrade).for_each(|cache| cache.invalidate());
+                self.caches.all().for_each(|cache| cache.invalidate());
                 tokio::time::sleep(pause).await;
                 continue;
             };
@@ -269,11 +286,13 @@ impl Feed {
             };
             match next {
                 Ok(first) => {
-                    let waiting = std::iter::from_fn(|| changes.try_next());
-                    let group: Vec<_> =
-                        std::iter::once(first).chain(waiting).take(GROUP_MAX).collect();
+                    let (group, bytes) = take_group(first, changes);
                     self.dispatch(&group);
+                    self.bound_histories(bytes as u64 + group.len() as u64 * EVENT_OVERHEAD_BYTES);
                     // Watchers on this thread must get their turn before their buffers overflow.
+                    if bytes >= GROUP_BYTES_MAX {
+                        tokio::task::yield_now().await;
+                    }
                     for _ in 1..group.len() {
                         tokio::task::coop::consume_budget().await;
                     }
@@ -286,14 +305,11 @@ impl Feed {
                 }
             }
         }
-        for cache in self.caches.iter().filter_map(Weak::upgrade) {
-            cache.close();
-        }
+        self.caches.all().for_each(|cache| cache.close());
     }
 
     fn join(&mut self, Join { cache, joined }: Join) {
-        self.caches.retain(|cache| cache.strong_count() > 0);
-        self.caches.push(Arc::downgrade(&cache));
+        self.caches.add(cache.prefix(), &cache);
         // The caller may have stopped waiting.
         let _gone = joined.send(*self.progress.borrow());
     }
@@ -303,11 +319,16 @@ impl Feed {
         let backend = self.backend.upgrade().ok_or(Error::Closed)?;
         let revision = backend.status().revision;
         let changes = backend.watch("", revision)?;
-        for cache in self.caches.iter().filter_map(Weak::upgrade) {
-            let at = At::Exact(revision);
-            let stored = backend.range(cache.prefix(), at, Page::default()).await?;
-            cache.replace(&stored.value, revision);
+        // All are read before the first is decoded, since busy writers soon push the revision out
+        // of the store's history.
+        let (caches, mut stored) = (self.caches.all().collect::<Vec<_>>(), Vec::new());
+        for cache in &caches {
+            stored.push(read_all(&*backend, cache.prefix(), revision).await?);
         }
+        // Freeing the former objects takes long too.
+        run_blocking(true, || {
+            caches.iter().zip(stored).for_each(|(cache, stored)| cache.replace(&stored, revision));
+        });
         self.changes = Some(changes);
         self.announce(revision);
         Ok(())
@@ -315,20 +336,29 @@ impl Feed {
 
     /// Applies changes in order. Consecutive ones of a cache reach its watchers together.
     fn dispatch(&mut self, events: &[Arc<Event>]) {
-        let caches: Vec<_> = self.caches.iter().filter_map(Weak::upgrade).collect();
-        let holds = |cache: &Arc<dyn AnyCache>, event: &Event| {
-            event.current.key.as_str().starts_with(cache.prefix())
-        };
-        let fresh_since = self.fresh_since();
-        for run in events.chunk_by(|a, b| caches.iter().all(|it| holds(it, a) == holds(it, b))) {
-            for cache in caches.iter().filter(|cache| holds(cache, &run[0])) {
-                cache.apply(run, fresh_since);
-            }
+        let (caches, fresh_since) = (&self.caches, self.fresh_since());
+        let runs =
+            events.chunk_by(|a, b| caches.are_same(a.current.key.as_str(), b.current.key.as_str()));
+        for run in runs {
+            caches.of(run[0].current.key.as_str()).for_each(|cache| cache.apply(run, fresh_since));
             self.announce(run[run.len() - 1].revision());
         }
         // Prunes at most once a second; on an idle server, once per compaction.
         if std::mem::replace(&mut self.pruned, fresh_since) != fresh_since {
-            caches.iter().for_each(|cache| cache.prune(fresh_since));
+            self.caches.all().for_each(|cache| cache.prune(fresh_since));
+        }
+    }
+
+    /// Counts the size of new changes, and now and then fits all histories into their common limit.
+    fn bound_histories(&mut self, added_bytes: u64) {
+        self.unchecked_bytes += added_bytes;
+        if self.unchecked_bytes < CHECKED_BYTES {
+            return;
+        }
+        self.unchecked_bytes = 0;
+        let sizes = self.caches.all().map(|cache| cache.past_bytes()).collect();
+        if let Some(share) = share(sizes, ALL_HISTORY_BYTES_MAX) {
+            self.caches.all().for_each(|cache| cache.shrink_past(share));
         }
     }
 
@@ -341,4 +371,17 @@ impl Feed {
         self.timeline.lock().note(now, revision);
         self.progress.send_replace(revision);
     }
+}
+
+/// A change and those that already wait behind it, with their size.
+fn take_group(first: Arc<Event>, changes: &mut Watch) -> (Vec<Arc<Event>>, usize) {
+    let (mut bytes, mut group) = (first.bytes(), vec![first]);
+    while group.len() < GROUP_MAX
+        && bytes < GROUP_BYTES_MAX
+        && let Some(next) = changes.try_next()
+    {
+        bytes += next.bytes();
+        group.push(next);
+    }
+    (group, bytes)
 }

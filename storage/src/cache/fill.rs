@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 
 use super::state::State;
 use super::{Cache, Decoder, Entry};
-use crate::backend::{At, Error, Event, EventKind, KeyValue, Page, Revision};
+use crate::backend::{At, Backend, Error, Event, EventKind, KeyValue, Page, Revision};
 use crate::internal::run_blocking;
 
 /// Decoding more than this would hold up the thread's other tasks.
@@ -18,6 +18,17 @@ pub(super) fn decode_all<D: Decoder>(decoder: &D, stored: &[KeyValue]) -> Vec<De
     let bytes: usize = stored.iter().map(|stored| stored.value.len()).sum();
     let decode = || stored.iter().map(|stored| Entry::decoded(decoder, stored)).collect();
     run_blocking(bytes > SHORT_BYTES_MAX, decode)
+}
+
+/// Reads off the caller's thread, because an encrypted store decrypts every value.
+pub(super) async fn read_all(
+    backend: &dyn Backend,
+    prefix: &str,
+    revision: Revision,
+) -> Result<Vec<KeyValue>, Error> {
+    let read = || backend.range(prefix, At::Exact(revision), Page::default());
+    let mut read = run_blocking(true, read);
+    Ok(poll_fn(|context| run_blocking(true, || read.as_mut().poll(context))).await?.value)
 }
 
 impl<D: Decoder> Cache<D> {
@@ -40,11 +51,11 @@ impl<D: Decoder> Cache<D> {
 
     /// Fills a cache that has been collecting the changes after `joined`, and applies those.
     pub(super) async fn fill(&self, joined: Revision) -> Result<(), Error> {
-        let (revision, stored) = match self.read_all(joined).await {
+        let (revision, stored) = match read_all(&*self.backend, &self.prefix, joined).await {
             // The feed lags behind a compaction. It will deliver the later changes, or refill.
             Err(Error::Compacted { .. }) => {
                 let newest = self.backend.status().revision;
-                let stored = self.read_all(newest).await?;
+                let stored = read_all(&*self.backend, &self.prefix, newest).await?;
                 self.wait_for(newest).await?;
                 (newest, stored)
             }
@@ -63,13 +74,6 @@ impl<D: Decoder> Cache<D> {
             });
         }
         Ok(())
-    }
-
-    /// Off the caller's thread, because an encrypted store decrypts every value.
-    async fn read_all(&self, revision: Revision) -> Result<Vec<KeyValue>, Error> {
-        let mut read = self.backend.range(&self.prefix, At::Exact(revision), Page::default());
-        let read = poll_fn(|context| run_blocking(true, || read.as_mut().poll(context)));
-        Ok(read.await?.value)
     }
 
     /// The feed refills all caches when it has missed changes, and its state is then the newer one.

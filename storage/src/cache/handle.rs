@@ -7,12 +7,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::fill::decode_all;
+use super::fill::{decode_all, read_all};
+use super::selection::select;
 use super::state::{List, Lookup, State};
 use super::timeline::Timeline;
 use super::watchers::EventFilter;
 use super::{Attributes, Decoder, Entry, Filter, Freshness, ReadError, Subscription};
-use crate::backend::{At, Backend, Error, Event, Page, Revision};
+use crate::backend::{Backend, Error, Event, Revision};
 use crate::engine::RELOADING;
 
 /// How long a read waits for a revision in the future.
@@ -152,7 +153,8 @@ impl<D: Decoder> Cache<D> {
         prefix: &str,
         revision: Revision,
     ) -> Option<Vec<Arc<Entry<D::Object>>>> {
-        self.state.lock().below_at(prefix, revision)
+        let rollback = self.state.lock().below_at(prefix, revision)?;
+        Some(rollback.list().entries.to_vec())
     }
 
     /// Lists all objects.
@@ -166,7 +168,8 @@ impl<D: Decoder> Cache<D> {
     }
 
     /// Lists all objects at an exact revision. A revision is readable until it is compacted, and
-    /// for at least [`super::FRESH_FOR`] after the next one.
+    /// for at least [`super::FRESH_FOR`] after the next one, unless the versions since then are too
+    /// large to keep.
     ///
     /// # Errors
     ///
@@ -192,10 +195,9 @@ impl<D: Decoder> Cache<D> {
 
     /// Lists from the backend, whose history may reach further back than the cache's.
     async fn list_stored(&self, revision: Revision) -> Result<List<D::Object>, ReadError> {
-        let read = self.backend.range(&self.prefix, At::Exact(revision), Page::default()).await;
-        match read {
-            Ok(read) => {
-                let entries = decode_all(&self.decoder, &read.value).into();
+        match read_all(&*self.backend, &self.prefix, revision).await {
+            Ok(stored) => {
+                let entries = decode_all(&self.decoder, &stored).into();
                 Ok(List { entries, revision })
             }
             Err(Error::Compacted { oldest }) => {
@@ -223,7 +225,7 @@ impl<D: Decoder> Cache<D> {
     /// get a minimum freshness.
     #[must_use]
     pub fn subscribe_with_state(&self) -> Subscription<D::Object> {
-        self.state.lock().subscribe_with_state(EventFilter::All, self.progress())
+        self.state.lock().subscribe_with_state(self.progress())
     }
 
     /// Ends every watch after its buffered events. Used when another cache replaces this one.
@@ -248,12 +250,20 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
         freshness: Freshness,
     ) -> Result<List<D::Object>, ReadError> {
         self.wait_until(freshness).await?;
-        let mut state = self.state.lock();
-        Ok(if self.is_all(filter) {
-            state.list(self.progress())
-        } else {
-            state.select(filter, D::Object::attribute, self.progress())
-        })
+        Ok(if self.is_all(filter) { self.peek_list() } else { self.select(filter, |_| ()).0 })
+    }
+
+    /// The objects that match, and the result of `also`, which sees the state that they are from.
+    fn select<R>(
+        &self,
+        filter: &Filter,
+        also: impl FnOnce(&mut State<D::Object>) -> R,
+    ) -> (List<D::Object>, R) {
+        let (entries, (revision, outcome)) =
+            select(&self.state, filter, D::Object::attribute, |state| {
+                (state.revision(self.progress()), also(state))
+            });
+        (List { entries, revision }, outcome)
     }
 
     /// Like [`Self::subscribe`], with only the changes of objects that match before or after them.
@@ -272,7 +282,12 @@ impl<D: Decoder<Object: Attributes>> Cache<D> {
     /// Like [`Self::subscribe_with_state`], with only the objects that match and their changes.
     #[must_use]
     pub fn subscribe_matching_with_state(&self, filter: Filter) -> Subscription<D::Object> {
-        self.state.lock().subscribe_with_state(self.wanted(filter), self.progress())
+        if self.is_all(&filter) {
+            return self.subscribe_with_state();
+        }
+        let wanted = self.wanted(filter.clone());
+        let (list, events) = self.select(&filter, |state| state.add_watcher(wanted));
+        Subscription::from_state(list, events)
     }
 
     /// The approximate number of watchers that get the same events as one with this filter.

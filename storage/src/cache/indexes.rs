@@ -18,7 +18,7 @@ static NO_KEYS: BTreeSet<Key> = BTreeSet::new();
 pub(super) struct Indexes<T>(BTreeMap<Attribute, Index<T>>);
 
 #[derive(Debug)]
-struct Index<T> {
+pub(super) struct Index<T> {
     read: Read<T>,
     keys: BTreeMap<Box<str>, BTreeSet<Key>>,
 }
@@ -33,52 +33,51 @@ impl<T> Indexes<T> {
     /// Updates the indexes for a change of the object at `key`.
     pub(super) fn update(&mut self, key: &Key, before: Option<&T>, after: Option<&T>) {
         for (attribute, index) in &mut self.0 {
-            let [before, after] = [before, after].map(|object| (index.read)(object?, attribute));
-            if before != after {
-                before.into_iter().for_each(|value| index.remove(value, key));
-                after.into_iter().for_each(|value| index.insert(value, key));
-            }
+            index.update(attribute, key, before, after);
         }
     }
 
     /// The smallest indexed set of keys that contains every match; `None` if no index applies.
-    pub(super) fn candidates(
-        &mut self,
-        filter: &Filter,
-        read: Read<T>,
-        objects: &BTreeMap<Key, Arc<Entry<T>>>,
-    ) -> Option<&BTreeSet<Key>> {
-        for (attribute, _) in &filter.values {
-            if !self.0.contains_key(attribute) && self.has_room_for(attribute) {
-                self.0.insert(attribute.clone(), Index::build(attribute, read, objects));
-            }
-        }
+    pub(super) fn candidates(&self, filter: &Filter) -> Option<&BTreeSet<Key>> {
         let sets = filter.values.iter().filter_map(|(attribute, value)| {
             Some(self.0.get(attribute)?.keys.get(value.as_str()).unwrap_or(&NO_KEYS))
         });
         sets.min_by_key(|keys| keys.len())
     }
 
-    /// Whether each attribute of the filter has its index already.
-    pub(super) fn covers(&self, filter: &Filter) -> bool {
-        filter.values.iter().all(|(attribute, _)| self.0.contains_key(attribute))
+    /// Whether an attribute has no index, and may get one.
+    pub(super) fn lacks(&self, attribute: &Attribute) -> bool {
+        let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
+        !self.0.contains_key(attribute)
+            && (!is_label(&attribute) || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX)
     }
 
-    fn has_room_for(&self, attribute: &Attribute) -> bool {
-        let is_label = |attribute: &&Attribute| matches!(attribute, Attribute::Label(_));
-        !is_label(&attribute) || self.0.keys().filter(is_label).count() < LABEL_INDEXES_MAX
+    pub(super) fn add(&mut self, attribute: &Attribute, index: Index<T>) {
+        self.0.insert(attribute.clone(), index);
     }
 }
 
 impl<T> Index<T> {
-    fn build(attribute: &Attribute, read: Read<T>, objects: &BTreeMap<Key, Arc<Entry<T>>>) -> Self {
+    pub(super) fn build(attribute: &Attribute, read: Read<T>, objects: &[Arc<Entry<T>>]) -> Self {
         let mut index = Self { read, keys: BTreeMap::new() };
-        for (key, entry) in objects {
-            if let Some(value) = read(&entry.object, attribute) {
-                index.insert(value, key);
-            }
+        for entry in objects {
+            index.update(attribute, &entry.key, None, Some(&entry.object));
         }
         index
+    }
+
+    pub(super) fn update(
+        &mut self,
+        attribute: &Attribute,
+        key: &Key,
+        before: Option<&T>,
+        after: Option<&T>,
+    ) {
+        let [before, after] = [before, after].map(|object| (self.read)(object?, attribute));
+        if before != after {
+            before.into_iter().for_each(|value| self.remove(value, key));
+            after.into_iter().for_each(|value| self.insert(value, key));
+        }
     }
 
     fn insert(&mut self, value: &str, key: &Key) {

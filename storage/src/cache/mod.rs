@@ -8,6 +8,9 @@ mod fill;
 mod filter;
 mod handle;
 mod indexes;
+mod routes;
+mod selection;
+mod shares;
 mod snapshots;
 mod state;
 mod timeline;
@@ -87,6 +90,11 @@ impl<T> Event<T> {
     pub fn revision(&self) -> Revision {
         self.current.modified
     }
+
+    /// The stored size of the larger of its objects. The other is usually shared with another event.
+    fn bytes(&self) -> usize {
+        self.current.bytes.max(self.previous.as_ref().map_or(0, |previous| previous.bytes))
+    }
 }
 
 /// Why a read failed.
@@ -137,5 +145,13 @@ pub struct Subscription<T> {
     pub revision: Revision,
 }
 
+impl<T> Subscription<T> {
+    fn from_state(list: List<T>, events: mpsc::Receiver<Arc<Event<T>>>) -> Self {
+        Self { revision: list.revision, initial: Some(list), backlog: Vec::new(), events }
+    }
+}
+
+#[cfg(test)]
+mod bound_tests;
 #[cfg(test)]
 mod tests;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Entry, Event};
 use crate::backend::{Key, Revision};
 
-/// The number of cached snapshots. They share their objects with the history.
+/// The number of cached snapshots. They share most objects with the cache.
 const LISTS_MAX: usize = 8;
 
 /// Objects in key order.
@@ -19,6 +19,8 @@ pub(super) struct ListSnapshot<T> {
     pub(super) from: Revision,
     /// The revision of the next change, exclusive.
     pub(super) until: Revision,
+    /// The stored size of its objects that have changed since, which it keeps in memory.
+    pub(super) outdated_bytes: u64,
 }
 
 /// The most recent snapshots, kept for the next page of a list.
@@ -44,6 +46,23 @@ impl<T> ListSnapshots<T> {
         self.0.push_back(list);
     }
 
+    /// Notes that an object of the cache has been replaced or deleted.
+    pub(super) fn outdate(&mut self, entry: &Entry<T>) {
+        for list in self.0.iter_mut().filter(|list| entry.modified < list.until) {
+            list.outdated_bytes += entry.bytes as u64;
+        }
+    }
+
+    /// What the snapshots keep in memory at most. An object counts for each one that has it.
+    pub(super) fn outdated_bytes(&self) -> u64 {
+        self.0.iter().map(|list| list.outdated_bytes).sum()
+    }
+
+    /// Drops the snapshot that was kept first.
+    pub(super) fn forget_first(&mut self) {
+        self.0.pop_front();
+    }
+
     /// Drops the snapshots that ended at or before a revision.
     pub(super) fn forget(&mut self, before: Revision) {
         self.0.retain(|list| list.until > before);
@@ -54,7 +73,7 @@ impl<T> ListSnapshots<T> {
 #[derive(Debug)]
 pub(super) struct Rollback<T> {
     pub(super) now: Entries<T>,
-    /// The events to undo, oldest first; never empty.
+    /// The events to undo, oldest first.
     pub(super) undo: Vec<Arc<Event<T>>>,
     pub(super) from: Revision,
     pub(super) until: Revision,
@@ -68,6 +87,7 @@ impl<T> Rollback<T> {
             // A key's first event has its state before all of them.
             before.entry(&event.current.key).or_insert(event.previous.as_ref());
         }
+        let outdated_bytes = before.values().flatten().map(|entry| entry.bytes as u64).sum();
         let mut entries = Vec::with_capacity(self.now.len() + before.len());
         let mut now = self.now.iter().peekable();
         for (key, previous) in before {
@@ -78,6 +98,6 @@ impl<T> Rollback<T> {
             entries.extend(previous.map(Arc::clone));
         }
         entries.extend(now.map(Arc::clone));
-        ListSnapshot { entries: entries.into(), from: self.from, until: self.until }
+        ListSnapshot { entries: entries.into(), from: self.from, until: self.until, outdated_bytes }
     }
 }

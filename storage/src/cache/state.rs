@@ -4,8 +4,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::{Bound, Range};
 use std::sync::Arc;
 
-use super::filter::{Filter, Read};
-use super::indexes::Indexes;
+use parking_lot::Mutex;
+use tokio::sync::mpsc;
+
+use super::filter::{Attribute, Filter};
+use super::indexes::{Index, Indexes};
+use super::shares::EVENT_OVERHEAD_BYTES;
 use super::snapshots::{Entries, ListSnapshot, ListSnapshots, Rollback};
 use super::watchers::{EventFilter, Watchers};
 use super::{Entry, Event, ReadError, Subscription};
@@ -25,6 +29,10 @@ pub const HISTORY_BYTES_MAX: u64 = 64 << 20;
 
 /// Up to this many objects are scanned without an index.
 const SCANNED_MAX: usize = 256;
+/// An index is used if it leaves this many objects, or this part of all. Looking up more would hold
+/// the lock longer than copying them all for a scan.
+const LOOKUPS_MIN: usize = 1024;
+const LOOKED_UP_PART: usize = 16;
 
 /// Objects in key order at a revision. Clones share them.
 #[derive(Debug)]
@@ -85,6 +93,8 @@ pub(super) struct State<T> {
     listed: Option<Entries<T>>,
     snapshots: ListSnapshots<T>,
     indexes: Indexes<T>,
+    /// Held while an index is built, which happens outside the lock of this state.
+    pub(super) indexing: Arc<Mutex<()>>,
     watchers: Watchers<T>,
 }
 
@@ -100,6 +110,7 @@ impl<T> State<T> {
             listed: None,
             snapshots: ListSnapshots::default(),
             indexes: Indexes::default(),
+            indexing: Arc::default(),
             watchers: Watchers::default(),
         }
     }
@@ -122,7 +133,7 @@ impl<T> State<T> {
         let events: Vec<_> =
             changes.into_iter().map(|(kind, current)| self.change(kind, current)).collect();
         self.watchers.send(&events);
-        self.history_bytes += events.iter().map(|event| event.current.bytes as u64).sum::<u64>();
+        self.history_bytes += events.iter().map(|event| event.bytes() as u64).sum::<u64>();
         self.history.extend(events);
         self.forget(fresh_since);
     }
@@ -140,8 +151,14 @@ impl<T> State<T> {
         self.indexes.update(&current.key, previous.as_ref().map(|entry| &entry.object), after);
         let until = current.modified;
         if let Some(entries) = self.listed.take() {
-            self.snapshots.keep(ListSnapshot { entries, from: self.newest, until });
+            self.snapshots.keep(ListSnapshot {
+                entries,
+                from: self.newest,
+                until,
+                outdated_bytes: 0,
+            });
         }
+        previous.iter().for_each(|previous| self.snapshots.outdate(previous));
         self.newest = until;
         Arc::new(Event { kind, current, previous })
     }
@@ -160,11 +177,36 @@ impl<T> State<T> {
             if self.history.len() <= kept && fits {
                 break;
             }
-            self.history_bytes -= event.current.bytes as u64;
-            self.oldest = event.revision();
-            self.history.pop_front();
+            self.forget_first_event();
         }
         self.snapshots.forget(fresh_since);
+    }
+
+    fn forget_first_event(&mut self) {
+        if let Some(event) = self.history.pop_front() {
+            self.history_bytes -= event.bytes() as u64;
+            self.oldest = event.revision();
+        }
+    }
+
+    /// About how much memory the history and the snapshots hold.
+    pub(super) fn past_bytes(&self) -> u64 {
+        let overhead = self.history.len() as u64 * EVENT_OVERHEAD_BYTES;
+        self.history_bytes + overhead + self.snapshots.outdated_bytes()
+    }
+
+    /// Shortens the history or drops snapshots, whichever holds more, until both fit. The last event
+    /// is kept.
+    pub(super) fn shrink_past(&mut self, bytes_max: u64) {
+        while self.past_bytes() > bytes_max {
+            if self.snapshots.outdated_bytes() > self.past_bytes() / 2 {
+                self.snapshots.forget_first();
+            } else if self.history.len() > 1 {
+                self.forget_first_event();
+            } else {
+                break;
+            }
+        }
     }
 
     fn entries(&mut self) -> Entries<T> {
@@ -175,8 +217,13 @@ impl<T> State<T> {
 
     /// Lists all objects. `progress` is the revision up to which all changes are applied.
     pub(super) fn list(&mut self, progress: Revision) -> List<T> {
+        List { entries: self.entries(), revision: self.revision(progress) }
+    }
+
+    /// The revision of the objects, given the one up to which all changes are applied.
+    pub(super) fn revision(&self, progress: Revision) -> Revision {
         // A change is applied before `progress` is advanced.
-        List { entries: self.entries(), revision: progress.max(self.newest) }
+        progress.max(self.newest)
     }
 
     /// The objects whose keys begin with `prefix`.
@@ -185,37 +232,59 @@ impl<T> State<T> {
         from.map(|(_, entry)| entry).take_while(move |entry| entry.key.as_str().starts_with(prefix))
     }
 
-    /// Like [`Self::below`] at an earlier revision, if the history reaches back to it.
-    pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<Vec<Arc<Entry<T>>>> {
-        if revision < self.oldest {
-            return None;
-        }
-        let mut entries: BTreeMap<_, _> = self.below(prefix).map(|it| (&it.key, it)).collect();
-        let since = self.history.iter().rev().take_while(|event| event.revision() > revision);
-        for event in since.filter(|event| event.current.key.as_str().starts_with(prefix)) {
-            match &event.previous {
-                Some(previous) => entries.insert(&previous.key, previous),
-                None => entries.remove(&event.current.key),
-            };
-        }
-        Some(entries.into_values().map(Arc::clone).collect())
+    /// The way to [`Self::below`] at an earlier revision, if the history reaches back to it.
+    pub(super) fn below_at(&self, prefix: &str, revision: Revision) -> Option<Rollback<T>> {
+        let since = self.events_after(revision)?;
+        Some(Rollback {
+            now: self.below(prefix).cloned().collect(),
+            undo: since.filter(|it| it.current.key.as_str().starts_with(prefix)).cloned().collect(),
+            from: revision,
+            until: revision.next(),
+        })
     }
 
-    /// The objects that match a filter.
-    pub(super) fn select(&mut self, filter: &Filter, read: Read<T>, progress: Revision) -> List<T> {
+    /// The changes after a revision, if the history reaches back to it.
+    fn events_after(&self, revision: Revision) -> Option<impl Iterator<Item = &Arc<Event<T>>>> {
+        let start = self.history.partition_point(|event| event.revision() <= revision);
+        (revision >= self.oldest).then(|| self.history.range(start..))
+    }
+
+    /// Whether a filter is worth an index that does not exist yet.
+    pub(super) fn lacks_index(&self, filter: &Filter) -> bool {
+        filter.values.iter().any(|(attribute, _)| self.indexes.lacks(attribute))
+            && self.below(&filter.prefix).nth(SCANNED_MAX).is_some()
+    }
+
+    /// The objects to build an attribute's index from, unless it has one or may get none.
+    pub(super) fn list_to_index(&self, attribute: &Attribute) -> Option<List<T>> {
+        let entries = self.indexes.lacks(attribute).then(|| self.objects.values().cloned());
+        Some(List { entries: entries?.collect(), revision: self.newest })
+    }
+
+    /// Brings an index from an earlier revision up to date, and adds it. If the history no longer
+    /// reaches back to that revision, the next list builds another.
+    pub(super) fn add_index(&mut self, attribute: &Attribute, mut index: Index<T>, from: Revision) {
+        let Some(events) = self.events_after(from) else { return };
+        for event in events {
+            let before = event.previous.as_ref().map(|entry| &entry.object);
+            let after = (event.kind == EventKind::Put).then_some(&event.current.object);
+            index.update(attribute, &event.current.key, before, after);
+        }
+        self.indexes.add(attribute, index);
+    }
+
+    /// Objects in key order, among which are all that match a filter.
+    pub(super) fn candidates(&self, filter: &Filter) -> Vec<Arc<Entry<T>>> {
         let prefix = filter.prefix.as_str();
-        let is_few = !self.indexes.covers(filter) && self.below(prefix).nth(SCANNED_MAX).is_none();
-        let keys = if is_few { None } else { self.indexes.candidates(filter, read, &self.objects) };
-        let matches = |entry: &&Arc<Entry<T>>| filter.matches(entry, read);
-        let entries = match keys {
-            Some(keys) => {
-                let from = keys.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
-                let keys = from.take_while(|key| key.as_str().starts_with(prefix));
-                keys.filter_map(|key| self.objects.get(key)).filter(matches).cloned().collect()
+        if let Some(indexed) = self.indexes.candidates(filter) {
+            let from = indexed.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+            let keys = from.take_while(|key| key.as_str().starts_with(prefix));
+            let lookups_max = LOOKUPS_MIN.max(self.objects.len() / LOOKED_UP_PART);
+            if indexed.len() <= lookups_max || keys.clone().nth(lookups_max).is_none() {
+                return keys.filter_map(|key| self.objects.get(key)).cloned().collect();
             }
-            None => self.below(prefix).filter(matches).cloned().collect(),
-        };
-        List { entries, revision: progress.max(self.newest) }
+        }
+        self.below(prefix).cloned().collect()
     }
 
     /// Looks up the list at a revision that the cache has reached.
@@ -250,27 +319,20 @@ impl<T> State<T> {
         after: Revision,
         progress: Revision,
     ) -> Result<Subscription<T>, ReadError> {
-        if after < self.oldest {
-            return Err(ReadError::TooOld { requested: after, oldest: self.oldest });
-        }
-        let start = self.history.partition_point(|event| event.revision() <= after);
-        let backlog = self.history.range(start..).filter(|event| wanted.includes(event));
-        let backlog = backlog.map(Arc::clone).collect();
-        let (events, revision) = (self.watchers.add(wanted), progress.max(self.newest));
+        let too_old = ReadError::TooOld { requested: after, oldest: self.oldest };
+        let since = self.events_after(after).ok_or(too_old)?;
+        let backlog = since.filter(|event| wanted.includes(event)).cloned().collect();
+        let (events, revision) = (self.add_watcher(wanted), self.revision(progress));
         Ok(Subscription { initial: None, backlog, events, revision })
     }
 
-    pub(super) fn subscribe_with_state(
-        &mut self,
-        wanted: EventFilter<T>,
-        progress: Revision,
-    ) -> Subscription<T> {
-        let list = match &wanted {
-            EventFilter::All => self.list(progress),
-            EventFilter::Matching(filter, read) => self.select(filter, *read, progress),
-        };
-        let (events, revision) = (self.watchers.add(wanted), list.revision);
-        Subscription { initial: Some(list), backlog: Vec::new(), events, revision }
+    /// Watches all objects from their current state.
+    pub(super) fn subscribe_with_state(&mut self, progress: Revision) -> Subscription<T> {
+        Subscription::from_state(self.list(progress), self.add_watcher(EventFilter::All))
+    }
+
+    pub(super) fn add_watcher(&mut self, wanted: EventFilter<T>) -> mpsc::Receiver<Arc<Event<T>>> {
+        self.watchers.add(wanted)
     }
 
     pub(super) fn peers(&self, filter: &Filter) -> usize {

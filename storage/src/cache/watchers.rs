@@ -7,10 +7,13 @@ use tokio::sync::mpsc;
 
 use super::Event;
 use super::filter::{Attribute, Filter, Read};
+use crate::queue::Queue;
 
 /// The size of a watcher's event buffer. A watcher that overflows it is dropped.
 #[doc(hidden)]
 pub const WATCHER_EVENTS_MAX: usize = 1024;
+/// The stored size of the objects in a watcher's buffer at which it is dropped too.
+pub(super) const WATCHER_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug)]
 pub(super) struct Watchers<T> {
@@ -31,7 +34,7 @@ struct ByValue<T> {
 #[derive(Debug)]
 struct Watcher<T> {
     wanted: EventFilter<T>,
-    events: mpsc::Sender<Arc<Event<T>>>,
+    events: Queue<Arc<Event<T>>>,
 }
 
 /// The events that a watcher is offered.
@@ -68,7 +71,7 @@ impl<T> Watchers<T> {
             }
             EventFilter::All | EventFilter::Matching(..) => &mut self.general,
         };
-        let (events, receiver) = mpsc::channel(WATCHER_EVENTS_MAX);
+        let (events, receiver) = Queue::new(WATCHER_EVENTS_MAX, WATCHER_BYTES_MAX);
         peers.push(Watcher { wanted, events });
         receiver
     }
@@ -117,8 +120,8 @@ impl<T> Watchers<T> {
 
 /// Each watcher gets all its events before the next one is woken, so that it sends them together.
 fn offer<T>(watchers: &mut Vec<Watcher<T>>, events: &[Arc<Event<T>>]) {
-    watchers.retain(|watcher| {
+    watchers.retain_mut(|watcher| {
         let mut wanted = events.iter().filter(|event| watcher.wanted.includes(event));
-        wanted.all(|event| watcher.events.try_send(Arc::clone(event)).is_ok())
+        wanted.all(|event| watcher.events.try_send(Arc::clone(event), event.bytes()))
     });
 }

@@ -13,13 +13,14 @@ use http::uri::PathAndQuery;
 use parking_lot::Mutex;
 use prost::Message;
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep};
 use tonic::client::Grpc;
 use tonic::metadata::MetadataValue;
 use tonic::{Code, Request, Status, Streaming};
 use tonic_prost::ProstCodec;
 
 use super::Settings;
+use super::allowance::{Allowance, STEP};
 use super::member::Member;
 use super::transport::{NotReceived, Sender, Transport};
 use super::wire::{self, RangeRequest, RangeResponse, TxnRequest, TxnResponse};
@@ -127,12 +128,12 @@ impl Connection {
     ) -> Result<Self, Failed> {
         let heard = Arc::new(Mutex::new(Instant::now()));
         let opened = async { Transport::open(member.dial(tls, Arc::clone(&heard)).await?).await };
-        let transport = match timeout(patience, opened).await {
-            Ok(Ok(opened)) => opened,
-            Ok(Err(error)) => {
+        let transport = match Allowance(patience).limit(Box::pin(opened)).await {
+            Some(Ok(opened)) => opened,
+            Some(Err(error)) => {
                 return Err(Failed::new(member, Status::unavailable(error.to_string())));
             }
-            Err(_) => return Err(Failed::new(member, no_response(patience))),
+            None => return Err(Failed::new(member, no_response(patience))),
         };
         Ok(Self {
             member: member.clone(),
@@ -141,6 +142,11 @@ impl Connection {
             patience: Mutex::new(patience),
             abandoned: watch::Sender::new(None),
         })
+    }
+
+    /// The member's address.
+    pub(super) fn member(&self) -> String {
+        self.member.to_string()
     }
 
     /// Reads a few small keys.
@@ -213,17 +219,16 @@ impl Connection {
             .max_decoding_message_size(bytes_max)
     }
 
-    /// Returns once no byte has arrived for `patience`.
+    /// Returns once no byte has arrived for `patience`. It counts in steps, as an [`Allowance`] does,
+    /// because a server that stalls neither sends its calls nor hears their responses.
     pub(super) async fn silent_for(&self, patience: Duration) -> Status {
-        let mut since = Instant::now();
-        loop {
-            sleep_until(since + patience).await;
-            let heard = *self.heard.lock();
-            if heard <= since {
-                return no_response(patience);
-            }
-            since = heard;
+        let mut silence = Duration::ZERO;
+        while silence < patience {
+            let begin = Instant::now();
+            sleep(STEP).await;
+            silence = if *self.heard.lock() > begin { Duration::ZERO } else { silence + STEP };
         }
+        no_response(patience)
     }
 
     /// Wraps a call's error, and abandons the connection if another member might succeed.
@@ -237,6 +242,10 @@ impl Connection {
 
     pub(super) fn is_abandoned(&self) -> bool {
         self.abandoned.borrow().is_some()
+    }
+
+    pub(super) fn why_abandoned(&self) -> Option<String> {
+        self.abandoned.borrow().as_ref().map(Failed::cause)
     }
 
     pub(super) async fn abandoned(&self) -> Failed {
@@ -272,6 +281,12 @@ impl Failed {
             || matches!(code, FailedPrecondition | DataLoss)
     }
 
+    fn cause(&self) -> String {
+        let innermost =
+            std::iter::successors(self.status.source(), |error| (*error).source()).last();
+        innermost.map_or_else(|| self.status.message().to_owned(), ToString::to_string)
+    }
+
     pub(super) fn is_compacted(&self) -> bool {
         self.status.message().ends_with("required revision has been compacted")
     }
@@ -304,10 +319,7 @@ impl Failed {
 
 impl std::fmt::Display for Failed {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let innermost =
-            std::iter::successors(self.status.source(), |error| (*error).source()).last();
-        let why = innermost.map_or_else(|| self.status.message().to_owned(), ToString::to_string);
-        write!(out, "etcd at {} is unavailable: {why}", self.member)
+        write!(out, "etcd at {} is unavailable: {}", self.member, self.cause())
     }
 }
 

@@ -16,6 +16,7 @@ use super::prefix::Position;
 use super::wire::{Event, WatchCreateRequest, WatchRequest};
 use crate::backend::{Error, Revision};
 use crate::engine::RELOADING;
+use crate::internal::run_blocking;
 use crate::mvcc::Index;
 
 const RECONNECT_PAUSE: Duration = Duration::from_millis(100);
@@ -41,11 +42,13 @@ pub(super) struct Follower<'a> {
     mirror: &'a Mirror,
     /// The worst divergence seen since the last load.
     history: History,
+    /// The member whose connection has failed, and why, until the next connection is made.
+    left: Option<(String, String)>,
 }
 
 impl<'a> Follower<'a> {
     pub(super) fn new(mirror: &'a Mirror) -> Self {
-        Self { mirror, history: History::Same }
+        Self { mirror, history: History::Same, left: None }
     }
 
     /// `loaded_on` is the connection that the copy was read on.
@@ -75,8 +78,12 @@ impl<'a> Follower<'a> {
     }
 
     async fn connect(&mut self) -> Result<Arc<Connection>, Error> {
-        let etcd = self.mirror.prefix.connect().await?;
+        let call = self.mirror.calls.begin("connect", None);
+        let etcd = call.end(self.mirror.prefix.connect().await)?;
         let found = self.compare(&etcd).await?;
+        if let Some((left, why)) = self.left.take() {
+            self.mirror.failovers.note(left, why, etcd.member());
+        }
         self.note(found);
         Ok(etcd)
     }
@@ -121,16 +128,22 @@ impl<'a> Follower<'a> {
 
     /// Lets requests use the connection, and follows etcd on it until it fails.
     async fn serve(&mut self, etcd: Arc<Connection>) -> Error {
+        let ended = self.serve_until_failure(&etcd).await;
+        self.left = etcd.why_abandoned().map(|why| (etcd.member(), why));
+        ended
+    }
+
+    async fn serve_until_failure(&mut self, etcd: &Arc<Connection>) -> Error {
         loop {
             if self.history != History::Same
-                && let Err(error) = self.reload(&etcd).await
+                && let Err(error) = self.reload(etcd).await
             {
                 return error;
             }
-            let link = Link { etcd: Arc::clone(&etcd), numbering: self.position().numbering };
+            let link = Link { etcd: Arc::clone(etcd), numbering: self.position().numbering };
             drop(self.mirror.link.send_replace(Ok(link)));
             let found = tokio::select! {
-                found = self.follow(&etcd) => found,
+                found = self.follow(etcd) => found,
                 failed = etcd.abandoned() => Err(failed),
             };
             match found {
@@ -227,13 +240,14 @@ impl<'a> Follower<'a> {
                 prefix.format(etcd, numbering.formatted, format_value(base, false)).await?;
                 continue;
             }
-            let loaded = prefix.load(etcd).await?;
+            let call = self.mirror.calls.begin("list", None);
+            let loaded = call.end(prefix.load(etcd).await)?;
             let (position, contents) = loaded.ok_or_else(|| prefix.layout.unusable(EMPTIED))?;
             if position.numbering != numbering {
                 continue;
             }
-            let continues =
-                position.head.may_follow(known.head) && engine.may_lead_to(&contents.entries);
+            let continues = position.head.may_follow(known.head)
+                && run_blocking(true, || engine.may_lead_to(&contents.entries));
             let is_unchanged = continues
                 && (position.head, position.keys) == (known.head, known.keys)
                 && contents.entries.iter().all(|entry| entry.modified <= reached);
@@ -244,18 +258,20 @@ impl<'a> Follower<'a> {
             let revisions = [contents.revision, numbering.ours(position.revision)];
             match revisions.into_iter().find(|revision| *revision > reached) {
                 Some(revision) if is_raised || continues => {
-                    break (position, Some(Index::restore(revision, contents.entries)));
+                    let index = run_blocking(true, || Index::restore(revision, contents.entries));
+                    break (position, Some(index));
                 }
                 _ => self.note(History::Other),
             }
         };
-        if let Some(index) = new_index {
+        let old_index = new_index.map(|index| {
             tracing::warn!("etcd was read again: all watches end");
             // Heal first, because controllers read as soon as their watches end.
             engine.heal();
-            engine.reset(index);
-        }
+            engine.reset(index)
+        });
         self.mirror.position.send_replace(position);
+        run_blocking(old_index.is_some(), || drop(old_index));
         self.history = History::Same;
         Ok(())
     }

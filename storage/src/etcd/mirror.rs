@@ -4,23 +4,25 @@
 //! that the copy must reach, without the progress notifications that etcd 3.4 lacks.
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::Status;
 
+use super::allowance::Allowance;
+use super::calls::EtcdCalls;
 use super::client::{Connection, Failed, RETRIES, SILENCE_MAX, SILENCE_MIN};
+use super::failovers::Failovers;
 use super::layout::Numbering;
 use super::prefix::{Position, Prefix};
 use super::wire::RangeRequest;
 use crate::backend::{Error, Revision};
 use crate::engine::{Engine, RELOADING};
 use crate::mvcc::Index;
-use crate::registry::Options;
 use crate::sled::tools::Contents;
 
 /// How long after the copy was last known to be current it is checked.
@@ -29,6 +31,9 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LAG_MAX: Duration = Duration::from_secs(5);
 /// How often history that etcd has compacted is freed. It is kept for at least as long.
 const TRIM_INTERVAL: Duration = Duration::from_secs(20);
+/// How long an operation waits for etcd under [`super::Etcd::wait_out_outages`].
+const OUTAGE_MAX: Duration = Duration::from_secs(60);
+const OUTAGE_POLL: Duration = Duration::from_millis(100);
 
 /// A connection on which etcd's history is known to match the copy.
 #[derive(Debug, Clone)]
@@ -66,6 +71,10 @@ pub(super) struct Mirror {
     pub(super) position: watch::Sender<Position>,
     /// The current link, or the reason why there is none.
     pub(super) link: watch::Sender<Result<Link, String>>,
+    /// Has a strong reference while a [`super::Waiting`] exists.
+    pub(super) waiting: Mutex<Weak<()>>,
+    pub(super) calls: EtcdCalls,
+    pub(super) failovers: Failovers,
     /// The number of reads of `head` that have begun.
     reads_begun: AtomicU64,
     /// The sequence number and result of the last finished read.
@@ -80,9 +89,12 @@ impl Mirror {
         let index = Index::restore(contents.revision, contents.entries);
         Self {
             prefix,
-            engine: Engine::new(index, Options::default()),
+            engine: Engine::following(index),
             position: watch::Sender::new(position),
             link: watch::Sender::new(Err("etcd is not connected yet".to_owned())),
+            waiting: Mutex::default(),
+            calls: EtcdCalls::default(),
+            failovers: Failovers::default(),
             reads_begun: AtomicU64::new(0),
             last_read: watch::Sender::new((0, Err(Error::Closed))),
             read_wanted: Notify::new(),
@@ -92,21 +104,49 @@ impl Mirror {
 
     /// Returns the link, waiting long enough for a failover to another member.
     pub(super) async fn link(&self) -> Result<Link, Error> {
-        self.link_by(Instant::now() + RETRIES).await
+        self.link_within(&mut Allowance(RETRIES)).await
     }
 
-    async fn link_by(&self, end: Instant) -> Result<Link, Error> {
+    async fn link_within(&self, allowance: &mut Allowance) -> Result<Link, Error> {
         let mut link = self.link.subscribe();
         let usable = link.wait_for(|link| link.as_ref().is_ok_and(|it| !it.etcd.is_abandoned()));
-        drop(timeout_at(end, usable).await);
+        drop(allowance.limit(usable).await);
         self.link.borrow().clone().map_err(Error::ReadOnly)
+    }
+
+    /// Whether to retry an operation that began at `begin`. Sleeps before returning true.
+    pub(super) async fn waits<T>(&self, outcome: &Result<T, Error>, begin: Instant) -> bool {
+        let waits = matches!(outcome, Err(Error::ReadOnly(_)))
+            && self.waiting.lock().strong_count() > 0
+            && begin.elapsed() < OUTAGE_MAX;
+        if waits {
+            sleep(OUTAGE_POLL).await;
+        }
+        waits
+    }
+
+    pub(super) fn check_available(&self) -> Result<(), Error> {
+        self.engine.check_not_suspended()?;
+        self.engine.failure().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
     }
 
     /// Waits until the engine has all that etcd had acknowledged before this call. Fails if etcd is
     /// restored meanwhile, so that the caller does not act on what it read before.
     pub(super) async fn catch_up(&self) -> Result<(), Error> {
+        let begin = Instant::now();
+        loop {
+            let outcome = self.catch_up_once().await;
+            if !self.waits(&outcome, begin).await {
+                return outcome;
+            }
+        }
+    }
+
+    async fn catch_up_once(&self) -> Result<(), Error> {
+        self.check_available()?;
         let (asked, numbering) = (Instant::now(), self.position.borrow().numbering);
-        let target = timeout(2 * LAG_MAX, self.target()).await.map_err(|_| self.why_late())??;
+        let target = Allowance(2 * LAG_MAX).limit(self.target()).await;
+        let target = target.ok_or_else(|| self.why_late())??;
         if target.numbering != numbering {
             return Err(Error::ReadOnly(RELOADING.to_owned()));
         }
@@ -115,7 +155,7 @@ impl Mirror {
 
     /// `asked` is a time before the call to etcd that gave the target.
     pub(super) async fn reach(&self, target: Target, asked: Instant) -> Result<(), Error> {
-        timeout(LAG_MAX, self.reached(target)).await.map_err(|_| late())??;
+        Allowance(LAG_MAX).limit(self.reached(target)).await.ok_or_else(late)??;
         let mut current_at = self.current_at.lock();
         *current_at = asked.max(*current_at);
         Ok(())
@@ -144,11 +184,13 @@ impl Mirror {
         loop {
             self.read_wanted.notified().await;
             let number = self.reads_begun.fetch_add(1, Ordering::SeqCst) + 1;
-            let end = Instant::now() + RETRIES;
+            let mut retries = Allowance(RETRIES);
             let read = async {
                 loop {
-                    match self.read_target(&self.link_by(end).await?).await {
-                        Err(failed) if failed.is_of_member() && Instant::now() < end => {}
+                    let link = self.link_within(&mut retries).await?;
+                    let call = self.calls.begin("getCurrentResourceVersion", None);
+                    match call.end(retries.charge(Box::pin(self.read_target(&link))).await) {
+                        Err(failed) if failed.is_of_member() && !retries.is_used_up() => {}
                         read => return Ok(read?),
                     }
                 }
@@ -186,6 +228,7 @@ impl Mirror {
         loop {
             self.until_check_is_due().await;
             let mut check = pin!(self.check(&mut patience));
+            // In real time, because a copy that is behind must not be served, whatever delayed it.
             let (checked, is_late) = match timeout(LAG_MAX, &mut check).await {
                 Ok(checked) => (checked, false),
                 Err(_) => (Err(self.why_late()), true),
@@ -264,7 +307,7 @@ impl Mirror {
             }
             tried = Revision(oldest.0.midpoint(newest.0));
         }
-        self.engine.compact(oldest)
+        self.engine.compact(oldest).await
     }
 }
 

@@ -4,7 +4,10 @@
 //! transaction per change, and reads of one small key. While etcd is unavailable the copy is
 //! readable, but consistent reads fail.
 
+mod allowance;
+pub(crate) mod calls;
 mod client;
+mod failovers;
 mod follower;
 mod layout;
 mod member;
@@ -18,17 +21,18 @@ mod tests;
 mod transaction;
 mod transport;
 mod wire;
+mod writes;
 
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::Arc;
 
-use tokio::task::JoinHandle;
-use tokio::time::{Instant, sleep};
+use tokio::runtime::Handle;
+use tokio::task::{JoinHandle, JoinSet};
 
-use self::client::{RETRIES, UNCERTAIN};
+use self::calls::EtcdCalls;
+use self::client::UNCERTAIN;
 use self::follower::Follower;
 pub use self::member::socket_member;
-use self::mirror::{Link, Mirror, Target, other_history};
+use self::mirror::{Link, Mirror};
 use self::open_error::{ForeignData, OpenError};
 use self::prefix::Prefix;
 pub(crate) use self::prefix::is_empty;
@@ -38,11 +42,6 @@ use crate::backend::{
     At, Backend, BoxFuture, Change, Committed, Error, Fence, Guard, Key, KeyValue, Page, Revision,
     Snapshot, Status, Watch,
 };
-use crate::engine::RELOADING;
-
-/// How long an operation waits for etcd under [`Etcd::wait_out_outages`].
-const OUTAGE_MAX: Duration = Duration::from_secs(60);
-const OUTAGE_POLL: Duration = Duration::from_millis(100);
 
 /// Ends the message of a change that failed for an outage, and is safe to make again.
 pub(crate) const NOT_MADE: &str = "; the change was not made";
@@ -63,8 +62,8 @@ pub struct Settings {
 pub struct Etcd {
     mirror: Arc<Mirror>,
     follower: JoinHandle<()>,
-    /// Has a strong reference while a [`Waiting`] exists.
-    waiting: Weak<()>,
+    /// The runtime of the follower and of the connections to etcd.
+    runtime: Handle,
 }
 
 /// Uses a connection of its own, because a call that fails abandons its connection.
@@ -101,10 +100,11 @@ impl Etcd {
                 following,
                 followed.keep_reading(),
                 followed.keep_checking(),
-                followed.keep_trimming()
+                followed.keep_trimming(),
+                followed.failovers.keep_logging()
             );
         });
-        let mut store = Self { mirror, follower, waiting: Weak::new() };
+        let mut store = Self { mirror, follower, runtime: Handle::current() };
         if position.revision > position.head.revision && position.keys > 0 {
             let _waiting = store.wait_out_outages();
             store.skip_foreign_revisions().await?;
@@ -126,111 +126,23 @@ impl Etcd {
     /// unavailable, instead of failing. For the start of a server, which has no client to retry.
     pub fn wait_out_outages(&mut self) -> Waiting {
         let alive = Arc::new(());
-        self.waiting = Arc::downgrade(&alive);
+        *self.mirror.waiting.lock() = Arc::downgrade(&alive);
         Waiting { _alive: alive }
     }
 
-    /// Whether to retry an operation that began at `begin`. Sleeps before returning true.
-    async fn waits<T>(&self, outcome: &Result<T, Error>, begin: Instant) -> bool {
-        let waits = matches!(outcome, Err(Error::ReadOnly(_)))
-            && self.waiting.strong_count() > 0
-            && begin.elapsed() < OUTAGE_MAX;
-        if waits {
-            sleep(OUTAGE_POLL).await;
-        }
-        waits
+    pub(crate) fn calls(&self) -> EtcdCalls {
+        self.mirror.calls.clone()
     }
 
-    fn check_available(&self) -> Result<(), Error> {
-        self.mirror.engine.check_not_suspended()?;
-        self.mirror.engine.failure().map_or(Ok(()), |why| Err(Error::ReadOnly(why)))
-    }
-
+    /// Writes in a task of its own, which ends if this future is dropped. The caller may go unpolled
+    /// for long. Its unread response would fill the connection's window and silence all other calls.
     async fn write(&self, write: Write) -> Result<Committed, Error> {
-        let (begin, before) = (Instant::now(), self.mirror.engine.revision());
-        let mut outcome = Box::pin(self.send(&write, true)).await;
-        // etcd applies the write that fills it, but reports it as rejected.
-        let mut is_uncertain = outcome == Err(Error::NoSpace);
-        if is_uncertain && write.change.value().is_none() {
-            outcome = Box::pin(self.send(&write, false)).await;
-            if let (Err(Error::NoSpace), Change::Delete { key, expected }) =
-                (&outcome, &write.change)
-            {
-                outcome = Box::pin(self.delete_without_transaction(key, *expected)).await;
-            }
+        let (mirror, mut task) = (Arc::clone(&self.mirror), JoinSet::new());
+        task.spawn_on(async move { mirror.write(write).await }, &self.runtime);
+        match task.join_next().await {
+            Some(Ok(outcome)) => outcome,
+            _ => Err(Error::ReadOnly(format!("the task of a write has ended{UNCERTAIN}"))),
         }
-        while self.waits(&outcome, begin).await {
-            // At most one attempt succeeds, because all have the same precondition.
-            (outcome, is_uncertain) = (Box::pin(self.send(&write, true)).await, true);
-        }
-        if outcome.is_err()
-            && is_uncertain
-            && let Some(stored) = self.get(write.change.key(), At::Latest).await?.value
-            && stored.modified > before
-            && Some(&stored.value) == write.change.value()
-        {
-            outcome = Ok(stored.modified);
-        }
-        if let Err(Error::ReadOnly(why)) = &mut outcome
-            && !is_uncertain
-            && !why.ends_with(UNCERTAIN)
-        {
-            why.push_str(NOT_MADE);
-        }
-        let revision = outcome?;
-        let before =
-            self.mirror.engine.get(write.change.key(), At::Exact(Revision(revision.0 - 1)));
-        Ok(Committed { revision, previous: before.ok().and_then(|before| before.value) })
-    }
-
-    async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, Error> {
-        self.check_available()?;
-        let (asked, decided_on) = (Instant::now(), self.mirror.position.borrow().numbering);
-        let (Link { etcd, numbering }, known, response) = loop {
-            let link = self.mirror.link().await?;
-            let known = *self.mirror.position.borrow();
-            if known.numbering != link.numbering || decided_on != link.numbering {
-                return Err(Error::ReadOnly(RELOADING.to_owned()));
-            }
-            match link.etcd.txn(write.request(&self.mirror.prefix.layout, &known, may_put)).await {
-                // This member has not taken it, so the next connection may.
-                Err(Error::ReadOnly(why))
-                    if !why.ends_with(UNCERTAIN) && asked.elapsed() < RETRIES => {}
-                response => break (link, known, response?),
-            }
-        };
-        if !response.succeeded {
-            let rejection = write.rejection(&known, response);
-            return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()));
-        }
-        // Behind a gRPC proxy the connection outlives a restore.
-        if response.header.cluster_id != known.cluster_id {
-            drop(other_history(&etcd));
-        }
-        // The change is committed even if the copy is slow to show it.
-        drop(self.mirror.reach(Target::change(numbering, response.header.revision), asked).await);
-        Ok(numbering.ours(response.header.revision))
-    }
-
-    /// Before 3.4.20 and 3.5.7, etcd rejects every transaction while its file exceeds the quota. It
-    /// also rejects puts until the alarm is disarmed, so the key cannot change after the read here.
-    async fn delete_without_transaction(
-        &self,
-        key: &Key,
-        expected: Revision,
-    ) -> Result<Revision, Error> {
-        let (Link { etcd, numbering }, layout) =
-            (self.mirror.link().await?, &self.mirror.prefix.layout);
-        let asked = Instant::now();
-        etcd.delete(layout.whole()).await?;
-        let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();
-        let stored = numbering.entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
-        if stored.modified != expected {
-            return Err(Error::Conflict(Box::new(stored)));
-        }
-        let revision = etcd.delete(layout.data(key)).await?.ok_or(Error::KeyNotFound)?;
-        drop(self.mirror.reach(Target::change(numbering, revision), asked).await);
-        Ok(numbering.ours(revision))
     }
 
     async fn reach(&self, at: At) -> Result<(), Error> {
@@ -299,7 +211,7 @@ impl Backend for Etcd {
     /// Compacts all of etcd, as kube-apiserver does. If that fails, the next compaction covers it.
     fn compact(&self, up_to: Revision) -> BoxFuture<'_, Result<(), Error>> {
         Box::pin(async move {
-            self.mirror.engine.compact(up_to)?;
+            self.mirror.engine.compact(up_to).await?;
             let compacted = async {
                 let Link { etcd, numbering } = self.mirror.link().await?;
                 match etcd.compact(numbering.etcd(up_to)).await {
@@ -327,17 +239,6 @@ impl Backend for Etcd {
     }
 
     fn catch_up(&self) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(async {
-            let begin = Instant::now();
-            loop {
-                let outcome = match self.check_available() {
-                    Ok(()) => self.mirror.catch_up().await,
-                    unavailable => unavailable,
-                };
-                if !self.waits(&outcome, begin).await {
-                    return outcome;
-                }
-            }
-        })
+        Box::pin(self.mirror.catch_up())
     }
 }

@@ -15,6 +15,15 @@ pub(super) struct Write {
 }
 
 impl Write {
+    /// Its name in the metrics.
+    pub(super) fn operation(&self) -> &'static str {
+        match self.change {
+            Change::Create { .. } => "create",
+            Change::Update { .. } => "update",
+            Change::Delete { .. } => "delete",
+        }
+    }
+
     fn expected(&self) -> Option<Revision> {
         match &self.change {
             Change::Create { .. } => None,

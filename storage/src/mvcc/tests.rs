@@ -78,6 +78,8 @@ enum Step {
     Put(u8, u8),
     Delete(u8),
     Compact(u8),
+    /// To so many bytes of history.
+    Trim(u64),
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -85,6 +87,7 @@ fn step() -> impl Strategy<Value = Step> {
         4 => (0..6u8, any::<u8>()).prop_map(|(key, value)| Step::Put(key, value)),
         2 => (0..6u8).prop_map(Step::Delete),
         1 => (0..40u8).prop_map(Step::Compact),
+        1 => (0..1000u64).prop_map(Step::Trim),
     ]
 }
 
@@ -125,6 +128,15 @@ proptest! {
                 Step::Compact(up_to) => {
                     let up_to = Revision(u64::from(up_to));
                     prop_assert_eq!(index.compact(up_to).is_ok(), up_to <= index.revision());
+                }
+                Step::Trim(bytes_max) => {
+                    let (before, expired) = (index.compacted(), index.expired());
+                    while !index.trim_step(bytes_max, 2) {}
+                    let history = |after| model.bytes_after(after) - model.bytes_after(index.revision());
+                    let fits = |after: &Revision| history(*after) <= bytes_max;
+                    prop_assert_eq!((before.0..).map(Revision).find(fits), Some(index.compacted()));
+                    prop_assert_eq!(index.history_bytes(), history(index.compacted()));
+                    prop_assert_eq!(index.expired(), expired);
                 }
             }
             prop_assert_eq!(index.revision(), Revision(model.states.len() as u64));

@@ -9,6 +9,7 @@ use std::time::Duration;
 use super::journal::Stored;
 use super::layout::{CHUNK_BYTES_MAX, Record, chunk_key, chunk_revision};
 use super::leftovers;
+use super::ownership::ownership_hint;
 use super::recovery::{Recovered, recover};
 use super::tip::Tip;
 use crate::backend::{Error, Revision};
@@ -251,6 +252,11 @@ fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(_)) && error.to_string().contains("could not acquire lock")
 }
 
-fn unusable(directory: &Path, error: &dyn std::error::Error) -> Error {
-    Error::Corrupt(format!("the store in {} cannot be used: {error}", directory.display()))
+pub(super) fn unusable(directory: &Path, error: &(dyn std::error::Error + 'static)) -> Error {
+    let of_system = match error.downcast_ref() {
+        Some(sled::Error::Io(error)) => Some(error),
+        _ => error.downcast_ref(),
+    };
+    let hint = of_system.map(|error| ownership_hint(directory, error)).unwrap_or_default();
+    Error::Corrupt(format!("the store in {} cannot be used: {error}{hint}", directory.display()))
 }

@@ -12,6 +12,7 @@ mod journal;
 mod layout;
 mod leftovers;
 mod log;
+pub(crate) mod ownership;
 mod recovery;
 mod tip;
 pub mod tools;
@@ -146,7 +147,10 @@ impl Backend for Sled {
     }
 
     fn compact(&self, up_to: Revision) -> BoxFuture<'_, Result<(), Error>> {
-        Box::pin(self.submit(move |reply| Request::Compact { up_to, reply }))
+        Box::pin(async move {
+            self.engine.compact(up_to).await?;
+            self.submit(Request::Compacted).await
+        })
     }
 
     fn status(&self) -> Status {

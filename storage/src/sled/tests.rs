@@ -109,6 +109,35 @@ async fn the_disk_stays_bounded_under_overwrites_of_a_megabyte() {
 }
 
 #[tokio::test]
+async fn the_disk_stays_bounded_under_concurrent_hot_loops_without_a_compaction() {
+    const WRITERS: u8 = 8;
+    const ROUNDS: u8 = 25;
+    const VALUE_BYTES: usize = 400_000;
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(directory.path());
+    store.engine.history_bytes_max.store(1 << 20, std::sync::atomic::Ordering::Relaxed);
+    // Each loop leaves only its last object.
+    let hot_loop = async |writer: u8| {
+        let mut last: Option<Change> = None;
+        for round in 0..ROUNDS {
+            let key = format!("/{writer}/{round}");
+            let created = store.commit(large(&key, VALUE_BYTES, round)).await.unwrap().revision;
+            if let Some(deletion) = last.replace(delete(&key, created)) {
+                store.commit(deletion).await.unwrap();
+            }
+        }
+    };
+    futures_util::future::join_all((0..WRITERS).map(hot_loop)).await;
+    let before = keys(&store).await;
+    assert_eq!(before.len(), usize::from(WRITERS));
+    drop(store);
+    let (bytes, written) = (disk_bytes(directory.path()), 80_000_000);
+    assert!(bytes < written / 2, "{bytes}");
+    assert!(tools::check(directory.path()).unwrap().records < 60);
+    assert_eq!(keys(&open(directory.path())).await, before);
+}
+
+#[tokio::test]
 async fn a_full_store_rejects_writes_and_accepts_deletions() {
     let directory = tempfile::tempdir().unwrap();
     let options = Options { value_bytes_max: 600, total_bytes_max: 1000 };

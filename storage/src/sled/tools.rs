@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::disk::{Disk, catch_damage};
 use super::layout::Record;
-use super::log::Log;
+use super::log::{Log, unusable};
 use crate::backend::{Error, KeyValue, Revision};
 
 pub use super::inspection::{Checked, check};
@@ -135,10 +135,13 @@ pub fn disk_bytes(directory: &Path) -> io::Result<u64> {
 
 /// Fails if the directory has no store, since opening it would create one.
 pub(super) fn require_store(directory: &Path) -> Result<(), Error> {
-    if directory.join("db").is_file() {
-        return Ok(());
+    match directory.join("db").metadata() {
+        Ok(found) if found.is_file() => Ok(()),
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            Err(unusable(directory, &error))
+        }
+        _ => Err(Error::Corrupt(format!("there is no store in {}", directory.display()))),
     }
-    Err(Error::Corrupt(format!("there is no store in {}", directory.display())))
 }
 
 /// Writes a complete store and syncs it.

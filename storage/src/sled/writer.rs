@@ -1,4 +1,4 @@
-//! The thread that owns the log: group commit, compaction and disk failures.
+//! The thread that owns the log: group commit, removal of compacted records, and disk failures.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -31,8 +31,13 @@ const REMOVED_BYTES_MAX: u32 = 1 << 20;
 
 /// A request to the writer.
 pub(super) enum Request {
-    Commit { change: Change, room: Room, reply: Reply<Committed> },
-    Compact { up_to: Revision, reply: Reply<()> },
+    Commit {
+        change: Change,
+        room: Room,
+        reply: Reply<Committed>,
+    },
+    /// Wakes the writer after a compaction, so that it removes the records.
+    Compacted(Reply<()>),
 }
 
 /// The channel for a request's result. The caller may have stopped waiting.
@@ -89,8 +94,13 @@ impl<J: Journal> Writer<J> {
                 gather(requests, &mut waiting);
             }
             last = waiting.len();
-            self.handle(waiting.drain(..));
-            self.remove_garbage();
+            let written = self.handle(waiting.drain(..));
+            self.collect_garbage();
+            // At least as much is removed as was written, or concurrent writers could fill the disk.
+            let mut removed = self.remove_garbage();
+            while removed < written && !self.garbage.is_empty() {
+                removed += self.remove_garbage();
+            }
             self.check_disk();
         }
     }
@@ -116,24 +126,22 @@ impl<J: Journal> Writer<J> {
         true
     }
 
-    fn handle(&mut self, requests: impl Iterator<Item = Request>) {
-        let mut group = Group::default();
+    /// Returns the size of the records that it wrote.
+    fn handle(&mut self, requests: impl Iterator<Item = Request>) -> u64 {
+        let (mut group, mut written) = (Group::default(), 0);
         for request in requests {
             match request {
                 Request::Commit { change, room, reply } => {
                     // A second change of a key is checked against the first one's outcome.
                     if group.touches(change.key()) {
-                        self.commit(std::mem::take(&mut group));
+                        written += self.commit(std::mem::take(&mut group));
                     }
                     self.admit(&mut group, change, room, reply);
                 }
-                Request::Compact { up_to, reply } => {
-                    self.commit(std::mem::take(&mut group));
-                    drop(reply.send(self.compact(up_to)));
-                }
+                Request::Compacted(reply) => drop(reply.send(Ok(()))),
             }
         }
-        self.commit(group);
+        written + self.commit(group)
     }
 
     /// Adds a change to the group, or replies with an error.
@@ -161,13 +169,15 @@ impl<J: Journal> Writer<J> {
         group.bytes + stored_bytes(change.key(), Some(value)) <= room
     }
 
-    /// Writes a group to disk, then applies it to the index, then replies.
-    fn commit(&mut self, group: Group) {
+    /// Writes a group to disk, then applies it to the index, then replies. Returns the size of its
+    /// records.
+    fn commit(&mut self, group: Group) -> u64 {
         if group.records.is_empty() {
-            return;
+            return 0;
         }
         match catch_panic(|| self.journal.append(&group.records)) {
             Ok(stored) => {
+                let written = stored.iter().map(|record| u64::from(record.bytes)).sum();
                 self.track_superseded(group.records, stored);
                 // Replies come last, so that the caches find the whole group waiting.
                 let apply = |(change, reply)| (self.engine.apply(&change), reply);
@@ -175,6 +185,7 @@ impl<J: Journal> Writer<J> {
                 for (result, reply) in applied {
                     drop(reply.send(result));
                 }
+                written
             }
             Err(error) => {
                 // The state on disk is unknown, so accept no writes until it is read again.
@@ -183,6 +194,7 @@ impl<J: Journal> Writer<J> {
                     drop(reply.send(Err(Error::ReadOnly(error.to_string()))));
                     self.disk_failure.uncertain.push(change);
                 }
+                0
             }
         }
     }
@@ -205,18 +217,19 @@ impl<J: Journal> Writer<J> {
         }
     }
 
-    fn compact(&mut self, up_to: Revision) -> Result<(), Error> {
-        self.engine.compact(up_to)?;
-        let compacted = self.superseded.partition_point(|old| old.by <= up_to);
-        self.garbage.extend(self.superseded.drain(..compacted).map(|old| old.record));
-        Ok(())
+    /// Finds the records that the index has dropped, for their age or for the size of its history.
+    fn collect_garbage(&mut self) {
+        let oldest = self.engine.oldest();
+        while let Some(old) = self.superseded.pop_front_if(|old| old.by <= oldest) {
+            self.garbage.push_back(old.record);
+        }
     }
 
-    /// Removes one batch of garbage from the disk.
-    fn remove_garbage(&mut self) {
+    /// Removes one batch of garbage from the disk, and returns its size.
+    fn remove_garbage(&mut self) -> u64 {
         if self.engine.failure().is_some() {
             self.garbage.clear();
-            return;
+            return 0;
         }
         let (mut chunks, mut bytes) = (0, 0);
         let mut removed = Vec::new();
@@ -229,12 +242,13 @@ impl<J: Journal> Writer<J> {
             removed.push(record);
         }
         if removed.is_empty() {
-            return;
+            return 0;
         }
         let current = self.engine.revision();
         if let Err(error) = catch_panic(|| self.journal.remove(&removed, current)) {
             self.engine.fail(&error.to_string());
         }
+        u64::from(bytes)
     }
 }
 

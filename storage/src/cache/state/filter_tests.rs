@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::cache::Attribute;
 use crate::cache::indexes::LABEL_INDEXES_MAX;
+use crate::cache::selection::select;
 
 /// The value of every field, and that of every label.
 type Object = (String, Option<String>);
@@ -33,9 +34,18 @@ fn filter(prefix: &str, node: Option<u64>, label: Option<u64>) -> Filter {
     Filter { prefix: prefix.to_owned(), values: node.into_iter().chain(label).collect() }
 }
 
-fn filled(objects: u64, nodes: u64) -> State<Object> {
+fn filled(objects: u64, nodes: u64) -> Mutex<State<Object>> {
     let entries = (0..objects).map(|number| entry(number, number % nodes, Some(number % 3), 1));
-    State::new(entries.collect(), Revision(1))
+    Mutex::new(State::new(entries.collect(), Revision(1)))
+}
+
+fn list(state: &Mutex<State<Object>>, filter: &Filter) -> Entries<Object> {
+    select(state, filter, read, |_| ()).0
+}
+
+fn watch(state: &Mutex<State<Object>>, filter: &Filter) -> mpsc::Receiver<Arc<Event<Object>>> {
+    let wanted = EventFilter::Matching(filter.clone(), read);
+    select(state, filter, read, |state| state.add_watcher(wanted)).1
 }
 
 fn keys<'a>(entries: impl IntoIterator<Item = &'a Arc<Entry<Object>>>) -> Vec<(Key, Revision)> {
@@ -56,30 +66,29 @@ proptest! {
         filters in proptest::collection::vec(filters(), 1..5),
         changes in proptest::collection::vec((0..12u64, 0..3u64, proptest::option::of(0..3u64), any::<bool>()), 1..30),
     ) {
-        let mut state = filled(3 * SCANNED_MAX as u64, 3);
+        let state = filled(3 * SCANNED_MAX as u64, 3);
         let wanted = |filter: &Filter| EventFilter::Matching(filter.clone(), read);
-        let subscribe = |filter| state.subscribe_with_state(wanted(filter), Revision(1));
-        let mut watches: Vec<_> = filters.iter().map(subscribe).collect();
+        let mut watches: Vec<_> = filters.iter().map(|filter| watch(&state, filter)).collect();
         for ((number, node, label, deletes), revision) in changes.into_iter().zip(2..) {
             let mut current = entry(number, node, label, revision);
-            let before = state.get(current.key.as_str());
+            let before = state.lock().get(current.key.as_str());
             let deleted = before.as_ref().filter(|_| deletes);
             if let Some(deleted) = deleted {
                 let (key, object) = (deleted.key.clone(), deleted.object.clone());
                 current = Arc::new(Entry { key, modified: Revision(revision), bytes: 1, object });
             }
             let kind = if deleted.is_some() { EventKind::Delete } else { EventKind::Put };
-            state.apply([(kind, Arc::clone(&current))], Revision(1));
+            state.lock().apply([(kind, Arc::clone(&current))], Revision(1));
             for (filter, watch) in filters.iter().zip(&mut watches) {
                 let matches = |entry: &&Arc<Entry<Object>>| filter.matches(entry, read);
-                let scanned = keys(state.objects.values().filter(matches));
-                prop_assert_eq!(keys(&*state.select(filter, read, Revision(1)).entries), scanned);
+                let scanned = keys(state.lock().objects.values().filter(matches));
+                prop_assert_eq!(keys(&*list(&state, filter)), scanned);
 
                 let concerns = before.iter().chain([&current]).any(|entry| matches(&entry));
                 let expected = Vec::from_iter(concerns.then_some(Revision(revision)));
-                let live = std::iter::from_fn(|| watch.events.try_recv().ok());
+                let live = std::iter::from_fn(|| watch.try_recv().ok());
                 prop_assert_eq!(&live.map(|event| event.revision()).collect::<Vec<_>>(), &expected);
-                let late = state.subscribe(wanted(filter), Revision(revision - 1), Revision(1));
+                let late = state.lock().subscribe(wanted(filter), Revision(revision - 1), Revision(1));
                 let late: Vec<_> = late.unwrap().backlog.iter().map(|event| event.revision()).collect();
                 prop_assert_eq!(late, expected);
             }
@@ -89,27 +98,25 @@ proptest! {
 
 #[test]
 fn a_change_and_a_list_look_only_at_their_own_node() {
-    let mut state = filled(5000, 500);
+    let state = filled(5000, 500);
     let of_node = |node| filter("/", Some(node), None);
-    let subscribe =
-        |node| state.subscribe_with_state(EventFilter::Matching(of_node(node), read), Revision(1));
-    let watches: Vec<_> = (0..500).map(subscribe).collect();
+    let watches: Vec<_> = (0..500).map(|node| watch(&state, &of_node(node))).collect();
     READS.set(0);
-    state.apply([(EventKind::Put, entry(7, 7, None, 2))], Revision(1));
-    assert_eq!(state.select(&of_node(7), read, Revision(2)).entries.len(), 10);
+    state.lock().apply([(EventKind::Put, entry(7, 7, None, 2))], Revision(1));
+    assert_eq!(list(&state, &of_node(7)).len(), 10);
     assert!(READS.get() < 20, "{} reads", READS.get());
-    let offered = watches.iter().enumerate().filter(|(_, watch)| !watch.events.is_empty());
+    let offered = watches.iter().enumerate().filter(|(_, watch)| !watch.is_empty());
     assert_eq!(offered.map(|(node, _)| node).collect::<Vec<_>>(), [7]);
 }
 
 #[test]
 fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
-    let mut state = filled(900, 900);
-    let mut reads_of_second_list = |attribute: Attribute, value: &str| {
+    let state = filled(900, 900);
+    let reads_of_second_list = |attribute: Attribute, value: &str| {
         let filter = Filter { prefix: "/".into(), values: vec![(attribute, value.into())] };
-        state.select(&filter, read, Revision(1));
+        list(&state, &filter);
         READS.set(0);
-        (state.select(&filter, read, Revision(1)).entries.len(), READS.get())
+        (list(&state, &filter).len(), READS.get())
     };
     for key in 0..LABEL_INDEXES_MAX {
         assert_eq!(reads_of_second_list(Attribute::Label(key.to_string()), "1"), (300, 300));
@@ -120,17 +127,41 @@ fn labels_beyond_the_limit_are_scanned_and_fields_still_get_an_index() {
 
 #[test]
 fn an_idle_cache_frees_old_history_and_closed_watchers() {
-    let mut state = filled(1, 1);
+    let mut state = filled(1, 1).into_inner();
     let first = Arc::downgrade(&state.get("/0/0").unwrap());
     let last = 2 * HISTORY_EVENTS_KEPT as u64;
     for revision in 2..=last {
         state.apply([(EventKind::Put, entry(0, 0, None, revision))], Revision(1));
     }
     let wanted = |node| EventFilter::Matching(filter("/", Some(node), None), read);
-    let _stays = state.subscribe_with_state(wanted(1), Revision(last));
-    drop(state.subscribe_with_state(wanted(2), Revision(last)));
+    let _stays = state.add_watcher(wanted(1));
+    drop(state.add_watcher(wanted(2)));
     assert!(first.upgrade().is_some());
     state.prune(Revision(last));
     assert!(first.upgrade().is_none());
     assert_eq!((state.history.len(), state.watchers.sweep()), (HISTORY_EVENTS_KEPT, 1));
+}
+
+#[test]
+fn an_index_is_built_and_scanned_without_the_lock_and_gets_the_changes_made_meanwhile() {
+    thread_local!(static STATE: Mutex<State<Object>> = filled(3000, 2));
+    /// Changes the cache during the first read, which comes from the build of the index.
+    fn interfering<'a>(object: &'a Object, attribute: &Attribute) -> Option<&'a str> {
+        if READS.get() == 0 {
+            let changes = [
+                (EventKind::Put, entry(0, 7, None, 2)),
+                (EventKind::Put, entry(5000, 7, None, 3)),
+                (EventKind::Delete, entry(2, 0, None, 4)),
+            ];
+            STATE.with(|state| state.try_lock().unwrap().apply(changes, Revision(1)));
+        }
+        assert!(READS.get() < 4000 || !STATE.with(Mutex::is_locked));
+        read(object, attribute)
+    }
+    READS.set(0);
+    STATE.with(|state| {
+        let count =
+            |node| select(state, &filter("/", Some(node), None), interfering, |_| ()).0.len();
+        assert_eq!([7, 0, 1].map(count), [2, 1498, 1500]);
+    });
 }

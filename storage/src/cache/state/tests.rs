@@ -69,8 +69,8 @@ proptest! {
         }
         for (at, expected) in states.iter().enumerate() {
             let expected: Vec<_> = expected.clone().into_iter().collect();
-            let below = state.below_at("/1", Revision(at as u64 + 1)).unwrap();
-            prop_assert!(summary(&below).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
+            let below = state.below_at("/1", Revision(at as u64 + 1)).unwrap().list();
+            prop_assert!(summary(&*below.entries).iter().eq(expected.iter().filter(|(key, _)| key == "/1")));
             prop_assert_eq!(list_at(&mut state, Revision(at as u64 + 1)), Some(expected));
         }
         prop_assert!(list_at(&mut state, Revision(0)).is_none());
@@ -84,7 +84,7 @@ proptest! {
         let mut watches = Vec::new();
         for (at, (key, put, skipped)) in steps.into_iter().enumerate() {
             if at == start {
-                watches.push(state.subscribe_with_state(EventFilter::All, Revision(revision)));
+                watches.push(state.subscribe_with_state(Revision(revision)));
                 watches.push(state.subscribe(EventFilter::All, Revision(1), Revision(revision)).unwrap());
             }
             revision += skipped;

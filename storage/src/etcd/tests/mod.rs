@@ -1,6 +1,7 @@
 //! Against a real etcd, which must be on the `PATH`: `cargo test -- --ignored etcd`.
 
 mod links;
+mod own_delays;
 mod restores;
 
 use std::net::TcpListener;
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use eventually::wait_for;
+use tokio::time::sleep;
 
 use super::wire::{RequestOp, TxnRequest};
 use super::*;

@@ -1,0 +1,123 @@
+//! What the caches keep of the past is bounded in bytes, and a busy resource pays for that.
+
+use std::sync::LazyLock;
+
+use bytes::Bytes;
+
+use super::shares::{ALL_HISTORY_BYTES_MAX, CHECKED_BYTES};
+use super::watchers::WATCHER_BYTES_MAX;
+use super::*;
+use crate::backend::{At, Backend, Change};
+use crate::memory::Memory;
+
+const MEGABYTE: usize = 1 << 20;
+
+/// All objects share it, so the tests need little memory.
+static VALUE: LazyLock<Bytes> = LazyLock::new(|| vec![0; MEGABYTE].into());
+
+/// Each object is a clone of its `Arc`, which thus counts the objects that are in memory.
+#[derive(Clone, Default)]
+struct Counted(Arc<()>);
+
+impl Decoder for Counted {
+    type Object = Arc<()>;
+
+    fn decode(&self, _stored: &KeyValue) -> Arc<()> {
+        Arc::clone(&self.0)
+    }
+}
+
+struct Cached {
+    store: Arc<Memory>,
+    /// The cache of number `n` has the prefix `/n/`.
+    caches: Vec<Arc<Cache<Counted>>>,
+    decoder: Counted,
+}
+
+impl Cached {
+    async fn with(resources: usize) -> Self {
+        let (store, decoder) = (Arc::new(Memory::new()), Counted::default());
+        let (set, mut caches) = (CacheSet::new(Arc::clone(&store) as _).unwrap(), Vec::new());
+        for number in 0..resources {
+            caches.push(set.cache(&format!("/{number}/"), decoder.clone()).await.unwrap());
+        }
+        tokio::spawn(set.feed().0.run());
+        Self { store, caches, decoder }
+    }
+
+    async fn put(&self, key: &str) -> Revision {
+        let (key, value) = (Key::new(key), VALUE.clone());
+        let change = match self.store.get(&key, At::Latest).await.unwrap().value {
+            Some(stored) => Change::Update { key, value, expected: stored.modified },
+            None => Change::Create { key, value },
+        };
+        let revision = self.store.commit(change).await.unwrap().revision;
+        self.caches[0].wait_for(revision).await.unwrap();
+        revision
+    }
+
+    fn assert_past_is_bounded(&self) {
+        let decoded = Arc::strong_count(&self.decoder.0) - 1 - self.caches.len();
+        let live: usize = self.caches.iter().map(|cache| cache.size().0).sum();
+        // Besides its events, a history has the object that the first one replaced.
+        let past = decoded.saturating_sub(live + self.caches.len()) * MEGABYTE;
+        assert!(past as u64 <= ALL_HISTORY_BYTES_MAX + CHECKED_BYTES, "{past}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hot_loops_on_many_resources_share_one_limit_and_leave_a_quiet_one_alone() {
+    let cached = Cached::with(11).await;
+    let (quiet, hot) = (&cached.caches[0], &cached.caches[1]);
+    let first = cached.put("/0/a").await;
+    let second = cached.put("/0/b").await;
+    let mut keeping_up = hot.subscribe(second).unwrap();
+    for _ in 0..70 {
+        let revision = cached.put("/1/a").await;
+        assert_eq!(keeping_up.events.try_recv().unwrap().revision(), revision);
+        for resource in 2..11 {
+            cached.put(&format!("/{resource}/a")).await;
+        }
+        cached.assert_past_is_bounded();
+    }
+    assert!(matches!(hot.subscribe(second), Err(ReadError::TooOld { .. })));
+    assert!(matches!(hot.list_exact(second).await, Err(ReadError::TooOld { .. })));
+
+    tokio::time::advance(2 * FRESH_FOR).await;
+    assert_eq!(quiet.subscribe(first).unwrap().backlog.len(), 1);
+    assert_eq!(quiet.list_exact(first).await.unwrap().entries.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lists_between_overwrites_of_all_objects_keep_a_bounded_number_of_them() {
+    let cached = Cached::with(1).await;
+    for _ in 0..9 {
+        for object in 0..100 {
+            cached.put(&format!("/0/{object}")).await;
+        }
+        assert_eq!(cached.caches[0].peek_list().entries.len(), 100);
+        cached.assert_past_is_bounded();
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_paged_list_outlives_a_hot_loop_on_one_of_its_objects() {
+    let cached = Cached::with(1).await;
+    let listed = cached.put("/0/a").await;
+    assert_eq!(cached.caches[0].peek_list().revision, listed);
+    for _ in 0..600 {
+        cached.put("/0/a").await;
+    }
+    assert_eq!(cached.caches[0].list_exact(listed).await.unwrap().entries[0].modified, listed);
+}
+
+#[tokio::test]
+async fn a_watcher_that_does_not_read_holds_a_bounded_number_of_bytes() {
+    let cached = Cached::with(1).await;
+    let stalled = cached.caches[0].subscribe_with_state();
+    for _ in 0..200 {
+        cached.put("/0/a").await;
+    }
+    assert!(stalled.events.is_closed());
+    assert_eq!(stalled.events.len() * MEGABYTE, WATCHER_BYTES_MAX);
+}

@@ -1,0 +1,79 @@
+//! Finds the caches of a key, without visiting those of other resources.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::{Arc, Weak};
+
+/// Caches by their key prefix. They are weak, so that an unused cache is freed.
+pub(super) struct Routes<C: ?Sized>(BTreeMap<Box<[u8]>, Vec<Weak<C>>>);
+
+impl<C: ?Sized> Default for Routes<C> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<C: ?Sized> Routes<C> {
+    /// Adds a cache, and forgets those that have been freed.
+    pub(super) fn add(&mut self, prefix: &str, cache: &Arc<C>) {
+        self.0.retain(|_, caches| {
+            caches.retain(|cache| cache.strong_count() > 0);
+            !caches.is_empty()
+        });
+        self.0.entry(prefix.as_bytes().into()).or_default().push(Arc::downgrade(cache));
+    }
+
+    pub(super) fn all(&self) -> impl Iterator<Item = Arc<C>> {
+        self.0.values().flatten().filter_map(Weak::upgrade)
+    }
+
+    /// The caches whose prefix the key begins with.
+    pub(super) fn of(&self, key: &str) -> impl Iterator<Item = Arc<C>> {
+        let prefixes = std::iter::successors(self.longest(key.as_bytes()), |(prefix, _)| {
+            self.longest(prefix.split_last()?.1)
+        });
+        prefixes.flat_map(|(_, caches)| caches).filter_map(Weak::upgrade)
+    }
+
+    /// Whether both keys belong to the same caches.
+    pub(super) fn are_same(&self, one: &str, other: &str) -> bool {
+        let prefix = |key: &str| self.longest(key.as_bytes()).map(|(prefix, _)| prefix);
+        prefix(one) == prefix(other)
+    }
+
+    /// The longest prefix that the key begins with, and its caches.
+    fn longest(&self, mut key: &[u8]) -> Option<(&[u8], &[Weak<C>])> {
+        loop {
+            let mut up_to_key = self.0.range::<[u8], _>((Bound::Unbounded, Bound::Included(key)));
+            let (prefix, caches) = up_to_key.next_back()?;
+            if key.starts_with(prefix) {
+                return Some((prefix, caches));
+            }
+            // Any prefix of the key that sorts before this one is a prefix of both.
+            key = &key[..prefix.iter().zip(key).take_while(|(a, b)| a == b).count()];
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn a_key_has_exactly_the_caches_whose_prefix_it_begins_with(
+            prefixes in proptest::collection::vec("[ab/]{0,4}", 0..12),
+            key in "[ab/]{0,6}",
+        ) {
+            let caches: Vec<_> = prefixes.into_iter().map(Arc::new).collect();
+            let mut routes = Routes::default();
+            caches.iter().for_each(|cache| routes.add(cache, cache));
+            let mut found: Vec<_> = routes.of(&key).collect();
+            let mut expected = caches.clone();
+            expected.retain(|prefix| key.starts_with(prefix.as_str()));
+            found.sort();
+            expected.sort();
+            proptest::prop_assert_eq!(found, expected);
+        }
+    }
+}

@@ -1,0 +1,46 @@
+//! Selects the objects that match a filter.
+//!
+//! Every write waits for the task that feeds the caches, and that task needs each cache's lock. So
+//! under the lock a selection only copies pointers. It scans them and builds indexes outside.
+
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
+
+use super::filter::{Filter, Read};
+use super::indexes::Index;
+use super::snapshots::Entries;
+use super::state::State;
+use crate::internal::run_blocking;
+
+/// The objects that match, and the result of `also`, which sees the state that they are from.
+pub(super) fn select<T, R>(
+    state: &Mutex<State<T>>,
+    filter: &Filter,
+    read: Read<T>,
+    also: impl FnOnce(&mut State<T>) -> R,
+) -> (Entries<T>, R) {
+    let mut locked = state.lock();
+    if locked.lacks_index(filter) {
+        let indexing = Arc::clone(&locked.indexing);
+        MutexGuard::unlocked(&mut locked, || {
+            run_blocking(true, || {
+                // Many clients make the same list at once, and one of them builds the index.
+                let _only_builder = indexing.lock();
+                build_indexes(state, filter, read);
+            });
+        });
+    }
+    let (mut entries, outcome) = (locked.candidates(filter), also(&mut locked));
+    drop(locked);
+    entries.retain(|entry| filter.matches(entry, read));
+    (entries.into(), outcome)
+}
+
+fn build_indexes<T>(state: &Mutex<State<T>>, filter: &Filter, read: Read<T>) {
+    for (attribute, _) in &filter.values {
+        let Some(list) = state.lock().list_to_index(attribute) else { continue };
+        let index = Index::build(attribute, read, &list.entries);
+        state.lock().add_index(attribute, index, list.revision);
+    }
+}

@@ -1,0 +1,80 @@
+//! Timeouts that do not count the time in which this server keeps a call waiting.
+//!
+//! A request's future is polled only when it has a turn, and a thread or the whole process can stall.
+//! Time is therefore counted in steps, and a step counts for its own length at most, however late
+//! its end is seen.
+
+use std::pin::pin;
+use std::time::Duration;
+
+use tokio::time::{Instant, timeout};
+
+/// The most that one wait for this server can cost of etcd's time.
+pub(super) const STEP: Duration = Duration::from_millis(250);
+
+/// The time that etcd has left.
+#[derive(Debug)]
+pub(super) struct Allowance(pub(super) Duration);
+
+impl Allowance {
+    pub(super) fn is_used_up(&self) -> bool {
+        self.0.is_zero()
+    }
+
+    /// Waits for `work`, and gives up once the allowance is used up.
+    pub(super) async fn limit<T>(&mut self, work: impl Future<Output = T>) -> Option<T> {
+        let mut work = pin!(work);
+        loop {
+            let (begin, step) = (Instant::now(), self.0.min(STEP));
+            let outcome = timeout(step, &mut work).await;
+            self.0 -= begin.elapsed().min(step);
+            if outcome.is_ok() || self.is_used_up() {
+                return outcome.ok();
+            }
+        }
+    }
+
+    /// Waits for `work` to its end, and deducts the time.
+    pub(super) async fn charge<T>(&mut self, work: impl Future<Output = T>) -> T {
+        let mut work = pin!(work);
+        match self.limit(&mut work).await {
+            Some(outcome) => outcome,
+            None => work.await,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::pending;
+
+    use futures_util::FutureExt as _;
+    use tokio::time::{advance, sleep};
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn a_minute_without_a_poll_costs_one_step() {
+        let mut allowance = Allowance(2 * SECOND);
+        let mut waiting = pin!(allowance.limit(pending::<()>()));
+        assert_eq!((&mut waiting).now_or_never(), None);
+        advance(60 * SECOND).await;
+        let resumed = Instant::now();
+        assert_eq!(waiting.await, None);
+        assert_eq!(resumed.elapsed(), 2 * SECOND - STEP);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn short_waits_add_up_and_a_charged_one_is_never_cut_off() {
+        let mut allowance = Allowance(SECOND);
+        for _ in 0..9 {
+            assert_eq!(allowance.limit(sleep(SECOND / 10)).await, Some(()));
+        }
+        assert!(!allowance.is_used_up());
+        let begin = Instant::now();
+        allowance.charge(sleep(5 * SECOND)).await;
+        assert!(allowance.is_used_up() && begin.elapsed() == 5 * SECOND);
+    }
+}

@@ -1,0 +1,70 @@
+//! Reports each call to etcd, for the server's metrics.
+
+use std::fmt;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use crate::backend::Key;
+
+/// A call to etcd that has ended.
+#[derive(Debug, Clone, Copy)]
+pub struct EtcdCall<'a> {
+    /// What it did, in kube-apiserver's word if that has one.
+    pub operation: &'static str,
+    /// The key that it changed. Other calls serve all keys.
+    pub key: Option<&'a Key>,
+    /// How long it took.
+    pub took: Duration,
+    /// Whether it failed or was given up. A conflict is a response, and no failure.
+    pub has_failed: bool,
+}
+
+type Observer = Box<dyn Fn(EtcdCall<'_>) + Send + Sync>;
+
+/// The calls of one store.
+#[derive(Clone, Default)]
+pub struct EtcdCalls(Arc<OnceLock<Observer>>);
+
+impl EtcdCalls {
+    /// Reports all later calls to `observer`, unless the store has an observer already.
+    pub fn report_to(&self, observer: impl Fn(EtcdCall<'_>) + Send + Sync + 'static) {
+        self.0.get_or_init(|| Box::new(observer));
+    }
+
+    pub(super) fn begin<'a>(&'a self, operation: &'static str, key: Option<&'a Key>) -> Begun<'a> {
+        Begun { calls: self, operation, key, at: Instant::now(), has_failed: true }
+    }
+}
+
+impl fmt::Debug for EtcdCalls {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("EtcdCalls").finish_non_exhaustive()
+    }
+}
+
+/// A call in flight. If it is dropped before its end, it counts as failed.
+pub(super) struct Begun<'a> {
+    calls: &'a EtcdCalls,
+    operation: &'static str,
+    key: Option<&'a Key>,
+    at: Instant,
+    has_failed: bool,
+}
+
+impl Begun<'_> {
+    pub(super) fn end<T, E>(mut self, outcome: Result<T, E>) -> Result<T, E> {
+        self.has_failed = outcome.is_err();
+        outcome
+    }
+}
+
+impl Drop for Begun<'_> {
+    fn drop(&mut self) {
+        let Self { operation, key, has_failed, .. } = *self;
+        if let Some(observer) = self.calls.0.get() {
+            observer(EtcdCall { operation, key, took: self.at.elapsed(), has_failed });
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! Logs which members of etcd the server has left, at a limited rate.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// Each member is named at most once in this time. Failovers in between are logged at its end, so
+/// that the last line always names the member that is in use.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+#[derive(Debug, Default)]
+pub(super) struct Failovers {
+    unlogged: Mutex<Unlogged>,
+    has_news: Notify,
+}
+
+#[derive(Debug, Default)]
+struct Unlogged {
+    /// The last cause for each member, and how often it was left.
+    left: BTreeMap<String, (String, u64)>,
+    in_use: String,
+}
+
+impl Failovers {
+    /// Notes that the server has given up its connection to `left`, and now has one to `in_use`.
+    pub(super) fn note(&self, left: String, why: String, in_use: String) {
+        let mut unlogged = self.unlogged.lock();
+        let (last_cause, times) = unlogged.left.entry(left).or_default();
+        *last_cause = why;
+        *times += 1;
+        unlogged.in_use = in_use;
+        self.has_news.notify_one();
+    }
+
+    pub(super) async fn keep_logging(&self) {
+        self.keep_reporting(|member, why, times, now_using| {
+            tracing::warn!(member, why, times, now_using, "the server left a member of etcd");
+        })
+        .await;
+    }
+
+    async fn keep_reporting(&self, mut report: impl FnMut(&str, &str, u64, &str)) {
+        loop {
+            self.has_news.notified().await;
+            let Unlogged { left, in_use } = std::mem::take(&mut *self.unlogged.lock());
+            left.iter().for_each(|(member, (why, times))| report(member, why, *times, &in_use));
+            tokio::time::sleep(LOG_INTERVAL).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::{Instant, sleep};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn flapping_members_are_named_once_in_each_interval_and_no_failover_is_lost() {
+        let (failovers, begin, mut lines) = (Failovers::default(), Instant::now(), Vec::new());
+        let logging = failovers.keep_reporting(|member, why, times, in_use| {
+            lines.push(format!("{:?}: {member} {why} {times} {in_use}", begin.elapsed()));
+        });
+        let flapping = async {
+            for (round, [left, next]) in [["a", "b"], ["b", "a"]].repeat(25).iter().enumerate() {
+                failovers.note((*left).into(), format!("cause-{round}"), (*next).into());
+                sleep(Duration::from_millis(100)).await;
+            }
+            sleep(5 * LOG_INTERVAL).await;
+        };
+        tokio::select! {
+            () = logging => {}
+            () = flapping => {}
+        }
+        assert_eq!(lines, ["0ns: a cause-0 1 b", "10s: a cause-48 24 a", "10s: b cause-49 25 a"]);
+    }
+}

@@ -1,0 +1,107 @@
+//! Commits a change to etcd, and finds out what became of one whose response is in doubt.
+
+use tokio::time::Instant;
+
+use super::allowance::Allowance;
+use super::client::{RETRIES, UNCERTAIN};
+use super::mirror::{Link, Mirror, Target, other_history};
+use super::transaction::Write;
+use super::{NOT_MADE, wire};
+use crate::backend::{At, Change, Committed, Error, Key, KeyValue, Revision};
+use crate::engine::RELOADING;
+
+impl Mirror {
+    pub(super) async fn write(&self, write: Write) -> Result<Committed, Error> {
+        let (begin, before) = (Instant::now(), self.engine.revision());
+        let mut outcome = Box::pin(self.send(&write, true)).await;
+        // etcd applies the write that fills it, but reports it as rejected.
+        let mut is_uncertain = outcome == Err(Error::NoSpace);
+        if is_uncertain && write.change.value().is_none() {
+            outcome = Box::pin(self.send(&write, false)).await;
+            if let (Err(Error::NoSpace), Change::Delete { key, expected }) =
+                (&outcome, &write.change)
+            {
+                outcome = Box::pin(self.delete_without_transaction(key, *expected)).await;
+            }
+        }
+        while self.waits(&outcome, begin).await {
+            // At most one attempt succeeds, because all have the same precondition.
+            (outcome, is_uncertain) = (Box::pin(self.send(&write, true)).await, true);
+        }
+        if outcome.is_err()
+            && is_uncertain
+            && let Some(stored) = self.latest(write.change.key()).await?
+            && stored.modified > before
+            && Some(&stored.value) == write.change.value()
+        {
+            outcome = Ok(stored.modified);
+        }
+        if let Err(Error::ReadOnly(why)) = &mut outcome
+            && !is_uncertain
+            && !why.ends_with(UNCERTAIN)
+        {
+            why.push_str(NOT_MADE);
+        }
+        let revision = outcome?;
+        let before = self.engine.get(write.change.key(), At::Exact(Revision(revision.0 - 1)));
+        Ok(Committed { revision, previous: before.ok().and_then(|before| before.value) })
+    }
+
+    async fn latest(&self, key: &Key) -> Result<Option<KeyValue>, Error> {
+        self.catch_up().await?;
+        Ok(self.engine.get(key, At::Latest)?.value)
+    }
+
+    async fn send(&self, write: &Write, may_put: bool) -> Result<Revision, Error> {
+        self.check_available()?;
+        let (asked, decided_on) = (Instant::now(), self.position.borrow().numbering);
+        let mut retries = Allowance(RETRIES);
+        let (Link { etcd, numbering }, known, response) = loop {
+            let link = retries.charge(self.link()).await?;
+            let known = *self.position.borrow();
+            if known.numbering != link.numbering || decided_on != link.numbering {
+                return Err(Error::ReadOnly(RELOADING.to_owned()));
+            }
+            let call = self.calls.begin(write.operation(), Some(write.change.key()));
+            let sent = Box::pin(link.etcd.txn(write.request(&self.prefix.layout, &known, may_put)));
+            match call.end(retries.charge(sent).await) {
+                // This member has not taken it, so the next connection may.
+                Err(Error::ReadOnly(why)) if !why.ends_with(UNCERTAIN) && !retries.is_used_up() => {
+                }
+                response => break (link, known, response?),
+            }
+        };
+        if !response.succeeded {
+            let rejection = write.rejection(&known, response);
+            return Err(rejection.unwrap_or_else(|| other_history(&etcd).into()));
+        }
+        // Behind a gRPC proxy the connection outlives a restore.
+        if response.header.cluster_id != known.cluster_id {
+            drop(other_history(&etcd));
+        }
+        // The change is committed even if the copy is slow to show it.
+        drop(self.reach(Target::change(numbering, response.header.revision), asked).await);
+        Ok(numbering.ours(response.header.revision))
+    }
+
+    /// Before 3.4.20 and 3.5.7, etcd rejects every transaction while its file exceeds the quota. It
+    /// also rejects puts until the alarm is disarmed, so the key cannot change after the read here.
+    async fn delete_without_transaction(
+        &self,
+        key: &Key,
+        expected: Revision,
+    ) -> Result<Revision, Error> {
+        let (Link { etcd, numbering }, layout) = (self.link().await?, &self.prefix.layout);
+        let asked = Instant::now();
+        etcd.delete(layout.whole()).await?;
+        let stored = etcd.read(wire::RangeRequest::of(layout.data(key))).await?.kvs.pop();
+        let stored = numbering.entry(key.clone(), stored.ok_or(Error::KeyNotFound)?);
+        if stored.modified != expected {
+            return Err(Error::Conflict(Box::new(stored)));
+        }
+        let call = self.calls.begin("delete", Some(key));
+        let revision = call.end(etcd.delete(layout.data(key)).await)?.ok_or(Error::KeyNotFound)?;
+        drop(self.reach(Target::change(numbering, revision), asked).await);
+        Ok(numbering.ours(revision))
+    }
+}

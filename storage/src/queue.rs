@@ -1,0 +1,72 @@
+//! The sending end of a watcher's channel, bounded in bytes as well as in events.
+
+use std::collections::VecDeque;
+
+use tokio::sync::mpsc;
+
+/// Smaller events are not weighed, because the channel's capacity bounds them well enough.
+const WEIGHED_BYTES_MIN: usize = 8 << 10;
+
+#[derive(Debug)]
+pub(crate) struct Queue<T> {
+    sender: mpsc::Sender<T>,
+    bytes_max: usize,
+    /// How many events have been sent.
+    sent: usize,
+    /// The number and size of each large event that may still be in the channel, oldest first.
+    large: VecDeque<(usize, usize)>,
+    large_bytes: usize,
+}
+
+impl<T> Queue<T> {
+    pub(crate) fn new(events_max: usize, bytes_max: usize) -> (Self, mpsc::Receiver<T>) {
+        let (sender, receiver) = mpsc::channel(events_max);
+        (Self { sender, bytes_max, sent: 0, large: VecDeque::new(), large_bytes: 0 }, receiver)
+    }
+
+    /// Sends an event, unless the channel is full or closed. An empty channel takes any size.
+    pub(crate) fn try_send(&mut self, event: T, bytes: usize) -> bool {
+        if bytes >= WEIGHED_BYTES_MIN {
+            self.forget_received();
+            if self.large_bytes >= self.bytes_max {
+                return false;
+            }
+            self.large.push_back((self.sent, bytes));
+            self.large_bytes += bytes;
+        }
+        self.sent += 1;
+        self.sender.try_send(event).is_ok()
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.sender.is_closed()
+    }
+
+    fn forget_received(&mut self) {
+        let received = self.sent - (self.sender.max_capacity() - self.sender.capacity());
+        while let Some((_, bytes)) = self.large.pop_front_if(|(number, _)| *number < received) {
+            self.large_bytes -= bytes;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MEGABYTE: usize = 1 << 20;
+
+    #[test]
+    fn only_the_events_that_are_not_received_count() {
+        let (mut queue, mut receiver) = Queue::new(100, 3 * MEGABYTE);
+        assert!(queue.try_send((), MEGABYTE) && queue.try_send((), MEGABYTE));
+        // This receiver is always behind, but does not fall back any further.
+        for bytes in [MEGABYTE, 1, MEGABYTE].repeat(100) {
+            assert!(queue.try_send((), bytes));
+            receiver.try_recv().unwrap();
+        }
+        while receiver.try_recv().is_ok() {}
+        let taken = std::iter::repeat_with(|| queue.try_send((), MEGABYTE)).take_while(|it| *it);
+        assert_eq!(taken.count(), 3);
+    }
+}

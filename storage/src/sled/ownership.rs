@@ -1,0 +1,32 @@
+//! Explains why the server may not use a store's directory.
+
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+
+/// For a lack of permission, the end of the error's message: who the server is, and who owns the
+/// directory. Empty for any other error.
+#[must_use]
+pub fn ownership_hint(directory: &Path, error: &io::Error) -> String {
+    if error.kind() != io::ErrorKind::PermissionDenied {
+        return String::new();
+    }
+    let user = crate::os::user_id();
+    let owner = owner_in_the_way(directory, user)
+        .map(|(path, owner)| format!(", and {} belongs to user id {owner}", path.display()));
+    format!("; the server runs as user id {user}{}", owner.unwrap_or_default())
+}
+
+/// The directory, or the nearest one above it that can be seen, with its owner. If the directory is
+/// the user's own, a file in it that is not, as after one start with sudo.
+fn owner_in_the_way(directory: &Path, user: u32) -> Option<(PathBuf, u32)> {
+    let with_owner = |path: PathBuf| Some((path.clone(), path.metadata().ok()?.uid()));
+    let directory = std::path::absolute(directory).ok()?;
+    let nearest = directory.ancestors().find_map(|path| with_owner(path.to_owned()))?;
+    if nearest.1 != user {
+        return Some(nearest);
+    }
+    let files = directory.read_dir().into_iter().flatten().flatten();
+    let foreign = files.filter_map(|file| with_owner(file.path())).filter(|it| it.1 != user).min();
+    foreign.or(Some(nearest))
+}
