@@ -9,7 +9,8 @@ use features::Release;
 use serde_json::{Map, Value};
 use storage::etcd::Waiting;
 use storage::fault::Faults;
-use storage::internal::{ForeignData, OpenError, is_empty_prefix, open_etcd};
+use storage::internal::{EtcdCall, EtcdCalls, ForeignData, OpenError};
+use storage::internal::{etcd_calls, is_empty_prefix, open_etcd, ownership_hint};
 use storage::{At, Backend, BackendKind, Change, Key};
 
 use crate::identity::pki::ClusterKeys;
@@ -48,7 +49,7 @@ pub(crate) enum Error {
     ExistingCluster(ForeignData),
     #[error(transparent)]
     Flags(#[from] outgoing::Error),
-    #[error("the store in {} cannot be used: {}", .0.display(), .1)]
+    #[error("the store in {} cannot be used: {}{}", .0.display(), .1, ownership_hint(.0, .1))]
     Directory(PathBuf, io::Error),
     #[error("{CLUSTER_KEYS_KEY} in the store cannot be read: {0}")]
     Keys(#[from] serde_json::Error),
@@ -72,6 +73,8 @@ pub(crate) struct Store {
     opened: Option<Arc<dyn Backend>>,
     /// Operations wait for an etcd that is unavailable until this is dropped.
     waiting: Option<Waiting>,
+    /// `None` unless etcd has been opened.
+    calls: Option<EtcdCalls>,
 }
 
 enum Place {
@@ -98,7 +101,7 @@ impl Store {
                 exists
             }
         };
-        let mut store = Self { place, opened: None, waiting: None };
+        let mut store = Self { place, opened: None, waiting: None, calls: None };
         if exists {
             store.open().await?;
         }
@@ -115,6 +118,13 @@ impl Store {
         !matches!(self.place, Place::Local(BackendKind::Memory, _))
     }
 
+    /// Reports each later call to etcd, if that is the store and it is open.
+    pub(crate) fn report_calls_to(&self, observer: impl Fn(EtcdCall<'_>) + Send + Sync + 'static) {
+        if let Some(calls) = &self.calls {
+            calls.report_to(observer);
+        }
+    }
+
     /// The store, which is created if need be.
     pub(crate) async fn open(&mut self) -> Result<Arc<dyn Backend>, Error> {
         let backend = match (&self.opened, &self.place) {
@@ -122,6 +132,7 @@ impl Store {
             (None, Place::Etcd(settings)) => {
                 let mut etcd = with_retries(|| open_etcd(settings)).await?;
                 self.waiting = Some(etcd.wait_out_outages());
+                self.calls = Some(etcd_calls(&etcd));
                 Arc::new(etcd)
             }
             (None, Place::Local(kind, directory)) => open_local(*kind, directory.clone()).await?,

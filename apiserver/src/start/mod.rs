@@ -142,8 +142,9 @@ pub(crate) async fn start_with(
 /// Opens or creates the store, and returns it without the layer that decrypts. Objects of deleted
 /// CRDs that no key decrypts are set aside, and those whose key has returned are restored.
 async fn open_store(prepared: &mut Prepared) -> Result<Arc<dyn Backend>, StartError> {
-    let Prepared { store, encryption, unreadable, .. } = prepared;
+    let Prepared { store, encryption, unreadable, parts, .. } = prepared;
     let raw = store.open().await?;
+    store.report_calls_to(parts.counting.etcd_calls(crate::data::encryption::resource_of));
     let unreadable = match unreadable.take() {
         Some(unreadable) => unreadable,
         // `prepare` found no store, but another replica may have created one since.

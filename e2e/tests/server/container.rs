@@ -3,6 +3,8 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::process::CommandExt as _;
 use std::path::PathBuf;
 use std::process::{Child, Command, Output, Stdio};
 
@@ -161,6 +163,45 @@ fn any_user_in_group_0_may_write_the_volume() {
     let run = instructions("RUN").remove(0);
     let install = run.split("&&").find(|command| command.trim().ends_with(" /data")).unwrap();
     assert!(install.contains(" -g 0 ") && install.contains(" -m 775 "), "{install}");
+}
+
+#[test]
+fn a_volume_that_cannot_be_written_is_explained_with_both_user_ids() {
+    let container = Container::new();
+    let set_mode = |name, mode| {
+        fs::set_permissions(container.path(name), fs::Permissions::from_mode(mode)).unwrap();
+    };
+    let owner = rustix::process::geteuid().as_raw();
+    // Root may write anything.
+    let user = if owner == 0 { 65532 } else { owner };
+    let assert_explained = |arguments: &[&str], in_the_way: &str| {
+        // Another user may have no access to the program's directory.
+        let mut command = Command::new("/proc/self/fd/0");
+        command.stdin(fs::File::open(binary::server().unwrap()).unwrap()).uid(user);
+        let output = command.args(arguments).arg("--data-dir=data").current_dir(&container.0);
+        let output = output.output().unwrap();
+        let expected = format!(
+            "data/objects cannot be used: Permission denied (os error 13); the server runs as user \
+             id {user}, and {} belongs to user id {owner}",
+            container.0.path().canonicalize().unwrap().join(in_the_way).display()
+        );
+        let error = String::from_utf8_lossy(&output.stderr).replace("IO error: ", "");
+        assert!(error.contains(&expected), "{output:?}");
+    };
+    fs::create_dir(container.path("data")).unwrap();
+    set_mode("", 0o755);
+    set_mode("data", 0o555);
+    assert_explained(&["--secure-port=0"], "data");
+
+    set_mode("data", 0o755);
+    drop(container.start(""));
+    for mode in [0o555, 0] {
+        set_mode("data/objects/db", 0o444);
+        set_mode("data/objects", mode);
+        assert_explained(&["--secure-port=0"], "data/objects");
+        assert_explained(&["storage", "check"], "data/objects");
+        set_mode("data/objects", 0o700);
+    }
 }
 
 #[test]

@@ -117,6 +117,11 @@ fn a_command_line_that_is_not_a_clusters_needs_no_etcd() {
 
 /// etcd and etcdctl must be on the `PATH`.
 mod etcd {
+    use std::net::TcpStream;
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+
     use super::*;
 
     const CONFIG_MAPS: &str = "/api/v1/namespaces/kube-system/configmaps";
@@ -232,6 +237,93 @@ mod etcd {
         assert!(log(launch.folder()).contains("its generated keys are not used here"));
         drop(server);
         assert_eq!(status_with(&earlier.start().unwrap(), user(&cluster, "admin"), "a"), 200);
+    }
+
+    /// The value of a series; 0 if it is absent.
+    fn metric(server: &Server, series: &str) -> u64 {
+        let text = server.target().call(&Call::of("GET", "/metrics")).unwrap().body;
+        let text = String::from_utf8_lossy(&text);
+        let value = text.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+        value.map_or(0, |value| value.parse().unwrap())
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn calls_to_etcd_are_counted_with_the_labels_of_the_kubernetes_version() {
+        let cluster = Cluster::new(false);
+        for (version, labels) in [
+            ("1.33", r#"{operation="create",type="deployments.apps"}"#),
+            ("1.34", r#"{group="apps",operation="create",resource="deployments"}"#),
+        ] {
+            let launch = as_kubeadm(&cluster, version).flag(format!("--etcd-prefix=/{version}"));
+            let server = launch.flag(format!("--emulated-version={version}")).start().unwrap();
+            let pod = json!({"metadata": {"labels": {"a": "b"}},
+                "spec": {"containers": [{"name": "a", "image": "a"}]}});
+            let body = Body::Json(json!({"metadata": {"name": "a"},
+                "spec": {"selector": {"matchLabels": {"a": "b"}}, "template": pod}}));
+            let call = Call::of("POST", "/apis/apps/v1/namespaces/default/deployments");
+            let call = call.with_body(body);
+            assert_eq!(
+                [(); 2].map(|()| server.target().call(&call).unwrap().head.status),
+                [201, 409]
+            );
+            let counts =
+                ["requests_total", "request_duration_seconds_count", "request_errors_total"]
+                    .map(|name| metric(&server, &format!("etcd_{name}{labels}")));
+            assert_eq!(counts, [2, 2, 0], "{version}");
+        }
+    }
+
+    /// Gives etcd another address, as if it had another member. Its connections are added to `open`.
+    fn relay(cluster: &Cluster, open: &Arc<Mutex<Vec<TcpStream>>>) -> String {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let (open, etcd) = (Arc::clone(open), cluster.url.replace("http://", ""));
+        std::thread::spawn(move || {
+            for near in listener.incoming().flatten() {
+                let mut open = open.lock();
+                let Ok(far) = TcpStream::connect(&etcd) else { continue };
+                for ends in [[&near, &far], [&far, &near]] {
+                    let [mut from, mut to] = ends.map(|end| end.try_clone().unwrap());
+                    let _fast = to.set_nodelay(true);
+                    std::thread::spawn(move || std::io::copy(&mut from, &mut to));
+                }
+                open.extend([near, far]);
+            }
+        });
+        address
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
+    fn the_log_names_a_member_that_is_left_and_the_metrics_show_an_outage() {
+        let (mut cluster, open) = (Cluster::new(false), Arc::default());
+        let members = [(); 2].map(|()| relay(&cluster, &open));
+        let cut_connections = || {
+            open.lock().drain(..).for_each(|it| drop(it.shutdown(std::net::Shutdown::Both)));
+        };
+        let launch =
+            Launch::new(&binary::server().unwrap(), cluster.folder.path(), Backend::Memory)
+                .flag("--logging-format=json")
+                .flag("--storage-backend=etcd")
+                .flag(format!("--etcd-servers=http://{},http://{}", members[0], members[1]));
+        let server = launch.start().unwrap();
+        cut_connections();
+        let find = || {
+            let log = log(launch.folder());
+            let mut lines = log.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+            lines.find(|line| line["message"] == "the server left a member of etcd")
+        };
+        let line = wait_for("the line").until(find, Option::is_some).unwrap();
+        let [member, now_using, why] =
+            ["member", "now_using", "why"].map(|field| line[field].as_str().unwrap().to_owned());
+        assert!(members.contains(&member) && members.contains(&now_using), "{line}");
+        assert!(!why.is_empty() && line["level"] == "WARN", "{line}");
+
+        cluster.etcd.kill().and_then(|()| cluster.etcd.wait()).unwrap();
+        cut_connections();
+        let failed = r#"etcd_request_errors_total{group="",operation="connect",resource=""}"#;
+        wait_for("a failed call").until(|| metric(&server, failed), |count| *count > 0);
     }
 
     #[test]

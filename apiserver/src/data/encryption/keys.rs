@@ -109,7 +109,7 @@ impl fmt::Debug for Keys {
 
 /// The group and plural of a storage key. The server's private keys count as a Secret; its other
 /// internal entries return `None`.
-pub(super) fn resource_of(key: &str) -> Option<(&str, &str)> {
+pub(crate) fn resource_of(key: &str) -> Option<(&str, &str)> {
     if key == CLUSTER_KEYS_KEY {
         return Some(("", "secrets"));
     }

@@ -20,8 +20,8 @@ use registry::objects::ObjectStore;
 use storage::transformed::{Transformed, Transformer};
 use storage::{At, Backend, Change, Key, KeyValue, Page};
 
-pub(crate) use self::keys::ENCRYPTED;
 use self::keys::Keys;
+pub(crate) use self::keys::{ENCRYPTED, resource_of};
 pub(crate) use self::leftovers::Unreadable;
 use crate::data::store::CLUSTER_KEYS_KEY;
 use crate::settings::config::EncryptionFlags;

@@ -7,6 +7,7 @@
 mod admission;
 mod audit;
 mod endpoint;
+mod etcd;
 mod exposition;
 mod families;
 mod flow_control;

@@ -3,6 +3,7 @@
 use apf::metrics::{Kind, Metric, Stability};
 use features::Release;
 
+use super::etcd;
 use super::table::{self, LEGACY_OBJECTS};
 
 /// How a metric differed before a release.
@@ -20,6 +21,7 @@ use Before::{Absent, Alpha, Bounds, Help, Labels};
 /// Without `group`, the label `resource` has the form `deployments.apps`.
 const RESOURCE: Before = Labels(&["resource"]);
 const KIND: Before = Labels(&["group", "kind", "version"]);
+const TYPE: Before = Labels(&["operation", "type"]);
 
 /// What each release changed, latest first.
 const CHANGES: &[(&str, &str, Before)] = &[
@@ -78,6 +80,9 @@ const CHANGES: &[(&str, &str, Before)] = &[
     ),
     ("1.34", "apiserver_watch_events_sizes", KIND),
     ("1.34", "apiserver_watch_events_total", KIND),
+    ("1.34", etcd::DURATION, TYPE),
+    ("1.34", etcd::ERRORS, TYPE),
+    ("1.34", etcd::REQUESTS, TYPE),
 ];
 
 /// Deprecated metrics: the version that deprecates one, the first release that says so, and the

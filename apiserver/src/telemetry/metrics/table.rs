@@ -43,6 +43,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Metric> {
         .iter()
         .chain(SERVER)
         .chain(super::admission::METRICS)
+        .chain(super::etcd::METRICS)
         .chain(super::pod_security::METRICS)
         .chain(super::stalls::METRICS)
         .chain(super::streams::METRICS)
