@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
+use https::internal::call_within;
 
 use crate::kubeconfig::{self, Connection, KubeconfigError};
 
@@ -29,7 +30,8 @@ impl AuditWebhook {
     /// A message, if the webhook did not accept the events.
     pub async fn send(&self, list: Bytes) -> Result<(), String> {
         let request = self.0.post(list);
-        let sent = tokio::time::timeout(TIMEOUT, Box::pin(self.0.client.send(&request))).await;
+        let client = self.0.client.clone();
+        let sent = call_within(TIMEOUT, Box::pin(async move { client.send(&request).await })).await;
         let response = sent.map_err(|_| format!("no response within {TIMEOUT:?}"))?;
         match response.map_err(|error| error.to_string())?.status() {
             status if status.is_success() => Ok(()),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::{Method, Request};
 use https::client::{self, Cause};
-use https::internal::LogLimit;
+use https::internal::{LogLimit, call_within};
 use https::webhook::{retry_after, successful_body};
 use serde_json::{Value, json};
 
@@ -74,9 +74,8 @@ impl Endpoint {
             client::Error::new(&Method::POST, &self.connection.url.to_string(), Cause::Deadline)
                 .to_string()
         };
-        let body = tokio::time::timeout(self.timeout, Box::pin(self.send(&request)))
-            .await
-            .map_err(late)??;
+        let sending = Box::pin(send(self.connection.client.clone(), request));
+        let body = call_within(self.timeout, sending).await.map_err(late)??;
         review::status(&body, group, self.version.name(), kind)
     }
 
@@ -86,23 +85,23 @@ impl Endpoint {
             tracing::error!(why = format!("{why:.1000}"), skipped, "{which} webhook failed");
         }
     }
+}
 
-    async fn send(&self, request: &Request<Bytes>) -> Result<Bytes, String> {
-        let (mut pause, mut tries) = (FIRST_PAUSE, 1);
-        loop {
-            let sent = self.connection.client.send(request).await;
-            let is_transient = match &sent {
-                Ok(response) => {
-                    matches!(response.status().as_u16(), 429 | 500 | 504)
-                        || retry_after(response).is_some()
-                }
-                Err(error) => matches!(error.cause, Cause::Closed | Cause::BodyCutOff),
-            };
-            if !is_transient || tries == TRIES {
-                return successful_body(sent.map_err(|error| error.to_string())?);
+async fn send(client: client::Client, request: Request<Bytes>) -> Result<Bytes, String> {
+    let (mut pause, mut tries) = (FIRST_PAUSE, 1);
+    loop {
+        let sent = client.send(&request).await;
+        let is_transient = match &sent {
+            Ok(response) => {
+                matches!(response.status().as_u16(), 429 | 500 | 504)
+                    || retry_after(response).is_some()
             }
-            tokio::time::sleep(pause).await;
-            (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);
+            Err(error) => matches!(error.cause, Cause::Closed | Cause::BodyCutOff),
+        };
+        if !is_transient || tries == TRIES {
+            return successful_body(sent.map_err(|error| error.to_string())?);
         }
+        tokio::time::sleep(pause).await;
+        (pause, tries) = (pause.mul_f64(PAUSE_FACTOR), tries + 1);
     }
 }

@@ -7,6 +7,7 @@ use hyper::body::Incoming;
 use crate::client::{Address, Cause, Client};
 pub use crate::log_limit::LogLimit;
 pub use crate::names::{NODES, Resolver};
+pub use crate::own_task::{call_within, in_own_task};
 use crate::webhook::Services;
 pub use crate::webhook::calls::{WebhookCalls, webhook_calls};
 

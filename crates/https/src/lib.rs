@@ -7,6 +7,7 @@ pub mod crypto;
 pub mod internal;
 mod log_limit;
 mod names;
+mod own_task;
 #[cfg(any(test, feature = "testing"))]
 pub mod testing;
 pub mod webhook;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use http::header::{CONTENT_LENGTH, HOST, TRANSFER_ENCODING};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version};
+use https::internal::call_within;
 use hyper::body::{Body, Incoming};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -118,7 +119,9 @@ impl Backend {
         if !request.body().is_end_stream() && request.body().size_hint().exact().is_none() {
             request.headers_mut().insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
         }
-        let connecting = tokio::time::timeout(self.connect_max, Box::pin(self.connect()));
+        let backend = self.clone();
+        let connecting =
+            call_within(self.connect_max, Box::pin(async move { backend.connect().await }));
         let stream = connecting.await.map_err(|_| Error::Timeout(self.authority()))??;
         let mut builder = http1::Builder::new();
         builder.title_case_headers(true).max_buf_size(BUFFER_BYTES).max_headers(HEADERS_MAX);

@@ -15,6 +15,7 @@ use futures_util::{StreamExt as _, stream};
 use http::Request;
 use http_body_util::BodyDataStream;
 use https::client::Cause;
+use https::internal::{call_within, in_own_task};
 use hyper::body::Incoming;
 use registry::documents::Aggregated;
 use registry::internal::serving;
@@ -170,15 +171,20 @@ pub(super) async fn forward(
         return Box::pin(upgrade(server, request, upgrading, &remote)).await;
     }
     let Authorized { record, parts, user, connection, info, deadline, .. } = request;
-    let sender = Sender { user: &user, peer: connection.peer.ip(), audit_id: &record.audit_id };
     let is_discovery =
         !info.is_resource_request && info.path.trim_matches('/').split('/').count() == 3;
-    let forwarding = remote.forward(&*server.catalog, sender, Request::from_parts(*parts, body));
-    let response = tokio::select! {
-        response = forwarding => response,
-        () = tokio::time::sleep(DISCOVERY_MAX), if is_discovery => {
-            Err(ForwardError::Unreachable(Cause::Deadline.to_string()))
-        }
+    let catalog = Arc::clone(&server.catalog);
+    let audit_id = record.audit_id.clone();
+    let peer = connection.peer.ip();
+    let forwarding = Box::pin(async move {
+        let sender = Sender { user: &user, peer, audit_id: &audit_id };
+        remote.forward(&*catalog, sender, Request::from_parts(*parts, body)).await
+    });
+    let response = if is_discovery {
+        let response = call_within(DISCOVERY_MAX, forwarding).await;
+        response.unwrap_or_else(|_| Err(ForwardError::Unreachable(Cause::Deadline.to_string())))
+    } else {
+        in_own_task(forwarding).await
     };
     let (mut head, body) = response.map_err(|error| failure(&error))?.into_parts();
     head.version = http::Version::default();

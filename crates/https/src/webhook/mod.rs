@@ -14,6 +14,7 @@ use http::{Method, Request, Response};
 use serde_json::Value;
 
 use crate::client::{self, Cause, Token};
+use crate::own_task::call_within;
 
 pub use credentials::{Credentials, CredentialsByHost};
 pub use response::{decode, retry_after, successful_body};
@@ -120,10 +121,7 @@ impl Webhook {
     ///
     /// If the webhook cannot be reached, times out, or responds with an error.
     pub async fn call(&self, services: &dyn Services, document: Bytes) -> Result<Bytes, CallError> {
-        // Boxed, or the client's large future would be part of that of every write.
-        let sending = Box::pin(self.send(services, document));
-        let response = tokio::time::timeout(self.timeout, sending).await;
-        let response = response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)));
+        let response = self.send(services, document).await;
         let result = response.as_ref().map(|it| it.status().as_u16()).map_err(|it| &it.cause);
         calls::count(self.target.authority(), result);
         let failure = match response {
@@ -164,14 +162,25 @@ impl Webhook {
         if let Some(addresses) = addresses.map_err(|why| self.failed(Cause::Other(why)))? {
             request.extensions_mut().insert(addresses);
         }
-        let mut response = self.client.send(&request).await?;
-        for _ in 0..RETRIES_MAX {
-            let Some(pause) = retry_after(&response) else { break };
-            tokio::time::sleep(pause).await;
-            response = self.client.send(&request).await?;
-        }
-        Ok(response)
+        // Boxed, or the client's large future would be part of that of every write.
+        let sending = Box::pin(send_with_retries(self.client.clone(), request));
+        let response = call_within(self.timeout, sending).await;
+        response.unwrap_or_else(|_| Err(self.failed(Cause::Deadline)))
     }
+}
+
+/// Sends a request, and sends it again as long as the webhook asks for that.
+async fn send_with_retries(
+    client: client::Client,
+    request: Request<Bytes>,
+) -> Result<Response<Bytes>, client::Error> {
+    let mut response = client.send(&request).await?;
+    for _ in 0..RETRIES_MAX {
+        let Some(pause) = retry_after(&response) else { break };
+        tokio::time::sleep(pause).await;
+        response = client.send(&request).await?;
+    }
+    Ok(response)
 }
 
 impl std::fmt::Debug for Webhook {
@@ -199,6 +208,23 @@ mod tests {
         let webhook = Webhook::new(&answering.client_config(), TIMEOUT).unwrap();
         let answer = webhook.call(&NoServices, Bytes::from_static(b"{\"a\":1}")).await.unwrap();
         assert_eq!(answer.as_ref(), br#"{"got":{"a":1}}"#);
+    }
+
+    #[tokio::test]
+    async fn a_call_goes_on_while_its_request_is_not_polled() {
+        let called = Arc::new(tokio::sync::Notify::new());
+        let notify = Arc::clone(&called);
+        let answering = Answering::start(move |asked| {
+            notify.notify_one();
+            asked
+        })
+        .await;
+        let webhook = Webhook::new(&answering.client_config(), 6 * TIMEOUT).unwrap();
+        let mut call = Box::pin(webhook.call(&NoServices, Bytes::from_static(b"{}")));
+        let mut context = std::task::Context::from_waker(std::task::Waker::noop());
+        assert!(call.as_mut().poll(&mut context).is_pending());
+        tokio::time::timeout(6 * TIMEOUT, called.notified()).await.unwrap();
+        assert_eq!(call.await.unwrap(), "{}");
     }
 
     #[tokio::test]
