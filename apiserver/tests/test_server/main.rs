@@ -8,6 +8,7 @@ mod audit_webhook;
 mod client;
 mod connections;
 mod control_plane;
+mod crd_changes;
 mod default_account;
 mod delegation;
 mod deletion;

@@ -7,6 +7,7 @@ use arc_swap::{ArcSwap, Guard};
 use features::Features;
 use storage::{Backend, Error};
 
+use crate::crd_changes::{self, CrdsInForce};
 use crate::documents::{AboutServer, Documents};
 use crate::objects::{ObjectStore, StoreOpener, Stores};
 use crate::resources::{Resource, Resources};
@@ -68,6 +69,7 @@ pub struct Catalog {
     pub(crate) simulates: bool,
     was_simulated: bool,
     pub(crate) discovery: Option<Arc<dyn Discovery>>,
+    pub(crate) crds_in_force: CrdsInForce,
 }
 
 impl Catalog {
@@ -99,6 +101,7 @@ impl Catalog {
             simulates: false,
             was_simulated: false,
             discovery: None,
+            crds_in_force: CrdsInForce::default(),
         })
     }
 
@@ -185,26 +188,30 @@ impl Catalog {
             let mut candidates = before.stores.of(stored).into_iter().chain(opened);
             let store = match candidates.find(|store| Arc::ptr_eq(&store.resource, stored)) {
                 Some(store) => Arc::clone(store),
-                None => self.opener.open(stored).await?,
+                None => {
+                    // A CRD that was no longer served can come back unchanged, as after a restore of etcd.
+                    stored.set_outdated(false);
+                    self.opener.open(stored).await?
+                }
             };
             stores.add(store);
         }
         let resources = self.built_in.with(custom.iter().flat_map(|custom| &custom.served));
         let documents = Documents::new(&resources, &self.about, Some(&before.documents));
         self.current.store(Arc::new(Served { resources, stores, documents }));
-        self.end_watches(&before);
+        self.retire_replaced(&before);
         Ok(())
     }
 
-    /// Ends the watches on replaced or removed stores, after their pending events.
-    fn end_watches(&self, before: &Served) {
+    /// Retires replaced and removed stores. Their watches end after their pending events.
+    fn retire_replaced(&self, before: &Served) {
         let now = self.peek();
         let kept = |store: &Arc<ObjectStore>| {
             now.stores.of(&store.resource).is_some_and(|kept| Arc::ptr_eq(kept, store))
         };
-        before.stores.iter().filter(|store| !kept(store)).for_each(|store| {
-            store.cache.end_watches();
-        });
+        for store in before.stores.iter().filter(|store| !kept(store)) {
+            crd_changes::retire(store);
+        }
     }
 }
 

@@ -68,6 +68,13 @@ pub async fn serve_with_stores(
     catalog.serve_with(custom, opened).await
 }
 
+/// Keeps requests from being served with an older CRD.
+pub mod crd_changes {
+    pub use crate::crd_changes::{
+        CrdState, WAIT_WITH_SEATS_MAX, end_watches_if_retired, retire, set_in_force, wait_for_crd,
+    };
+}
+
 /// Keeps long work off the threads of connections.
 pub mod work {
     pub use crate::work::{

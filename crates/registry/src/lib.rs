@@ -11,6 +11,7 @@ pub mod catalog;
 mod compat;
 mod context;
 pub mod conversion;
+mod crd_changes;
 pub mod documents;
 pub mod errors;
 pub mod hooks;

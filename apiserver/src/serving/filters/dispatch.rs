@@ -7,7 +7,7 @@ use api::status::Status;
 use registry::internal::{in_context, work};
 use tokio::time::Instant;
 
-use super::commit;
+use super::{changed_crd, commit, find_route};
 use crate::serving::handlers::{self, Place, Route};
 use crate::serving::nonresource;
 use crate::serving::request::Authorized;
@@ -21,12 +21,21 @@ use crate::telemetry::metrics::Endpoint;
 pub(super) async fn dispatch(
     server: &Arc<Server>,
     request: Authorized,
-    route: Route,
+    mut route: Route,
     endpoint: &Arc<Endpoint>,
 ) -> Result<Reply, Failure> {
     let cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
     work::announce(cost).await;
     server.cpu.defer_if_busy(&*request.record).await;
+    if changed_crd::may_have_crd(&request.info, &route) {
+        // The route was found when the request arrived, and a CRD or an APIService may have changed since.
+        changed_crd::wait_with_seats(&server.catalog, &request.info).await?;
+        route = find_route(server, &request.info.path);
+        let new_cost = handlers::expected_cost(&server.catalog.peek(), &request, &route);
+        if new_cost.is_long() && !cost.is_long() {
+            work::announce(new_cost).await;
+        }
+    }
     match route {
         Route::Objects(place) => {
             note_long_running(server, &request, endpoint);

@@ -3,6 +3,7 @@
 
 mod access_log;
 mod authentication;
+mod changed_crd;
 mod commit;
 mod completion;
 mod deadline;
@@ -161,8 +162,9 @@ async fn process(
         authenticate_for_audit(server, request, &record);
         return timed_out();
     }
+    let may_have_crd = changed_crd::may_have_crd(&request.info, &route);
     let filters_and_handler = pin!(async {
-        let authorized = admit_and_authorize(server, request, &endpoint, span).await;
+        let authorized = admit_and_authorize(server, request, may_have_crd, &endpoint, span).await;
         let authorized = authorized.map_err(Failure::truncated)?;
         record.is_authorized.store(true, Ordering::Relaxed);
         set_endpoint(&record, &endpoint);
@@ -198,6 +200,7 @@ fn authenticate_for_audit(server: &Server, request: WithDeadline, record: &Recor
 async fn admit_and_authorize(
     server: &Server,
     request: WithDeadline,
+    may_have_crd: bool,
     endpoint: &Arc<Endpoint>,
     span: &Span,
 ) -> Result<Authorized, Failure> {
@@ -210,6 +213,11 @@ async fn admit_and_authorize(
     if let Some(faults) = &server.rehearsal {
         let injected = faults::before_admission(faults, &server.flow_control, &authenticated);
         Box::pin(injected)
+            .await
+            .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+    }
+    if may_have_crd {
+        changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline)
             .await
             .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
     }
@@ -267,14 +275,17 @@ impl Stopwatch {
     }
 }
 
+/// The route of a path, by the present CRDs and APIServices.
+fn find_route(server: &Server, path: &str) -> Route {
+    let route = route(&server.catalog.peek().resources, path);
+    // An APIService may have given this group version to an aggregated server.
+    if nonresource::is_taken_over(server, &route, path) { Route::Other } else { route }
+}
+
 /// Finds the request's route, and the labels under which the metrics count it.
 fn destination(server: &Server, request: &WithDeadline) -> (Route, Arc<Endpoint>) {
     let WithDeadline { received, info, .. } = request;
-    let mut route = route(&server.catalog.peek().resources, &info.path);
-    if nonresource::is_taken_over(server, &route, &info.path) {
-        // An APIService has given this group version to an aggregated server.
-        route = Route::Other;
-    }
+    let route = find_route(server, &info.path);
     let sent = Sent {
         method: &received.parts.method,
         info,

@@ -66,10 +66,15 @@ impl Cleanup {
     async fn try_run(&self) -> Result<(), Error> {
         self.note(Progress::Running).await?;
         let Some(store) = &self.store else { return self.note(self.nothing).await };
-        while !self.delete_all(store).await? {
+        while !self.delete_all(&self.newest(store)).await? {
             tokio::time::sleep(RETRY).await;
         }
         self.note(Progress::Done).await
+    }
+
+    /// The resource's present store. A terminating CRD can still be changed, and its former store then takes no writes.
+    fn newest(&self, store: &Arc<ObjectStore>) -> Arc<ObjectStore> {
+        Arc::clone(self.crds.client.served().stores.of(&store.resource).unwrap_or(store))
     }
 
     async fn note(&self, progress: Progress) -> Result<(), Error> {

@@ -1,38 +1,30 @@
-//! Fills the new cache of a changed CRD in the background if it has many objects, so that other CRDs
-//! need not wait. Until that cache is full, the CRD is served as it was before the change.
+//! Fills the new cache of a changed CRD in the background, so that other CRDs need not wait.
+//!
+//! A cache holds objects as they are read: pruned and defaulted by the schema, with their selectable fields
+//! and Table rows. So a changed CRD needs a new one. Until that is full, requests for the resource wait.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
 
 use registry::catalog::{Catalog, CustomResource};
+use registry::internal::crd_changes::retire;
 use registry::internal::{open_store, serve_with_stores};
 use registry::objects::ObjectStore;
 use registry::resources::Resource;
 use tokio::sync::Notify;
 use tokio_util::task::AbortOnDropHandle;
 
-/// A cache with less than this is filled in some milliseconds, so the controller waits for it.
-const AWAITED_BYTES_MAX: u64 = 1 << 20;
-
-/// A CRD as it should be served.
-#[derive(Clone)]
-pub(super) struct Wanted {
-    pub(super) resource: CustomResource,
-    pub(super) is_terminating: bool,
-}
+use super::RETRY;
 
 #[derive(Default)]
 pub(super) struct Fills {
-    /// What is served now, by key prefix.
-    served: BTreeMap<String, CustomResource>,
     /// By key prefix.
     running: BTreeMap<String, Fill>,
     ended: Arc<Notify>,
 }
 
 struct Fill {
-    resource: CustomResource,
-    result: Arc<OnceLock<Result<Arc<ObjectStore>, storage::Error>>>,
+    store: Arc<OnceLock<Arc<ObjectStore>>>,
     _task: AbortOnDropHandle<()>,
 }
 
@@ -43,71 +35,79 @@ impl Fills {
     }
 
     pub(super) fn has_one_ended(&self) -> bool {
-        self.running.values().any(|fill| fill.result.get().is_some())
+        self.running.values().any(|fill| fill.store.get().is_some())
     }
 
-    /// Serves the CRDs, except for the changes whose caches are still being filled.
+    /// Whether the catalog still has this resource's former cache.
+    pub(super) fn is_filling(&self, stored: &Resource) -> bool {
+        self.running.contains_key(stored.key_prefix())
+    }
+
+    /// Serves the CRDs. One whose cache is still being filled keeps its former cache, which only controllers
+    /// and policies read meanwhile. Discovery and OpenAPI show its new versions at once.
     pub(super) async fn serve(
         &mut self,
         catalog: &Arc<Catalog>,
-        wanted: Vec<Wanted>,
+        mut resources: Vec<CustomResource>,
     ) -> Result<(), storage::Error> {
         // The fills that are not put back are no longer wanted, and end here.
         let mut earlier_fills = std::mem::take(&mut self.running);
-        let mut resources = Vec::with_capacity(wanted.len());
         let mut filled = Vec::new();
-        for Wanted { resource, is_terminating } in wanted {
-            let prefix = resource.stored.key_prefix().to_owned();
-            // A terminating CRD must reject creates before its objects are deleted.
-            let can_wait = !is_terminating && needs_long_fill(catalog, &resource.stored);
-            let Some(before) = self.served.get(&prefix).filter(|_| can_wait) else {
-                resources.push(resource);
+        let before = catalog.now();
+        for CustomResource { stored, .. } in &mut resources {
+            let is_for_this_crd = |store: &ObjectStore| Arc::ptr_eq(&store.resource, stored);
+            let Some(former) = before.stores.of(stored).filter(|store| !is_for_this_crd(store))
+            else {
                 continue;
             };
-            // A fill cannot be interrupted, so one for an earlier change ends before the next starts.
-            let fill =
-                earlier_fills.remove(&prefix).unwrap_or_else(|| self.start(catalog, &resource));
-            let Some(result) = fill.result.get() else {
-                resources.push(before.clone());
-                self.running.insert(prefix, fill);
-                continue;
+            let prefix = stored.key_prefix().to_owned();
+            let earlier = earlier_fills.remove(&prefix);
+            let fill = match earlier.as_ref().and_then(|fill| fill.store.get()) {
+                Some(store) if is_for_this_crd(store) => {
+                    filled.push(Arc::clone(store));
+                    continue;
+                }
+                Some(_) => self.start(catalog, stored),
+                // A fill cannot be interrupted, so one for an earlier change ends before the next starts.
+                None => earlier.unwrap_or_else(|| {
+                    retire(former);
+                    self.start(catalog, stored)
+                }),
             };
-            filled.push(result.clone()?);
-            if !Arc::ptr_eq(&fill.resource.stored, &resource.stored) {
-                self.running.insert(prefix, self.start(catalog, &resource));
-            }
-            resources.push(fill.resource);
+            self.running.insert(prefix, fill);
+            *stored = Arc::clone(&former.resource);
         }
-        serve_with_stores(catalog, &resources, &filled).await?;
-        let by_prefix =
-            |resource: CustomResource| (resource.stored.key_prefix().to_owned(), resource);
-        self.served = resources.into_iter().map(by_prefix).collect();
-        Ok(())
+        serve_with_stores(catalog, &resources, &filled).await
     }
 
-    fn start(&self, catalog: &Arc<Catalog>, resource: &CustomResource) -> Fill {
-        let result = Arc::new(OnceLock::new());
+    fn start(&self, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> Fill {
+        let store = Arc::new(OnceLock::new());
         let task = tokio::spawn({
             let catalog = Arc::clone(catalog);
-            let stored = Arc::clone(&resource.stored);
-            let result = Arc::clone(&result);
+            let stored = Arc::clone(stored);
+            let store = Arc::clone(&store);
             let ended = Arc::clone(&self.ended);
             async move {
-                let store = open_store(&catalog, &stored).await;
-                result.get_or_init(|| store);
+                let opened = open_with_retries(&catalog, &stored).await;
+                store.get_or_init(|| opened);
                 ended.notify_one();
             }
         });
-        Fill { resource: resource.clone(), result, _task: AbortOnDropHandle::new(task) }
+        Fill { store, _task: AbortOnDropHandle::new(task) }
     }
 }
 
-/// Whether a resource replaces one whose cache is large.
-fn needs_long_fill(catalog: &Catalog, stored: &Arc<Resource>) -> bool {
-    catalog.peek().stores.of(stored).is_some_and(|store| {
-        let (_, bytes) = store.cache.size();
-        !Arc::ptr_eq(&store.resource, stored) && bytes > AWAITED_BYTES_MAX
-    })
+async fn open_with_retries(catalog: &Catalog, stored: &Arc<Resource>) -> Arc<ObjectStore> {
+    loop {
+        match open_store(catalog, stored).await {
+            Ok(store) => return store,
+            Err(error) => {
+                let resource = stored.key_prefix();
+                tracing::error!(%error, resource, "the objects of a changed CRD could not be read");
+            }
+        }
+        tokio::time::sleep(RETRY).await;
+    }
 }
 
 #[cfg(test)]
@@ -129,14 +129,8 @@ mod tests {
         Compiled::new(&crd).unwrap().serve(false)
     }
 
-    fn wanted(resources: &[&CustomResource], is_terminating: bool) -> Vec<Wanted> {
-        let want =
-            |resource: &&CustomResource| Wanted { resource: (*resource).clone(), is_terminating };
-        resources.iter().map(want).collect()
-    }
-
     #[tokio::test]
-    async fn another_crd_is_served_while_a_large_cache_is_filled() {
+    async fn another_crd_is_served_while_a_cache_is_filled() {
         let backend: Arc<dyn Backend> = Arc::new(Memory::new());
         let built_in = Resources::built_in(&RuntimeConfig::default());
         let catalog = Catalog::open(&backend, built_in, AboutServer::default()).await.unwrap();
@@ -147,29 +141,32 @@ mod tests {
         };
         let mut fills = Fills::default();
         let old = compiled("a.example");
-        fills.serve(&catalog, wanted(&[&old], false)).await.unwrap();
-        let large = json!({ "apiVersion": "a.example/v1", "kind": "Widget",
-            "metadata": { "name": "w" }, "spec": { "color": "x".repeat(2 << 20) } });
+        fills.serve(&catalog, vec![old.clone()]).await.unwrap();
+        let widget =
+            json!({ "apiVersion": "a.example/v1", "kind": "Widget", "metadata": { "name": "w" } });
         let key = old.stored.key("n", "w");
-        store_of(&old).unwrap().create(&key, &large, Default::default()).await.unwrap();
+        store_of(&old).unwrap().create(&key, &widget, Default::default()).await.unwrap();
+        let watch = store_of(&old).unwrap().cache.subscribe_with_state();
 
         let [changed, other] = ["a.example", "b.example"].map(compiled);
-        fills.serve(&catalog, wanted(&[&changed, &other], false)).await.unwrap();
-        assert!(store_of(&old).is_some() && store_of(&other).is_some());
+        fills.serve(&catalog, vec![changed.clone(), other.clone()]).await.unwrap();
+        assert!(fills.is_filling(&changed.stored) && store_of(&old).is_some());
+        assert!(!fills.is_filling(&other.stored) && store_of(&other).is_some());
+        assert!(watch.events.is_closed(), "it would show objects as the former schema prunes them");
+        let listed =
+            Arc::clone(catalog.peek().resources.find("a.example", "v1", "widgets").unwrap());
+        assert!(Arc::ptr_eq(&listed, &changed.served[0]));
 
-        // A second change waits for the fill of the first.
+        // The cache of a change that has been overtaken is never served.
         let changed_again = compiled("a.example");
-        for next in [&changed, &changed_again] {
+        for is_second_fill in [false, true] {
             while !fills.has_one_ended() {
                 fills.one_ends().await;
             }
-            fills.serve(&catalog, wanted(&[&changed_again, &other], false)).await.unwrap();
-            assert!(store_of(next).unwrap().cache.peek(&key).is_some());
+            fills.serve(&catalog, vec![changed_again.clone(), other.clone()]).await.unwrap();
+            assert!(store_of(&changed).is_none());
+            assert_eq!(fills.is_filling(&changed.stored), !is_second_fill);
         }
-        assert!(!fills.has_one_ended());
-
-        let terminating = compiled("a.example");
-        fills.serve(&catalog, wanted(&[&terminating], true)).await.unwrap();
-        assert!(store_of(&terminating).is_some());
+        assert!(store_of(&changed_again).unwrap().cache.peek(&key).is_some());
     }
 }

@@ -10,9 +10,10 @@ use openapi::digest::sha512_hex;
 use serde_json::{Value, json};
 use storage::Revision;
 
-use super::fills::Wanted;
+use super::fills::Fills;
 use super::names::NameIndex;
-use registry::catalog::Catalog;
+use registry::catalog::{Catalog, CustomResource};
+use registry::internal::crd_changes::CrdState;
 use registry::objects::{ObjectEntry, metadata};
 use registry::resources::Resource;
 use registry::resources::custom::Compiled;
@@ -22,11 +23,18 @@ pub(super) struct CachedCrd {
     /// The CRD without its versions and managedFields, which are nearly all of its size.
     pub(super) summary: Value,
     modified: Revision,
+    state: CrdState,
     /// `None` inside if it cannot be served.
     compiled: Option<(Basis, Option<Arc<Compiled>>)>,
-    served: Option<Wanted>,
+    served: Option<Served>,
     /// Whether its objects are deleted and no new ones can be created.
     pub(super) is_empty: bool,
+}
+
+/// A CRD as it should be served.
+struct Served {
+    resource: CustomResource,
+    is_terminating: bool,
 }
 
 /// A digest of the inputs of compilation: a CRD is recompiled only when they change.
@@ -76,6 +84,10 @@ impl CachedCrd {
         self.compiled.as_ref().and_then(|(_, compiled)| compiled.as_ref())
     }
 
+    pub(super) fn is_filling(&self, fills: &Fills) -> bool {
+        self.served.as_ref().is_some_and(|served| fills.is_filling(&served.resource.stored))
+    }
+
     /// Whether to serve it: not once it is empty and only the cleanup finalizer remains.
     fn is_wanted(&self) -> bool {
         let alone = metadata::finalizers(&self.summary).iter().all(|name| name == CLEANUP);
@@ -83,8 +95,8 @@ impl CachedCrd {
     }
 }
 
-/// All CRDs by name. The work for a change does not depend on how many there are, but for the two
-/// lists in [`Self::refresh`] and [`Self::served`].
+/// All CRDs by name. The work for a change does not depend on how many there are, but for the
+/// lists in [`Self::refresh`], [`Self::served`] and [`Self::in_force`].
 #[derive(Default)]
 pub(super) struct CrdCache {
     all: BTreeMap<String, CachedCrd>,
@@ -169,6 +181,7 @@ impl CrdCache {
         let mut known = CachedCrd {
             summary: summary(&crd),
             modified,
+            state: CrdState::of(&crd, modified),
             compiled: None,
             served: None,
             is_empty: false,
@@ -256,7 +269,7 @@ impl CrdCache {
             let Some(compiled) = known.compiled() else { continue };
             if known.served.as_ref().is_none_or(|served| served.is_terminating != terminating) {
                 let resource = compiled.serve(terminating);
-                known.served = Some(Wanted { resource, is_terminating: terminating });
+                known.served = Some(Served { resource, is_terminating: terminating });
                 changed = true;
             }
         }
@@ -264,9 +277,15 @@ impl CrdCache {
     }
 
     /// The resources to serve.
-    pub(super) fn served(&self) -> Vec<Wanted> {
+    pub(super) fn served(&self) -> Vec<CustomResource> {
         let served = self.all.values().filter_map(|known| known.served.as_ref());
-        served.cloned().collect()
+        served.map(|served| served.resource.clone()).collect()
+    }
+
+    /// The states of all CRDs, except those whose cache is still being filled.
+    pub(super) fn in_force(&self, fills: &Fills) -> BTreeMap<String, CrdState> {
+        let in_force = self.all.iter().filter(|(_, known)| !known.is_filling(fills));
+        in_force.map(|(name, known)| (name.clone(), known.state.clone())).collect()
     }
 
     /// Makes the next pass retry after serving failed.
@@ -346,13 +365,13 @@ mod tests {
         terminating["status"]["conditions"].as_array_mut().unwrap().push(condition);
         known.observe(NAME, terminating, Revision(11), &catalog).await;
         assert!(known.update_served());
-        assert!(Arc::ptr_eq(&known.served()[0].resource.stored, &first[0].resource.stored));
+        assert!(Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
 
         let mut other = definition();
         other["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"] = json!("New.");
         known.observe(NAME, other, Revision(12), &catalog).await;
         assert!(known.update_served());
-        assert!(!Arc::ptr_eq(&known.served()[0].resource.stored, &first[0].resource.stored));
+        assert!(!Arc::ptr_eq(&known.served()[0].stored, &first[0].stored));
     }
 
     #[tokio::test]

@@ -26,6 +26,7 @@ use crate::isolation::unless_rejected;
 use fills::Fills;
 use known::{CachedCrd, CrdCache};
 use registry::Subresource;
+use registry::internal::crd_changes;
 use registry::objects::{Object, metadata};
 use registry::write::UpdatedObject;
 
@@ -174,6 +175,7 @@ impl Controller {
             swapped?;
             self.served.notify_one();
         }
+        crd_changes::set_in_force(catalog, self.known.in_force(&self.fills));
         Ok(())
     }
 
@@ -191,7 +193,8 @@ impl Controller {
 
     /// Starts the cleanup of terminating CRDs, and removes the finalizer of empty ones.
     async fn clean_up(&mut self) {
-        for name in self.known.unfinished(CachedCrd::awaits_cleanup) {
+        let is_due = |known: &CachedCrd| known.awaits_cleanup() && !known.is_filling(&self.fills);
+        for name in self.known.unfinished(is_due) {
             let Some(known) = self.known.get(&name) else { continue };
             if known.is_empty {
                 if let Err(error) = cleanup::remove_finalizer(&self.crds, &name).await {

@@ -99,6 +99,12 @@ impl CachedMetadata {
         Self { resource_version, whole: OnceLock::new(), ..self.copy() }
     }
 
+    /// `metadata.generation`, without parsing and keeping the other fields.
+    pub(crate) fn read_generation(&self) -> i64 {
+        let members = str::from_utf8(&self.json).ok().and_then(Members::parse);
+        members.map_or(0, |members| members.read("generation"))
+    }
+
     fn parse(&self) -> Box<ObjectMeta> {
         let stored = serde_json::from_slice(&self.json).unwrap_or_default();
         Box::new(ObjectMeta { resource_version: self.resource_version.clone(), ..stored })

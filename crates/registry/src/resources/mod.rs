@@ -15,6 +15,7 @@ mod strategy;
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use api::decode::{Decoded, Tree};
 use api::schema::TypeDef;
@@ -86,6 +87,8 @@ pub struct Resource {
     pub(crate) shows_stored_metadata: bool,
     /// Whether it is a version of a CRD with the same schema as the storage version.
     pub(crate) has_storage_schema: bool,
+    /// Set once its CRD has changed or is gone. All versions of one compiled CRD share it.
+    is_outdated: Arc<AtomicBool>,
     api_version: String,
     key_prefix: String,
 }
@@ -167,6 +170,7 @@ impl Resource {
             columns: None,
             shows_stored_metadata: false,
             has_storage_schema: false,
+            is_outdated: Arc::default(),
             has_status: described.subresources.iter().any(|sub| sub.name == "status"),
             key_prefix: key_prefix(&stored_group, &described.plural),
             layout,
@@ -181,6 +185,15 @@ impl Resource {
             described,
             api_version,
         }
+    }
+
+    pub(crate) fn is_outdated(&self) -> bool {
+        self.is_outdated.load(Ordering::SeqCst)
+    }
+
+    /// Sets this for all versions of its CRD.
+    pub(crate) fn set_outdated(&self, is_outdated: bool) {
+        self.is_outdated.store(is_outdated, Ordering::SeqCst);
     }
 
     /// Its group and version, as in `apiVersion`.

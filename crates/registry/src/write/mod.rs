@@ -35,7 +35,7 @@ use storage::cache::Freshness;
 use crate::admission::{Attributes, Operation, Recorder};
 use crate::objects::{Object, ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
-use crate::{Registry, Subresource, conversion, errors};
+use crate::{Registry, Subresource, conversion, crd_changes, errors};
 
 pub use conversions::Conversions;
 pub use delete::{Deleted, Deleter, Deletion};
@@ -226,6 +226,11 @@ impl<'c> WriteContext<'c> {
             Some(old) => old.get("status").cloned(),
         };
         put_status(object, status);
+    }
+
+    /// Fails with a 429 if the resource's CRD has changed since the write began.
+    async fn confirm_crd(&self) -> Result<(), Status> {
+        crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store).await
     }
 
     /// Reads an object consistently, and converts it to the request's version.

@@ -328,6 +328,7 @@ impl<'c> WriteContext<'c> {
         metadata::set(&mut object, "selfLink", Value::Null);
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
+            self.confirm_crd().await?;
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(Decision::Remove(object, raw));
         }
@@ -337,6 +338,8 @@ impl<'c> WriteContext<'c> {
         let is_unchanged = !is_converted && changed_raw.is_empty() && object == *live;
         let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
+            // The change may have been pruned by a former schema, or a new storage version may need a write.
+            self.confirm_crd().await?;
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let request = self.attributes(self.name, Some(live));
@@ -346,6 +349,7 @@ impl<'c> WriteContext<'c> {
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
+        self.confirm_crd().await?;
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }

@@ -80,6 +80,7 @@ impl Watcher {
             }
             _ => cache.subscribe_matching_with_state(filter),
         };
+        registry::internal::crd_changes::end_watches_if_retired(&self.store);
         Ok((subscription, resets))
     }
 

@@ -12,6 +12,7 @@ pub mod testing;
 mod versions;
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use api::schema::TypeDef;
 use codec::internal::Projection;
@@ -113,6 +114,7 @@ impl Compiled {
             storage,
             webhook: webhook.as_ref(),
             awaits_ca_bundle,
+            is_outdated: &Arc::default(),
             terminating: false,
         };
         let stored = Arc::new(builder.resource(storage));
@@ -132,6 +134,7 @@ impl Compiled {
                 storage,
                 webhook,
                 awaits_ca_bundle,
+                is_outdated: &stored.is_outdated,
                 terminating,
             };
             let versions = crd.versions.iter().filter(|version| version.served);
@@ -156,6 +159,7 @@ struct ResourceBuilder<'a> {
     storage: &'a Version,
     webhook: Option<&'a ConversionWebhook>,
     awaits_ca_bundle: bool,
+    is_outdated: &'a Arc<AtomicBool>,
     terminating: bool,
 }
 
@@ -194,6 +198,7 @@ impl ResourceBuilder<'_> {
         resource.awaits_ca_bundle = self.awaits_ca_bundle;
         resource.row_fields = Some(Arc::clone(self.row_fields));
         resource.columns = Some(columns);
+        resource.is_outdated = Arc::clone(self.is_outdated);
         resource.shows_stored_metadata = true;
         resource.has_storage_schema = is_same_schema(&version.schema, &self.storage.schema);
         resource

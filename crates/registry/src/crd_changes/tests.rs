@@ -1,0 +1,114 @@
+use std::pin::pin;
+use std::sync::Arc;
+
+use codec::raw::RawTexts;
+use features::Release;
+use futures_util::FutureExt as _;
+use serde_json::json;
+
+use super::*;
+use crate::Subresource;
+use crate::options::DeleteOptions;
+use crate::resources::custom::{Compiled, testing::definition};
+use crate::testing::TestCluster;
+use crate::write::{Deletion, UpdatedObject, WriteContext};
+
+const NAME: &str = "widgets.example.com";
+const PATIENCE: Duration = Duration::from_secs(15);
+
+/// Stores the CRD of widgets with this metadata, and returns what the controller would report once it is in force.
+async fn store_crd(catalog: &Catalog, metadata: Value) -> BTreeMap<String, CrdState> {
+    let served = catalog.now();
+    let crds = served.stores.find("apiextensions.k8s.io", "customresourcedefinitions").unwrap();
+    let mut crd = json!({ "kind": "CustomResourceDefinition",
+        "apiVersion": "apiextensions.k8s.io/v1", "metadata": metadata });
+    crd["metadata"]["name"] = json!(NAME);
+    let key = crds.resource.key("", NAME);
+    let stored = match crds.cache.peek(&key) {
+        Some(old) => crds.update(&key, &crd, RawTexts::default(), old.modified).await,
+        None => crds.create(&key, &crd, RawTexts::default()).await,
+    };
+    [(NAME.to_owned(), CrdState::of(&crd, stored.unwrap().modified))].into()
+}
+
+fn must_wait(catalog: &Catalog, plural: &str) -> bool {
+    wait_for_crd(catalog, "example.com", plural, PATIENCE).now_or_never().is_none()
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_requests_for_a_changed_crd_wait_until_it_is_in_force() {
+    let cluster = TestCluster::start().await;
+    let catalog = &cluster.registry.catalog;
+    set_in_force(catalog, BTreeMap::new());
+    for metadata in [
+        json!({ "uid": "a", "generation": 1 }),
+        json!({ "uid": "a", "generation": 2 }),
+        json!({ "uid": "b", "generation": 2 }),
+        json!({ "uid": "b", "generation": 2, "deletionTimestamp": "2026-01-01T00:00:00Z" }),
+    ] {
+        let states = store_crd(catalog, metadata.clone()).await;
+        let mut waiting = pin!(wait_for_crd(catalog, "example.com", "widgets", PATIENCE));
+        assert!(waiting.as_mut().now_or_never().is_none(), "{metadata}");
+        assert!(!must_wait(catalog, "gadgets"));
+        set_in_force(catalog, states);
+        waiting.await.unwrap();
+
+        let mut labelled = metadata;
+        labelled["labels"] = json!({ "a": "b" });
+        store_crd(catalog, labelled).await;
+        assert!(!must_wait(catalog, "widgets"));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_request_that_cannot_wait_any_longer_is_asked_to_retry() {
+    let cluster = TestCluster::start().await;
+    let catalog = &cluster.registry.catalog;
+    set_in_force(catalog, BTreeMap::new());
+    store_crd(catalog, json!({ "uid": "a", "generation": 1 })).await;
+    let wait = || wait_for_crd(catalog, "example.com", "widgets", PATIENCE);
+    let late = wait().await.unwrap_err();
+    assert_eq!((late.code, late.retry_after_seconds()), (429, Some(1)));
+
+    let mut waiting: Vec<_> = (0..WAITING_MAX).map(|_| Box::pin(wait())).collect();
+    assert!(waiting.iter_mut().all(|request| request.now_or_never().is_none()));
+    assert_eq!(wait().now_or_never().unwrap().unwrap_err().code, 429);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compile = || Compiled::in_release(&definition(), Release::LATEST).unwrap().serve(false);
+    let widget = |name: &str| {
+        json!({ "apiVersion": "example.com/v1", "kind": "Widget",
+            "metadata": { "name": name, "namespace": "n" } })
+    };
+    let old = compile();
+    registry.catalog.serve(std::slice::from_ref(&old)).await.unwrap();
+    let store = || Arc::clone(registry.served().stores.of(&old.stored).unwrap());
+    let old_store = store();
+    let key = old.stored.key("n", "a");
+    old_store.create(&key, &widget("a"), RawTexts::default()).await.unwrap();
+    registry.catalog.serve(&[compile()]).await.unwrap();
+
+    // A request finds its resource and its store at different times.
+    for store in [old_store, store()] {
+        let resource = &old.served[0];
+        let write = |name| WriteContext {
+            resource,
+            ..WriteContext::internal(&registry, &store, "test", ("n", name), Subresource::NONE)
+        };
+        let resize = |live: &Value| {
+            let mut object = live.clone();
+            object["spec"] = json!({ "size": 2 });
+            Ok(UpdatedObject { object, applied: false, uid: None })
+        };
+        let deletion = Deletion { registry: &registry, resource, store: &store };
+        let codes = [
+            write("").create(widget("b")).await.err(),
+            Box::pin(write("a").update(resize)).await.err(),
+            deletion.delete(&key, "a", &DeleteOptions::default()).await.err(),
+        ];
+        assert_eq!(codes.map(|status| status.map(|status| status.code)), [Some(429); 3]);
+    }
+}
