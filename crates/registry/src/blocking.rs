@@ -4,7 +4,7 @@ use tokio::sync::Semaphore;
 
 #[expect(deprecated, reason = "released paths")]
 pub use crate::compat::{LONG_BYTES_MIN, LONG_OBJECTS_MIN, drive};
-use crate::work::{self, Cost};
+use crate::work;
 
 /// Runs `work` on this thread. If it is long, the thread's other tasks move to another one, so that
 /// on two cores they need not wait for a list to be encoded.
@@ -15,7 +15,7 @@ pub fn run<T>(is_long: bool, work: impl FnOnce() -> T) -> T {
 /// Evaluates admission expressions, which may take seconds and much memory however small the object
 /// is. A request does so in a turn, and other callers two at a time.
 pub async fn evaluate<T>(expressions: impl FnOnce() -> T) -> T {
-    work::announce(Cost::LONG).await;
+    work::take_turn().await;
     if work::has_turn() {
         return expressions();
     }

@@ -88,6 +88,8 @@ pub struct Step {
     pub needs_turns: bool,
     /// Whether the thread's other tasks were moved to another thread.
     pub has_left_thread: bool,
+    /// Whether it has ended only to let others run, and can go on at once.
+    pub has_yielded: bool,
 }
 
 thread_local! {
@@ -114,7 +116,14 @@ impl Drop for Restore {
 /// Runs one step. `needs_turns` is what the previous step reported.
 pub fn run_step<T>(place: Place, needs_turns: bool, poll: impl FnOnce() -> T) -> (T, Step) {
     let has_left_thread = place == Place::Turn;
-    let begun = Step { place, planned: Cost::NONE, parsed_bytes: 0, needs_turns, has_left_thread };
+    let begun = Step {
+        place,
+        planned: Cost::NONE,
+        parsed_bytes: 0,
+        needs_turns,
+        has_left_thread,
+        has_yielded: false,
+    };
     let _restore = Restore(STEP.replace(Some(begun)));
     let output = run_blocking(has_left_thread, poll);
     (output, STEP.get().unwrap_or(begun))
@@ -146,6 +155,16 @@ pub async fn announce(cost: Cost) {
     }
 }
 
+/// Waits for a turn, but keeps the one that the step has. A write that gave its turn up halfway would
+/// hold its parsed object while others parse theirs, and the number of turns would not bound their memory.
+pub(crate) async fn take_turn() {
+    if has_turn() {
+        with_step(|step| step.needs_turns = true);
+    } else {
+        announce(Cost::LONG).await;
+    }
+}
+
 /// Lets others run before long work is repeated.
 pub(crate) async fn give_up_turn() {
     if has_turn() {
@@ -155,6 +174,7 @@ pub(crate) async fn give_up_turn() {
 
 /// Ends the current step. The next one follows when the thread has polled its sockets.
 pub async fn end_step() {
+    with_step(|step| step.has_yielded = true);
     tokio::task::yield_now().await;
 }
 
@@ -229,6 +249,19 @@ mod tests {
             }
         };
         assert_eq!(places(objects), [Place::Connection, Place::Turn, Place::Turn, Place::Turn]);
+    }
+
+    #[test]
+    fn a_large_write_keeps_its_turn_for_the_expressions_of_policies() {
+        for bytes in [1, 1 << 20] {
+            let write = async {
+                announce(Cost::parsing(bytes)).await;
+                for _ in 0..20 {
+                    assert!(crate::blocking::evaluate(has_turn).await);
+                }
+            };
+            assert_eq!(places(write), [Place::Connection, Place::Turn]);
+        }
     }
 
     #[test]

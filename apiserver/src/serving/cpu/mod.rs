@@ -3,9 +3,11 @@
 
 mod busy_users;
 mod jobs;
+mod queue;
 #[cfg(test)]
 mod tests;
 mod turns;
+mod usage;
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -13,11 +15,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use https::internal::LogLimit;
-use registry::internal::work::{self, Place};
+use registry::internal::work::{self, Place, Step};
 
 use self::busy_users::{BusyUsers, StepClock};
 pub(crate) use self::jobs::{Job, StreamJob};
-use self::turns::{Lane, Turns};
+use self::queue::{Lane, Progress};
+use self::turns::Turns;
+use crate::system::os::thread_cpu_time;
 use crate::telemetry::metrics::StallCounter;
 
 /// More turns at once would mostly add to the memory that large writes take.
@@ -27,7 +31,11 @@ const STALL_MIN: Duration = Duration::from_millis(100);
 
 /// The CPU of one server.
 pub(crate) struct Cpu {
-    turns: Turns,
+    /// For the filters and handlers.
+    request_turns: Turns,
+    /// For encoding and compressing responses. They have turns of their own because a list or a watch needs a short
+    /// step each time its client has read a chunk, and would wait for the end of some large write each time.
+    response_turns: Turns,
     busy_users: BusyUsers,
     stalls: StallCounter,
     stall_log: LogLimit,
@@ -37,29 +45,53 @@ impl Cpu {
     pub(crate) fn new(stalls: StallCounter) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         Self {
-            turns: Turns::new(cores.min(CORES_MAX)),
+            request_turns: Turns::new(cores.min(CORES_MAX)),
+            response_turns: Turns::new(cores.min(CORES_MAX)),
             busy_users: BusyUsers::default(),
             stalls,
             stall_log: LogLimit::new(),
         }
     }
 
-    /// Runs a part of a request. It starts on the connection's thread, and takes turns once it has
-    /// announced long work. Dropping this future stops the work before its next step.
-    pub(crate) async fn run<F: Future>(
+    /// Runs the filters and the handler of a request.
+    pub(crate) fn run<'a, F: Future>(
+        &'a self,
+        job: &'a impl Job,
+        future: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> {
+        self.run_in(&self.request_turns, job, future)
+    }
+
+    /// Encodes a response, or the next chunk of its body.
+    pub(crate) fn run_response<'a, F: Future>(
+        &'a self,
+        job: &'a impl Job,
+        future: Pin<&'a mut F>,
+    ) -> impl Future<Output = F::Output> {
+        self.run_in(&self.response_turns, job, future)
+    }
+
+    /// Starts a future on the connection's thread. It takes `turns` once it has announced long work.
+    /// Dropping this future stops the work before its next step.
+    async fn run_in<F: Future>(
         &self,
+        turns: &Turns,
         job: &impl Job,
         mut future: Pin<&mut F>,
     ) -> F::Output {
         let mut needs_turns = false;
+        let mut progress = Progress::New;
+        let mut ticket = None;
         loop {
             let is_long = needs_turns || self.is_busy(job);
             // A write that holds reservations makes others wait, so it must not wait itself.
             let must_queue = is_long && !job.is_committing();
             let mut turn = None;
             if must_queue {
-                turn = Some(Box::pin(self.turns.take(job.lane().unwrap_or_default())).await);
+                let lane = job.lane().unwrap_or_default();
+                turn = Some(Box::pin(turns.take(lane, progress, ticket.take())).await);
             }
+            ticket = None;
             let place = if is_long { Place::Turn } else { Place::Connection };
             // A turn lasts for one poll of the future. If that is pending, `step` waits without a
             // turn until the future is woken, and the loop then takes a new one.
@@ -68,8 +100,16 @@ impl Cpu {
                 if std::mem::replace(&mut has_polled, true) {
                     return Poll::Ready(None);
                 }
-                let _turn = turn.take();
-                self.step(job, place, &mut needs_turns, future.as_mut(), context).map(Some)
+                let timed_turn = turn.take().map(|turn| (turn, thread_cpu_time()));
+                let (polled, step) = self.step(job, place, needs_turns, future.as_mut(), context);
+                needs_turns = step.needs_turns;
+                if let Some((turn, before)) = timed_turn {
+                    let cpu_time = thread_cpu_time().saturating_sub(before);
+                    ticket = turn.end(cpu_time, step.has_yielded && polled.is_pending());
+                    // A request that now waits for its body has parsed nothing yet.
+                    progress = if needs_turns { Progress::Begun } else { Progress::New };
+                }
+                polled.map(Some)
             });
             if let Some(output) = step.await {
                 return output;
@@ -94,13 +134,12 @@ impl Cpu {
         &self,
         job: &impl Job,
         place: Place,
-        needs_turns: &mut bool,
+        needs_turns: bool,
         future: Pin<&mut F>,
         context: &mut Context<'_>,
-    ) -> Poll<F::Output> {
-        let clock = (!*needs_turns).then(StepClock::start);
-        let (polled, step) = work::run_step(place, *needs_turns, || future.poll(context));
-        *needs_turns = step.needs_turns;
+    ) -> (Poll<F::Output>, Step) {
+        let clock = (!needs_turns).then(StepClock::start);
+        let (polled, step) = work::run_step(place, needs_turns, || future.poll(context));
         if let Some(slow) = clock.and_then(StepClock::stop) {
             if let Some(lane) = job.lane() {
                 self.busy_users.charge(lane, slow.cpu_time);
@@ -109,7 +148,7 @@ impl Cpu {
                 self.report_stall(job, slow.elapsed, slow.cpu_time);
             }
         }
-        polled
+        (polled, step)
     }
 
     fn report_stall(&self, job: &impl Job, elapsed: Duration, cpu_time: Duration) {

@@ -12,6 +12,7 @@ use registry::resources::Resource;
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
+use super::turns::Turn;
 use super::{Lane, STALL_MIN};
 use crate::connections::{Arriving, Shutdown};
 use crate::serving::testing::{request, send, start, succeed};
@@ -51,6 +52,11 @@ async fn store_large_object(ready: &Ready, resource: &Resource) -> String {
 async fn is_served(ready: &Ready, request: Request<Arriving>) -> bool {
     let first_part = async { send(ready, request).await.into_body().frame().await };
     timeout(Duration::from_secs(1), first_part).await.is_ok()
+}
+
+fn take_all_turns(ready: &Ready) -> [Vec<Turn>; 2] {
+    let cpu = &ready.server.cpu;
+    [cpu.request_turns.take_all(), cpu.response_turns.take_all()]
 }
 
 async fn assert_short_requests_pass(ready: &Ready, holder: &str) {
@@ -132,7 +138,7 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
         }
     }
 
-    let all_turns = ready.server.cpu.turns.take_all();
+    let all_turns = take_all_turns(&ready);
     for request in requests {
         let sent = format!("{} {} {:?}", request.method(), request.uri(), request.headers());
         assert!(!is_served(&ready, request).await, "{sent} needed no turn");
@@ -149,9 +155,25 @@ async fn large_requests_wait_for_a_turn_while_leases_are_renewed() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_list_and_a_watch_that_have_begun_wait_for_no_write() {
+    let ready = start("", Shutdown::default()).await;
+    for name in ["a", "b", "c"] {
+        let map = json!({ "metadata": { "name": name }, "data": { "a": "x".repeat(300_000) } });
+        succeed(&ready, request("user", "POST", CONFIG_MAPS, &map)).await;
+    }
+    for query in ["", "?watch=1&timeoutSeconds=5"] {
+        let get = request("user", "GET", &format!("{CONFIG_MAPS}{query}"), &Value::Null);
+        let body = send(&ready, get).await.into_body();
+        let _turns_of_writes = ready.server.cpu.request_turns.take_all();
+        let body = timeout(Duration::from_secs(30), body.collect()).await.unwrap().unwrap();
+        assert!(body.to_bytes().len() > 900_000);
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn small_bodies_that_can_expand_wait_for_a_turn() {
     let ready = start("", Shutdown::default()).await;
-    let _all_turns = ready.server.cpu.turns.take_all();
+    let _all_turns = take_all_turns(&ready);
     let path = format!("{CONFIG_MAPS}/a?fieldManager=m");
     for (media_type, body, needs_turn) in [
         ("application/apply-patch+yaml", "a: &a [1]\nb: [*a, *a]", true),
@@ -170,7 +192,7 @@ async fn small_bodies_that_can_expand_wait_for_a_turn() {
 async fn a_busy_users_small_requests_take_turns_for_a_while() {
     let ready = start("", Shutdown::default()).await;
     let cpu = &ready.server.cpu;
-    let _all_turns = cpu.turns.take_all();
+    let _all_turns = take_all_turns(&ready);
     let list = |user| request(user, "GET", CONFIG_MAPS, &Value::Null);
     cpu.busy_users.charge(Lane::of("exempt", "admin"), Duration::from_secs(1));
     assert!(is_served(&ready, list("user")).await);

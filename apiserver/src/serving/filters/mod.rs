@@ -94,7 +94,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     unanswered.end();
 
     // Encoding a large response must not block the connection's thread. Announcing it as long work
-    // makes `cpu.run` wait for a turn on the CPU.
+    // makes it wait for a turn on the CPU.
     let is_long = outcome.as_ref().is_ok_and(|outcome| response::cost(&record, outcome).is_long());
     let completing = pin!(complete(server, &record, outcome, trail));
     let mut response = if is_long {
@@ -102,7 +102,7 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
             work::announce(Cost::LONG).await;
             completing.await
         });
-        server.cpu.run(&*record, in_a_turn).await
+        server.cpu.run_response(&*record, in_a_turn).await
     } else {
         completing.await
     };

@@ -60,7 +60,7 @@ pub(crate) async fn stream_if_large(
     let state = (sender, Arc::clone(cpu), StreamJob::of(request));
     // After an error or a panic the body gets no end mark, so the client sees that it is incomplete.
     let chunks = futures_util::stream::try_unfold(state, |(mut sender, cpu, job)| async move {
-        let chunk = cpu.run(&job, pin!(sender.next())).await?;
+        let chunk = cpu.run_response(&job, pin!(sender.next())).await?;
         io::Result::Ok(chunk.map(|chunk| (chunk, (sender, cpu, job))))
     });
     let mut response = with_body(record, 200, content_type, Body::from_stream(chunks));

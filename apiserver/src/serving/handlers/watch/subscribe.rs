@@ -51,7 +51,7 @@ impl Watcher {
         let state = Box::new((Stream::new(self, pending, seats, live, faults), cpu, job));
         Ok(futures_util::stream::unfold(state, |mut state| async move {
             let (stream, cpu, job) = &mut *state;
-            let chunk = cpu.run(job, pin!(stream.next())).await?;
+            let chunk = cpu.run_response(job, pin!(stream.next())).await?;
             Some((chunk, state))
         }))
     }

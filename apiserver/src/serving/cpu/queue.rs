@@ -1,0 +1,287 @@
+//! Decides who gets the next turn. It is pure: `turns` owns the lock and the clock.
+//!
+//! 1. Among priority levels, and then among the users of that level, the one with the fewest running turns
+//!    goes first. Among equals, the one that has lately used the least CPU time does.
+//! 2. A user's work that has begun goes before that user's new work. Otherwise the order is that of arrival.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::usage::Usage;
+
+/// A step cannot be interrupted. So that a level need not wait for another level's step to end, a
+/// level that has no turn may take one of these although all cores are in use.
+const SPARE_TURNS_OF_LEVELS: usize = 4;
+/// The same for a user who has no turn, while other users of the same level have all of them.
+const SPARE_TURNS_OF_USERS: usize = 1;
+/// How often the users and levels whose CPU time no longer counts are removed.
+const FORGET_INTERVAL: Duration = Duration::from_secs(1);
+
+/// A user in a priority level.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Lane {
+    level: u64,
+    user: u64,
+}
+
+impl Lane {
+    pub(super) fn of(level: &str, user: &str) -> Self {
+        let hash = |name: &str| {
+            let mut hasher = DefaultHasher::new();
+            name.hash(&mut hasher);
+            hasher.finish()
+        };
+        Self { level: hash(level), user: hash(user) }
+    }
+}
+
+/// Whether work has had a turn already. If so, it may hold parsed objects, which should be freed soon.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    New,
+    Begun,
+}
+
+pub(super) struct Queue<Waiter> {
+    cores: usize,
+    running: usize,
+    levels: BTreeMap<u64, Level<Waiter>>,
+    last_forgotten: Instant,
+}
+
+struct Level<Waiter> {
+    share: Share,
+    users: BTreeMap<u64, User<Waiter>>,
+}
+
+struct User<Waiter> {
+    share: Share,
+    begun: VecDeque<Waiter>,
+    new: VecDeque<Waiter>,
+}
+
+/// What a level or a user has of the CPU.
+struct Share {
+    running: usize,
+    waiting: usize,
+    usage: Usage,
+}
+
+impl Share {
+    fn new(now: Instant) -> Self {
+        Self { running: 0, waiting: 0, usage: Usage::none(now) }
+    }
+
+    /// The lowest goes first.
+    fn rank(&self) -> (usize, Usage) {
+        (self.running, self.usage)
+    }
+
+    fn matters(&self, now: Instant) -> bool {
+        self.running > 0 || self.waiting > 0 || !self.usage.is_forgotten(now)
+    }
+}
+
+impl<Waiter> Queue<Waiter> {
+    pub(super) fn new(cores: usize, now: Instant) -> Self {
+        Self { cores, running: 0, levels: BTreeMap::new(), last_forgotten: now }
+    }
+
+    /// Starts a turn if there is room for it. That overtakes nobody, because no waiter has room.
+    pub(super) fn try_start(&mut self, lane: Lane, now: Instant) -> bool {
+        let (cores, running) = (self.cores, self.running);
+        let (level, user) = self.entry(lane, now);
+        let has_room = running < turns_max(cores, running, level, user.share.running);
+        if has_room {
+            level.running += 1;
+            user.share.running += 1;
+            self.running += 1;
+        }
+        has_room
+    }
+
+    pub(super) fn enqueue(&mut self, lane: Lane, progress: Progress, waiter: Waiter, now: Instant) {
+        let (level, user) = self.entry(lane, now);
+        level.waiting += 1;
+        user.share.waiting += 1;
+        match progress {
+            Progress::New => user.new.push_back(waiter),
+            Progress::Begun => user.begun.push_back(waiter),
+        }
+    }
+
+    pub(super) fn has_waiters(&self) -> bool {
+        self.levels.values().any(|level| level.share.waiting > 0)
+    }
+
+    /// Ends a turn. Then call [`Self::start_next`] until it returns `None`.
+    pub(super) fn finish(&mut self, lane: Lane, cpu_time: Duration, now: Instant) {
+        self.running -= 1;
+        let (level, user) = self.entry(lane, now);
+        for share in [level, &mut user.share] {
+            share.running -= 1;
+            share.usage.add(cpu_time, now);
+        }
+        if now - self.last_forgotten >= FORGET_INTERVAL {
+            self.last_forgotten = now;
+            self.levels.retain(|_, level| {
+                level.users.retain(|_, user| user.share.matters(now));
+                !level.users.is_empty() || level.share.matters(now)
+            });
+        }
+    }
+
+    /// Starts the turn of the next waiter, if there is room for one.
+    pub(super) fn start_next(&mut self, now: Instant) -> Option<(Lane, Waiter)> {
+        let waiting_levels = self.levels.iter().filter(|(_, level)| level.share.waiting > 0);
+        let candidates = waiting_levels.filter_map(|(key, level)| {
+            let (user, share) = level.next_user()?;
+            let limit = turns_max(self.cores, self.running, &level.share, share.running);
+            (self.running < limit).then_some((level.share.rank(), Lane { level: *key, user }))
+        });
+        let (_, lane) = candidates.min()?;
+        let (level, user) = self.entry(lane, now);
+        let waiter = user.begun.pop_front().or_else(|| user.new.pop_front())?;
+        for share in [level, &mut user.share] {
+            share.waiting -= 1;
+            share.running += 1;
+        }
+        self.running += 1;
+        Some((lane, waiter))
+    }
+
+    /// The share of a lane's level, and its user.
+    fn entry(&mut self, lane: Lane, now: Instant) -> (&mut Share, &mut User<Waiter>) {
+        let new_level = || Level { share: Share::new(now), users: BTreeMap::new() };
+        let new_user =
+            || User { share: Share::new(now), begun: VecDeque::new(), new: VecDeque::new() };
+        let level = self.levels.entry(lane.level).or_insert_with(new_level);
+        (&mut level.share, level.users.entry(lane.user).or_insert_with(new_user))
+    }
+}
+
+impl<Waiter> Level<Waiter> {
+    fn next_user(&self) -> Option<(u64, &Share)> {
+        let users = self.users.iter().map(|(key, user)| (*key, &user.share));
+        users.filter(|(_, share)| share.waiting > 0).min_by_key(|(_, share)| share.rank())
+    }
+}
+
+/// A user gets a turn while fewer than this many are running.
+fn turns_max(cores: usize, running: usize, level: &Share, turns_of_user: usize) -> usize {
+    if level.running == 0 {
+        cores + SPARE_TURNS_OF_USERS + SPARE_TURNS_OF_LEVELS
+    } else if turns_of_user == 0 && level.running == running {
+        cores + SPARE_TURNS_OF_USERS
+    } else {
+        cores
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MILLISECOND: Duration = Duration::from_millis(1);
+
+    fn lane(level: u64, user: u64) -> Lane {
+        Lane { level, user }
+    }
+
+    /// Simulates a minute in which each lane always has eight steps of so many milliseconds to do.
+    /// Returns how many seconds of turns each lane got.
+    fn seconds_of(cores: usize, lanes: &[(Lane, u32)]) -> Vec<f64> {
+        let start = Instant::now();
+        let mut queue = Queue::new(cores, start);
+        for (index, (lane, _)) in lanes.iter().enumerate() {
+            (0..8).for_each(|_| queue.enqueue(*lane, Progress::New, index, start));
+        }
+        let mut now = start;
+        let mut running: Vec<(Instant, usize)> = Vec::new();
+        let mut seconds = vec![0.0; lanes.len()];
+        while now < start + Duration::from_secs(60) {
+            while let Some((_, index)) = queue.start_next(now) {
+                running.push((now + lanes[index].1 * MILLISECOND, index));
+            }
+            running.sort();
+            let (end, index) = running.remove(0);
+            let (lane, milliseconds) = lanes[index];
+            now = end;
+            seconds[index] += (milliseconds * MILLISECOND).as_secs_f64();
+            queue.enqueue(lane, Progress::New, index, now);
+            queue.finish(lane, milliseconds * MILLISECOND, now);
+        }
+        seconds
+    }
+
+    fn assert_about_equal(seconds: &[f64]) {
+        let mean = seconds.iter().sum::<f64>() / seconds.len() as f64;
+        assert!(seconds.iter().all(|own| (own / mean - 1.0).abs() < 0.15), "{seconds:?}");
+    }
+
+    #[test]
+    fn users_get_equal_cpu_time_however_long_their_steps_are() {
+        let steps = [500, 500, 300, 100, 10, 5];
+        let lanes: Vec<_> = (0..).zip(steps).map(|(user, step)| (lane(1, user), step)).collect();
+        assert_about_equal(&seconds_of(2, &lanes));
+    }
+
+    #[test]
+    fn levels_get_equal_cpu_time_however_many_users_and_long_steps_they_have() {
+        let steps = [500, 500, 500, 500, 300, 300, 100, 10, 5];
+        let lanes: Vec<_> = (0..).zip(steps).map(|(level, step)| (lane(level, 1), step)).collect();
+        assert_about_equal(&seconds_of(1, &lanes));
+
+        let lanes = [(lane(1, 1), 200), (lane(1, 2), 200), (lane(1, 3), 200), (lane(2, 1), 5)];
+        let seconds = seconds_of(2, &lanes);
+        assert_about_equal(&[seconds[..3].iter().sum(), seconds[3]]);
+    }
+
+    #[test]
+    fn a_level_or_a_user_without_a_turn_does_not_wait_for_anothers_step() {
+        let now = Instant::now();
+        let mut queue = Queue::<()>::new(2, now);
+        let [alice, bob, carol, other_level] = [lane(1, 1), lane(1, 2), lane(1, 3), lane(2, 1)];
+        let lanes = [alice, alice, alice, bob, bob, carol, other_level, other_level];
+        let started = lanes.map(|lane| queue.try_start(lane, now));
+        assert_eq!(started, [true, true, false, true, false, false, true, false]);
+    }
+
+    #[test]
+    fn work_that_has_begun_goes_before_its_users_new_work() {
+        let now = Instant::now();
+        let mut queue = Queue::new(1, now);
+        for (progress, name) in [
+            (Progress::New, "first new"),
+            (Progress::Begun, "first begun"),
+            (Progress::New, "second new"),
+            (Progress::Begun, "second begun"),
+        ] {
+            queue.enqueue(lane(1, 1), progress, name, now);
+        }
+        let order = std::iter::from_fn(|| {
+            let (lane, name) = queue.start_next(now)?;
+            queue.finish(lane, MILLISECOND, now);
+            Some(name)
+        });
+        assert_eq!(
+            Vec::from_iter(order),
+            ["first begun", "second begun", "first new", "second new"]
+        );
+    }
+
+    #[test]
+    fn users_who_have_left_are_forgotten() {
+        let start = Instant::now();
+        let mut queue = Queue::<()>::new(1, start);
+        for second in 0..1000 {
+            let now = start + Duration::from_secs(second);
+            assert!(queue.try_start(lane(1, second), now));
+            queue.finish(lane(1, second), MILLISECOND, now);
+        }
+        assert!(queue.levels[&1].users.len() < 40);
+    }
+}

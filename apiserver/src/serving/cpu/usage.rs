@@ -1,0 +1,58 @@
+//! How much CPU time a user or a priority level has used lately.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+/// CPU time counts half as much after this long. It is longer than the longest steps take.
+const HALF_LIFE: Duration = Duration::from_secs(10);
+/// Everybody counts as having used this much.
+const USED_MIN: Duration = Duration::from_micros(100);
+
+/// Recent CPU time. Less use sorts first.
+///
+/// It is kept as the time at which it will have decayed to [`USED_MIN`]. All usage decays at the same rate, so
+/// these times compare as the amounts do, and need no update while time passes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Usage {
+    forgotten_at: Instant,
+}
+
+impl Usage {
+    pub(super) fn none(now: Instant) -> Self {
+        Self { forgotten_at: now }
+    }
+
+    pub(super) fn is_forgotten(self, now: Instant) -> bool {
+        self.forgotten_at <= now
+    }
+
+    pub(super) fn add(&mut self, cpu_time: Duration, now: Instant) {
+        let halvings_left = (self.forgotten_at - now).div_duration_f64(HALF_LIFE);
+        let multiple_of_min = halvings_left.exp2() + cpu_time.div_duration_f64(USED_MIN);
+        self.forgotten_at = now + HALF_LIFE.mul_f64(multiple_of_min.log2());
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The usage after steps, each given as the second at which it ended and its milliseconds.
+    fn after(start: Instant, steps: &[(u64, u64)]) -> Usage {
+        let mut usage = Usage::none(start);
+        for (second, milliseconds) in steps {
+            usage.add(Duration::from_millis(*milliseconds), start + Duration::from_secs(*second));
+        }
+        usage
+    }
+
+    #[test]
+    fn steps_add_up_and_count_half_after_ten_seconds() {
+        let start = Instant::now();
+        let used = after(start, &[(0, 300), (0, 500), (10, 100)]);
+        assert!(after(start, &[(10, 490)]) < used && used < after(start, &[(10, 510)]));
+        assert!(!used.is_forgotten(start + 6 * HALF_LIFE));
+        assert!(used.is_forgotten(start + 14 * HALF_LIFE));
+    }
+}
