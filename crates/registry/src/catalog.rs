@@ -188,11 +188,7 @@ impl Catalog {
             let mut candidates = before.stores.of(stored).into_iter().chain(opened);
             let store = match candidates.find(|store| Arc::ptr_eq(&store.resource, stored)) {
                 Some(store) => Arc::clone(store),
-                None => {
-                    // A CRD that was no longer served can come back unchanged, as after a restore of etcd.
-                    stored.set_outdated(false);
-                    self.opener.open(stored).await?
-                }
+                None => self.open_custom(stored).await?,
             };
             stores.add(store);
         }
@@ -201,6 +197,16 @@ impl Catalog {
         self.current.store(Arc::new(Served { resources, stores, documents }));
         self.retire_replaced(&before);
         Ok(())
+    }
+
+    /// Opens and fills the store of a custom resource.
+    pub(crate) async fn open_custom(
+        &self,
+        stored: &Arc<Resource>,
+    ) -> Result<Arc<ObjectStore>, Error> {
+        // A CRD that was no longer served can come back unchanged, as after a restore of etcd.
+        stored.set_outdated(false);
+        self.opener.open(stored).await
     }
 
     /// Retires replaced and removed stores. Their watches end after their pending events.

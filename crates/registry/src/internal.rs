@@ -52,7 +52,7 @@ pub async fn open_store(
     catalog: &Catalog,
     resource: &Arc<Resource>,
 ) -> Result<Arc<ObjectStore>, storage::Error> {
-    catalog.opener.open(resource).await
+    catalog.open_custom(resource).await
 }
 
 /// Like [`Catalog::serve`], with stores that were opened ahead.
@@ -71,7 +71,7 @@ pub async fn serve_with_stores(
 /// Keeps requests from being served with an older CRD.
 pub mod crd_changes {
     pub use crate::crd_changes::{
-        CrdState, WAIT_WITH_SEATS_MAX, end_watches_if_retired, retire, set_in_force, wait_for_crd,
+        CrdState, end_watches_if_retired, retire, set_in_force, wait_for_crd,
     };
 }
 

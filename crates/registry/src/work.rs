@@ -8,13 +8,17 @@
 use std::cell::Cell;
 use std::future::poll_fn;
 use std::ops::Add;
+use std::time::Duration;
 
 use storage::internal::run_blocking;
+use tokio::time::Instant;
 
 /// The most work that a step may plan on a connection's thread: about 2 ms.
 const SHORT_MAX: Cost = Cost(24 * 1024);
 /// The work after which a long step ends at the next object, so that others get their turn.
 const TURN_MAX: Cost = Cost(256 * 1024);
+/// The time after which a step that evaluates admission expressions ends before the next policy.
+const EVALUATING_MAX: Duration = Duration::from_millis(50);
 /// A step that has parsed this much stored JSON leaves its thread, even though it has no turn.
 const PARSED_BYTES_MAX: usize = 128 * 1024;
 
@@ -84,6 +88,7 @@ pub struct Step {
     place: Place,
     planned: Cost,
     parsed_bytes: usize,
+    evaluating_since: Option<Instant>,
     /// Whether the following steps need turns.
     pub needs_turns: bool,
     /// Whether the thread's other tasks were moved to another thread.
@@ -120,6 +125,7 @@ pub fn run_step<T>(place: Place, needs_turns: bool, poll: impl FnOnce() -> T) ->
         place,
         planned: Cost::NONE,
         parsed_bytes: 0,
+        evaluating_since: None,
         needs_turns,
         has_left_thread,
         has_yielded: false,
@@ -155,13 +161,19 @@ pub async fn announce(cost: Cost) {
     }
 }
 
-/// Waits for a turn, but keeps the one that the step has. A write that gave its turn up halfway would
-/// hold its parsed object while others parse theirs, and the number of turns would not bound their memory.
+/// Waits for a turn in which to evaluate expressions, but keeps the one that the step has for a while. A write
+/// that gives its turn up halfway holds its parsed object while others parse theirs, which costs memory.
 pub(crate) async fn take_turn() {
-    if has_turn() {
-        with_step(|step| step.needs_turns = true);
-    } else {
+    if !has_turn() {
         announce(Cost::LONG).await;
+    }
+    let has_lasted_long = with_step(|step| {
+        step.needs_turns = true;
+        step.evaluating_since.get_or_insert_with(Instant::now).elapsed() > EVALUATING_MAX
+    });
+    if has_lasted_long == Some(true) {
+        end_step().await;
+        with_step(|step| step.evaluating_since = Some(Instant::now()));
     }
 }
 
@@ -252,7 +264,17 @@ mod tests {
     }
 
     #[test]
-    fn a_large_write_keeps_its_turn_for_the_expressions_of_policies() {
+    fn slow_policies_let_others_run_between_them() {
+        let write = async {
+            for _ in 0..2 {
+                crate::blocking::evaluate(|| std::thread::sleep(2 * EVALUATING_MAX)).await;
+            }
+        };
+        assert_eq!(places(write), [Place::Connection, Place::Turn, Place::Turn]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_write_keeps_its_turn_for_the_expressions_of_policies() {
         for bytes in [1, 1 << 20] {
             let write = async {
                 announce(Cost::parsing(bytes)).await;

@@ -19,6 +19,12 @@ pub(crate) trait Job {
     /// Whether it is a write that holds reservations.
     fn is_committing(&self) -> bool;
 
+    /// Whether it consists of many separate writes. Those do not go before its user's other requests,
+    /// which would otherwise wait for the last of them.
+    fn is_many_writes(&self) -> bool {
+        false
+    }
+
     /// Names the request for the log.
     fn describe(&self) -> String;
 }
@@ -31,6 +37,10 @@ impl Job for Record {
 
     fn is_committing(&self) -> bool {
         self.is_committing()
+    }
+
+    fn is_many_writes(&self) -> bool {
+        self.info.get().is_some_and(|info| info.verb == "deletecollection")
     }
 
     fn describe(&self) -> String {

@@ -105,9 +105,11 @@ impl Cpu {
                 needs_turns = step.needs_turns;
                 if let Some((turn, before)) = timed_turn {
                     let cpu_time = thread_cpu_time().saturating_sub(before);
-                    ticket = turn.end(cpu_time, step.has_yielded && polled.is_pending());
-                    // A request that now waits for its body has parsed nothing yet.
-                    progress = if needs_turns { Progress::Begun } else { Progress::New };
+                    // A request that now waits for its body needs no turns, and has parsed nothing yet.
+                    let has_begun = needs_turns && !job.is_many_writes();
+                    progress = if has_begun { Progress::Begun } else { Progress::New };
+                    let goes_on = step.has_yielded && polled.is_pending();
+                    ticket = turn.end(cpu_time, goes_on.then_some(progress));
                 }
                 polled.map(Some)
             });

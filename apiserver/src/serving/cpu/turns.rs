@@ -89,15 +89,13 @@ impl Turn {
     ///
     /// Work that `goes_on` at once joins the queue before the turn is passed on. It would otherwise lose each
     /// turn to whoever waits, however little CPU time its own user has had.
-    pub(super) fn end(mut self, cpu_time: Duration, goes_on: bool) -> Option<Ticket> {
+    pub(super) fn end(mut self, cpu_time: Duration, goes_on: Option<Progress>) -> Option<Ticket> {
         self.cpu_time = cpu_time;
-        if !goes_on {
-            return None;
-        }
+        let progress = goes_on?;
         let mut queue = self.turns.0.lock();
         queue.has_waiters().then(|| {
             let (waiter, offered) = oneshot::channel();
-            queue.enqueue(self.lane, Progress::Begun, waiter, Instant::now());
+            queue.enqueue(self.lane, progress, waiter, Instant::now());
             Ticket(offered)
         })
     }
@@ -151,17 +149,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_user_with_short_steps_keeps_the_turn_while_a_heavier_user_waits() {
         let turns = Turns::new(1);
-        take(&turns, "alice").await.end(Duration::from_millis(100), false);
+        take(&turns, "alice").await.end(Duration::from_millis(100), None);
         let _another_users_step = take(&turns, "carol").await;
         let mut turn = take(&turns, "bob").await;
         let mut alice = Box::pin(take(&turns, "alice"));
         for _ in 0..3 {
             assert!(alice.as_mut().now_or_never().is_none());
-            let ticket = turn.end(Duration::from_millis(30), true);
+            let ticket = turn.end(Duration::from_millis(30), Some(Progress::Begun));
             let next = turns.take(Lane::of("level", "bob"), Progress::Begun, ticket);
             turn = next.now_or_never().unwrap();
         }
-        let _ticket = turn.end(Duration::from_millis(30), true);
+        let _ticket = turn.end(Duration::from_millis(30), Some(Progress::Begun));
         assert!(alice.now_or_never().is_some(), "bob has now had more CPU time");
     }
 

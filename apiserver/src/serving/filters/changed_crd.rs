@@ -5,13 +5,15 @@ use std::time::Duration;
 use api::status::Status;
 use auth::request_info::RequestInfo;
 use registry::catalog::Catalog;
-use registry::internal::crd_changes::{WAIT_WITH_SEATS_MAX, wait_for_crd};
+use registry::internal::crd_changes::wait_for_crd;
 use tokio::time::Instant;
 
 use crate::serving::handlers::{Place, Route};
 
 /// As long as a request with the default timeout may wait in a queue.
 const WAIT_MAX: Duration = Duration::from_secs(15);
+/// Requests for other resources need those seats.
+const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Whether a CRD may decide how the request is served. A path that is unknown now may name a CRD's new version.
 pub(super) fn may_have_crd(info: &RequestInfo, route: &Route) -> bool {

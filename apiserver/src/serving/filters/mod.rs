@@ -220,6 +220,8 @@ async fn admit_and_authorize(
         changed_crd::wait_without_seats(&server.catalog, &request.info, request.deadline)
             .await
             .inspect_err(|_| set_endpoint(&request.received.record, endpoint))?;
+        // Flow control must not count that wait as time in its queues.
+        phases.lap();
     }
     let seats = admit(server, &authenticated, endpoint, &mut phases).await?;
     // The check is repeated, because the user may now be an impersonated one, and the replica may have

@@ -21,11 +21,17 @@ pub(super) struct Fills {
     /// By key prefix.
     running: BTreeMap<String, Fill>,
     ended: Arc<Notify>,
+    has_started: bool,
 }
 
 struct Fill {
     store: Arc<OnceLock<Arc<ObjectStore>>>,
-    _task: AbortOnDropHandle<()>,
+    task: AbortOnDropHandle<()>,
+}
+
+enum Progress {
+    Running(Fill),
+    Done(Arc<ObjectStore>),
 }
 
 impl Fills {
@@ -38,7 +44,7 @@ impl Fills {
         self.running.values().any(|fill| fill.store.get().is_some())
     }
 
-    /// Whether the catalog still has this resource's former cache.
+    /// Whether this resource's cache is not ready yet.
     pub(super) fn is_filling(&self, stored: &Resource) -> bool {
         self.running.contains_key(stored.key_prefix())
     }
@@ -48,36 +54,72 @@ impl Fills {
     pub(super) async fn serve(
         &mut self,
         catalog: &Arc<Catalog>,
-        mut resources: Vec<CustomResource>,
+        wanted: Vec<CustomResource>,
     ) -> Result<(), storage::Error> {
         // The fills that are not put back are no longer wanted, and end here.
         let mut earlier_fills = std::mem::take(&mut self.running);
-        let mut filled = Vec::new();
         let before = catalog.now();
-        for CustomResource { stored, .. } in &mut resources {
-            let is_for_this_crd = |store: &ObjectStore| Arc::ptr_eq(&store.resource, stored);
-            let Some(former) = before.stores.of(stored).filter(|store| !is_for_this_crd(store))
-            else {
+        let mut resources = Vec::with_capacity(wanted.len());
+        let mut stores = Vec::new();
+        for resource in wanted {
+            let stored = &resource.stored;
+            let former = before.stores.of(stored);
+            if former.is_some_and(|store| Arc::ptr_eq(&store.resource, stored)) {
+                resources.push(resource);
                 continue;
-            };
-            let prefix = stored.key_prefix().to_owned();
-            let earlier = earlier_fills.remove(&prefix);
-            let fill = match earlier.as_ref().and_then(|fill| fill.store.get()) {
-                Some(store) if is_for_this_crd(store) => {
-                    filled.push(Arc::clone(store));
-                    continue;
-                }
-                Some(_) => self.start(catalog, stored),
-                // A fill cannot be interrupted, so one for an earlier change ends before the next starts.
-                None => earlier.unwrap_or_else(|| {
+            }
+            let fill = match (earlier_fills.remove(stored.key_prefix()), former) {
+                (Some(earlier), _) => self.resume(earlier, catalog, stored),
+                (None, Some(former)) => {
                     retire(former);
-                    self.start(catalog, stored)
-                }),
+                    Progress::Running(self.start(catalog, stored))
+                }
+                (None, None) => self.open_new(catalog, stored).await?,
             };
-            self.running.insert(prefix, fill);
-            *stored = Arc::clone(&former.resource);
+            match fill {
+                Progress::Done(store) => {
+                    stores.push(store);
+                    resources.push(resource);
+                }
+                Progress::Running(fill) => {
+                    self.running.insert(stored.key_prefix().to_owned(), fill);
+                    resources.extend(former.map(|former| CustomResource {
+                        stored: Arc::clone(&former.resource),
+                        served: resource.served,
+                    }));
+                }
+            }
         }
-        serve_with_stores(catalog, &resources, &filled).await
+        self.has_started = true;
+        serve_with_stores(catalog, &resources, &stores).await
+    }
+
+    /// Looks at a fill, which may be for an earlier change of the CRD.
+    fn resume(&self, fill: Fill, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> Progress {
+        let has_ended = fill.task.is_finished();
+        match fill.store.get() {
+            Some(store) if Arc::ptr_eq(&store.resource, stored) => {
+                Progress::Done(Arc::clone(store))
+            }
+            // A fill cannot be interrupted, so one for an earlier change ends before the next starts.
+            None if !has_ended => Progress::Running(fill),
+            // It was for an earlier change, or it has panicked.
+            _ => Progress::Running(self.start(catalog, stored)),
+        }
+    }
+
+    /// Opens the store of a new CRD, which seldom has objects. A failure stops a start of the server. Later
+    /// it must not hold up other CRDs, so the store is then opened in the background.
+    async fn open_new(
+        &self,
+        catalog: &Arc<Catalog>,
+        stored: &Arc<Resource>,
+    ) -> Result<Progress, storage::Error> {
+        match open_store(catalog, stored).await {
+            Ok(store) => Ok(Progress::Done(store)),
+            Err(_) if self.has_started => Ok(Progress::Running(self.start(catalog, stored))),
+            Err(error) => Err(error),
+        }
     }
 
     fn start(&self, catalog: &Arc<Catalog>, stored: &Arc<Resource>) -> Fill {
@@ -93,7 +135,7 @@ impl Fills {
                 ended.notify_one();
             }
         });
-        Fill { store, _task: AbortOnDropHandle::new(task) }
+        Fill { store, task: AbortOnDropHandle::new(task) }
     }
 }
 
@@ -103,7 +145,7 @@ async fn open_with_retries(catalog: &Catalog, stored: &Arc<Resource>) -> Arc<Obj
             Ok(store) => return store,
             Err(error) => {
                 let resource = stored.key_prefix();
-                tracing::error!(%error, resource, "the objects of a changed CRD could not be read");
+                tracing::error!(%error, resource, "the objects of a CRD could not be read");
             }
         }
         tokio::time::sleep(RETRY).await;

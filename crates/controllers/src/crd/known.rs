@@ -154,7 +154,9 @@ impl CrdCache {
                 self.observe(name, entry.object.value(resource), entry.modified, catalog).await;
             }
         }
-        if self.all.len() > stored.len() {
+        // Damaged CRDs have no name, so they hide a deletion from the count.
+        let has_damaged = self.all.contains_key("");
+        if has_damaged || self.all.len() > stored.len() {
             let names: BTreeSet<&String> =
                 stored.iter().map(|entry| &entry.object.metadata.name).collect();
             let deleted: Vec<String> =

@@ -12,14 +12,11 @@ use storage::Revision;
 use tokio::sync::{Semaphore, watch};
 
 use crate::catalog::Catalog;
-use crate::internal::is_damaged;
 use crate::objects::{ObjectEntry, ObjectStore, metadata};
 use crate::resources::Resource;
 
 /// How many requests may wait for CRDs at once. Most hold no seats, so nothing else limits them.
 const WAITING_MAX: usize = 1024;
-/// How long a request that holds seats may wait. Requests for other resources need those seats.
-pub const WAIT_WITH_SEATS_MAX: Duration = Duration::from_secs(1);
 
 /// Identifies one definition of a custom resource. A write to the CRD's status or labels makes no new one.
 #[derive(Debug, Clone)]
@@ -76,7 +73,8 @@ fn is_in_force(catalog: &Catalog, name: &str) -> bool {
         catalog.peek().stores.peek("apiextensions.k8s.io", "customresourcedefinitions", "", name);
     let states = catalog.crds_in_force.states.borrow();
     let Some(states) = &*states else { return true };
-    match (stored.filter(|stored| !is_damaged(&stored.object)), states.get(name)) {
+    // A damaged CRD is cached without its name, so the controller does not know it by that.
+    match (stored.filter(|stored| stored.object.metadata.name == name), states.get(name)) {
         (Some(stored), Some(state)) => state.is_that_of(&stored),
         (None, None) => true,
         (Some(_), None) | (None, Some(_)) => false,
@@ -109,7 +107,7 @@ pub async fn wait_for_crd(
 
 /// Checks, just before a write is committed, that the CRD has not changed since the write began. The
 /// object would otherwise be stored without the new fields, or in the former storage version.
-pub(crate) async fn confirm_crd(
+pub(crate) fn confirm_crd(
     catalog: &Catalog,
     resource: &Resource,
     store: &ObjectStore,
@@ -117,18 +115,29 @@ pub(crate) async fn confirm_crd(
     if resource.is_typed() {
         return Ok(());
     }
-    let group = &resource.kind.group;
-    let plural = &resource.described.plural;
-    let check = || {
-        if resource.is_outdated() || store.resource.is_outdated() {
-            return Err(has_changed(&format!("{plural}.{group}")));
-        }
-        Ok(())
-    };
-    check()?;
-    // The controller may not have looked at the change yet. It may also find that this definition still holds.
-    wait_for_crd(catalog, group, plural, WAIT_WITH_SEATS_MAX).await?;
-    check()
+    let name = name_of(resource);
+    // In this order, because the controller retires a definition before it reports the next one.
+    if is_in_force(catalog, &name) && !resource.is_outdated() && !store.resource.is_outdated() {
+        return Ok(());
+    }
+    Err(has_changed(&name))
+}
+
+/// Checks that the CRD has not begun to terminate since a create began. Its cleanup could miss the object.
+pub(crate) fn confirm_creatable(catalog: &Catalog, resource: &Resource) -> Result<(), Status> {
+    if resource.is_typed() {
+        return Ok(());
+    }
+    let served = catalog.peek();
+    let now = served.resources.of_kind(resource.api_version(), &resource.kind.kind);
+    match now.and_then(|now| now.strategy.creation_refusal()) {
+        Some(_) => Err(has_changed(&name_of(resource))),
+        None => Ok(()),
+    }
+}
+
+fn name_of(resource: &Resource) -> String {
+    [&resource.described.plural, ".", &resource.kind.group].concat()
 }
 
 /// Says that a store's CRD has changed or is gone. Writes that began with it fail, and its watches end.

@@ -112,3 +112,15 @@ async fn a_write_that_began_before_its_crd_changed_is_not_committed() {
         assert_eq!(codes.map(|status| status.map(|status| status.code)), [Some(429); 3]);
     }
 }
+
+#[tokio::test]
+async fn a_create_that_began_before_its_crd_was_deleted_is_not_committed() {
+    let TestCluster { registry, .. } = TestCluster::start().await;
+    let compiled = Compiled::in_release(&definition(), Release::LATEST).unwrap();
+    registry.catalog.serve(&[compiled.serve(true)]).await.unwrap();
+    let store = Arc::clone(registry.served().stores.of(compiled.stored()).unwrap());
+    let write = WriteContext::internal(&registry, &store, "test", ("n", ""), Subresource::NONE);
+    let widget =
+        json!({ "apiVersion": "example.com/v1", "kind": "Widget", "metadata": { "name": "a" } });
+    assert_eq!(write.create(widget).await.err().map(|status| status.code), Some(429));
+}

@@ -154,7 +154,6 @@ impl WriteContext<'_> {
         let created = loop {
             // The write consumes the object. Only a store with several replicas can need a retry.
             let for_retry = self.store.is_shared().then(|| stored.clone());
-            self.confirm_crd().await?;
             let reserved =
                 self.reserve_new(&request, &mut stored, unallocated_spec.clone()).await?;
             let created =

@@ -229,8 +229,8 @@ impl<'c> WriteContext<'c> {
     }
 
     /// Fails with a 429 if the resource's CRD has changed since the write began.
-    async fn confirm_crd(&self) -> Result<(), Status> {
-        crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store).await
+    fn confirm_crd(&self) -> Result<(), Status> {
+        crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)
     }
 
     /// Reads an object consistently, and converts it to the request's version.

@@ -9,6 +9,7 @@ use super::committing::Committing;
 use super::{WriteContext, WriteOptions};
 use crate::Registry;
 use crate::admission::{Attributes, Phase, Recorder, Reservation};
+use crate::crd_changes::confirm_creatable;
 
 /// The reservations of one write.
 pub(super) struct Reserved<'a> {
@@ -77,6 +78,11 @@ impl<'c> WriteContext<'c> {
         let taken = async {
             registry.admission.reserve(request, object, &mut held).await?;
             held.extend(registry.hooks.allocate(self, object, request.old).await?);
+            // Last, because taking the reservations can mean a long wait for a lock.
+            self.confirm_crd()?;
+            if request.old.is_none() {
+                confirm_creatable(&registry.catalog, self.resource)?;
+            }
             Ok(())
         };
         let taken = taken.await;

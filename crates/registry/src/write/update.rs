@@ -328,7 +328,7 @@ impl<'c> WriteContext<'c> {
         metadata::set(&mut object, "selfLink", Value::Null);
         keep_times_if_unchanged(live, &mut object);
         if self.should_delete(&object) {
-            self.confirm_crd().await?;
+            self.confirm_crd()?;
             self.preview_allocation(&mut object, Some(live)).await?;
             return Ok(Decision::Remove(object, raw));
         }
@@ -339,7 +339,7 @@ impl<'c> WriteContext<'c> {
         let may_equal_stored = is_converted && self.may_convert_to_stored(&object, live);
         if is_unchanged && !self.store.is_stale(key).await {
             // The change may have been pruned by a former schema, or a new storage version may need a write.
-            self.confirm_crd().await?;
+            self.confirm_crd()?;
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let request = self.attributes(self.name, Some(live));
@@ -349,8 +349,8 @@ impl<'c> WriteContext<'c> {
         }
         let mut stored = self.stored(object).await?;
         self.keep_unwritten(&mut stored, &existing.object);
-        self.confirm_crd().await?;
         if may_equal_stored && self.store.already_stores(key, existing.modified, &stored).await {
+            self.confirm_crd()?;
             return Ok(Decision::Respond(Written::Stored(Arc::clone(existing))));
         }
         let reserved = self.reserve(&request, &mut stored).await?;

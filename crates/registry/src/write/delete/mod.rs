@@ -170,8 +170,7 @@ impl Deletion<'_> {
                 return Ok(Deleted::Gone(self.unstored(self.resource.zero(), RawTexts::default())));
             }
 
-            crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)
-                .await?;
+            crate::crd_changes::confirm_crd(&self.registry.catalog, self.resource, self.store)?;
             // A pod is marked and removed in two writes. Both must happen even if the client leaves.
             let _committing = deleter.map(|deleter| Committing::begin(deleter.recorder));
             match self.try_delete(Attempt { key, entry: &entry, options, deleter }).await {
