@@ -7,6 +7,7 @@ mod connect;
 mod error;
 mod proxy;
 mod replicas;
+mod rotation;
 mod stream;
 #[cfg(test)]
 mod tests;
@@ -31,7 +32,7 @@ use rustls_pki_types::ServerName;
 pub use error::{Cause, Error, without_password};
 use proxy::Proxies;
 pub(crate) use replicas::Addresses;
-use replicas::Rotation;
+use rotation::Rotation;
 pub use token::Token;
 pub use verifier::{Identity, Roots, client_config};
 
@@ -41,13 +42,18 @@ const IDLE_MAX: Duration = Duration::from_secs(90);
 const IDLE_CONNECTIONS_MAX: usize = 25;
 /// The maximum number of requests in one call, counting redirects.
 const REQUESTS_MAX: usize = 10;
+/// How long a replica may take to respond, if its calls have no timeout of their own.
+const REPLICA_TIMEOUT: Duration = Duration::from_secs(30);
+
+type Pool = legacy::Client<connect::Connector, Full<Bytes>>;
 
 /// Calls servers whose certificates chain to the same roots. Clones share their connections.
 #[derive(Clone)]
 pub struct Client {
-    pool: legacy::Client<connect::Connector, Full<Bytes>>,
+    pool: Pool,
     response_bytes_max: usize,
     rotation: Arc<Rotation>,
+    replica_timeout: Duration,
 }
 
 /// A request extension: the address at which the host of the request's URL is reached.
@@ -85,13 +91,15 @@ impl Client {
         proxies: Proxies,
         response_bytes_max: usize,
     ) -> Self {
-        let pool = legacy::Client::builder(TokioExecutor::new())
-            .pool_timer(TokioTimer::new())
-            .pool_idle_timeout(IDLE_MAX)
-            .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
-            .http1_title_case_headers(true)
-            .build(connect::connector(tls, name, proxies));
-        Self { pool, response_bytes_max, rotation: Arc::default() }
+        let connector = connect::connector(tls, name, proxies);
+        let rotation = Arc::new(Rotation::new(connector.clone()));
+        let pool = pool(connector);
+        Self { pool, response_bytes_max, rotation, replica_timeout: REPLICA_TIMEOUT }
+    }
+
+    /// Says when the caller times out. A request that is dropped sooner is not its replica's fault.
+    pub(crate) fn timing_out_after(self, replica_timeout: Duration) -> Self {
+        Self { replica_timeout, ..self }
     }
 
     /// Sends a request, follows redirects and reads the whole response. The caller limits the time.
@@ -149,6 +157,15 @@ impl Client {
             Err(_) => Err(Cause::BodyCutOff),
         }
     }
+}
+
+fn pool(connector: connect::Connector) -> Pool {
+    legacy::Client::builder(TokioExecutor::new())
+        .pool_timer(TokioTimer::new())
+        .pool_idle_timeout(IDLE_MAX)
+        .pool_max_idle_per_host(IDLE_CONNECTIONS_MAX)
+        .http1_title_case_headers(true)
+        .build(connector)
 }
 
 /// The pool keys connections by the URL's host, so the address replaces it.

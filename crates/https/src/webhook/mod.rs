@@ -109,7 +109,9 @@ impl Webhook {
         let tls = client::client_config(roots(client_config)?, identity);
         let tls = tls.map_err(|error| ConfigError::Authorities(error.to_string()))?;
         let client = match target.service_name()? {
-            Some(name) => client::Client::for_service(tls, name, RESPONSE_BYTES_MAX),
+            Some(name) => {
+                client::Client::for_service(tls, name, RESPONSE_BYTES_MAX).timing_out_after(timeout)
+            }
             None => client::Client::for_url(tls, None, RESPONSE_BYTES_MAX),
         };
         Ok(Self { target, client, token, timeout })
