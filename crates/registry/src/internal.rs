@@ -22,6 +22,11 @@ pub fn is_damaged(object: &Object) -> bool {
     object.metadata.uid.is_empty()
 }
 
+/// Undoes a write once an outage of etcd is over.
+pub mod undo {
+    pub use crate::objects::undo::{after_outage, finished, restore_status};
+}
+
 /// The parts of an object that can be taken from its text.
 pub mod parts {
     pub use crate::objects::parts::{

@@ -26,6 +26,7 @@ mod process;
 mod random;
 mod real_cluster;
 mod releases;
+mod retries;
 mod run;
 mod run_environment;
 mod sequences;

@@ -12,8 +12,9 @@ use api::time::Timestamp;
 use futures_util::future::BoxFuture;
 use kinds::admission::quota::{Amounts, Counted, added, charge, concerns};
 use registry::admission::{Admitting, Attributes, Phase, Plugin, Reservation};
-use registry::objects::{ObjectStore, metadata};
-use registry::write::{UpdatedObject, WriteContext};
+use registry::internal::undo;
+use registry::objects::{ObjectEntry, ObjectStore, metadata};
+use registry::write::{UpdatedObject, WriteContext, Written};
 use registry::{Registry, Subresource, errors};
 use serde_json::Value;
 use storage::cache::Freshness;
@@ -132,6 +133,7 @@ impl Plugin for ResourceQuota {
             let lock = self.0.lock(namespace).await;
             let synced = store.cache.wait_until(Freshness::Consistent).await;
             synced.map_err(|error| errors::read(&error))?;
+            undo::finished(store).await;
             let guard = guard();
             // Nothing is charged until all quotas are known to have room.
             let mut due = Vec::new();
@@ -163,11 +165,13 @@ impl Plugin for ResourceQuota {
                     // The write fails on the same guard, and is tried again.
                     break;
                 }
-                if let Err(status) = written {
-                    charged.cancel(registry).await;
-                    return Err(status);
+                match written {
+                    Ok(quota) => charged.charges.extend(quota.map(|it| (it, delta.clone()))),
+                    Err(status) => {
+                        charged.cancel(registry).await;
+                        return Err(status);
+                    }
                 }
-                charged.charges.push((name, delta.clone()));
             }
             Ok(Some(charged as _))
         })
@@ -187,12 +191,13 @@ impl Reservation for Uncharged {
     }
 }
 
-/// What one write was charged, by the name of the quota.
+/// What one write was charged.
 struct Charged {
     store: Arc<ObjectStore>,
     guard: Option<Guard>,
     namespace: String,
-    charges: Vec<(String, Amounts)>,
+    /// Each quota as the charge left it, and the amounts.
+    charges: Vec<(ObjectEntry, Amounts)>,
     is_recounted: bool,
     lock: OwnedMutexGuard<()>,
 }
@@ -208,13 +213,15 @@ impl Reservation for Charged {
 
     fn cancel(self: Box<Self>, registry: &Registry) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            for (name, delta) in &self.charges {
+            for (quota, delta) in &self.charges {
+                let name = quota.object.metadata.name.as_str();
                 let less = |live: &Value| Ok(without(&live["status"]["used"], delta));
                 if let Err(status) =
                     set_used(registry, &self.store, (&self.namespace, name), less).await
                     && !self.store.is_barred()
                 {
-                    tracing::warn!(quota = name, error = status.message, "too much is charged");
+                    tracing::warn!(quota = name, error = status.message, "a refund has failed");
+                    refund_after_outage(&self.store, quota, delta);
                 }
             }
             drop(self.lock);
@@ -225,12 +232,23 @@ impl Reservation for Charged {
     }
 }
 
+/// A quota that changes meanwhile gets no refund, because a recount may have dropped the charge.
+fn refund_after_outage(store: &Arc<ObjectStore>, quota: &ObjectEntry, delta: &Amounts) {
+    let mut status = quota.object.value(&store.resource)["status"].take();
+    status["used"] = without(&status["used"], delta);
+    let (quotas, quota) = (Arc::clone(store), Arc::clone(quota));
+    undo::after_outage(store, move || {
+        undo::restore_status(Arc::clone(&quotas), Arc::clone(&quota), status.clone())
+    });
+}
+
+/// Returns the stored quota; `None` if it has been deleted meanwhile.
 async fn set_used(
     registry: &Registry,
     store: &Arc<ObjectStore>,
     quota: (&str, &str),
     used: impl Fn(&Value) -> Result<Value, Status> + Send + Sync,
-) -> Result<(), Status> {
+) -> Result<Option<ObjectEntry>, Status> {
     let write = WriteContext::internal(registry, store, FIELD_MANAGER, quota, Subresource::STATUS);
     let propose = |live: &Value| {
         if store.is_barred() {
@@ -245,8 +263,8 @@ async fn set_used(
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     match Box::pin(write.update(propose)).await {
-        // The quota may have been deleted meanwhile.
-        Ok(_) | Err(Status { code: 404, .. }) => Ok(()),
+        Ok(Written::Stored(quota)) => Ok(Some(quota)),
+        Ok(Written::Unstored(_)) | Err(Status { code: 404, .. }) => Ok(None),
         Err(status) => Err(status),
     }
 }

@@ -19,7 +19,7 @@ use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::Hook;
 use crate::admission::{Admitting, Reservation};
-use crate::objects::metadata;
+use crate::objects::{metadata, undo};
 use crate::write::WriteContext;
 use crate::{Registry, Subresource, errors};
 
@@ -109,6 +109,9 @@ impl ServiceNetwork {
         let mut lock = Arc::clone(&self.lock).lock_owned().await;
         let seen = write.store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
+        if let Some(claims) = write.registry.served().stores.find(GROUP, PLURAL) {
+            undo::finished(claims).await;
+        }
         let fence = Fence { name: "node-ports", seen: write.store.cache.progress() };
         self.assign(write, object, old, &mut lock)?;
         if write.options.dry_run {
@@ -315,8 +318,8 @@ async fn claim(
     Box::pin(write.create(object)).await.map(drop)
 }
 
-/// Deletes those of the IPAddresses that belong to this Service. What cannot be deleted now is
-/// left to [`ServiceNetwork::repair`].
+/// Deletes those of the IPAddresses that belong to this Service. What cannot be deleted now or
+/// after an outage is left to [`ServiceNetwork::repair`].
 async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service): (&str, &str)) {
     let served = registry.served();
     let Some(store) = served.stores.find(GROUP, PLURAL) else { return };
@@ -330,6 +333,11 @@ async fn release(registry: &Registry, addresses: &[IpAddr], (namespace, service)
             && parent["name"] == service;
         if is_ours && let Err(error) = store.delete(&key, entry.modified).await {
             tracing::warn!(%error, %address, "an address cannot be released yet");
+            let claims = Arc::clone(store);
+            undo::after_outage(store, move || {
+                let (claims, entry) = (Arc::clone(&claims), Arc::clone(&entry));
+                async move { claims.delete(entry.key.as_str(), entry.modified).await.map(drop) }
+            });
         }
     }
 }

@@ -22,6 +22,7 @@ impl ObjectStore {
             guard: Some((guard, AtomicBool::new(false))),
             shapes: Shapes::default(),
             in_flight: Arc::clone(&self.in_flight),
+            undoing: self.undoing.clone(),
         })
     }
 

@@ -10,6 +10,7 @@ mod shapes;
 mod store;
 mod stored;
 mod summary;
+pub(crate) mod undo;
 
 use std::borrow::Cow;
 use std::sync::{Arc, OnceLock, Weak};

@@ -10,7 +10,7 @@ use storage::cache::{Cache, CacheSet, Caches, Decoder as _, Entry, Freshness};
 use storage::{Backend, Change, Error, Fence, Guard, Key, KeyValue, Revision};
 
 use super::in_flight::{InFlight, Prepared};
-use super::{Object, ObjectDecoder, Shapes, stored};
+use super::{Object, ObjectDecoder, Shapes, stored, undo};
 use crate::context::{Dependency, Wait};
 use crate::resources::{Resource, Resources, key_prefix};
 use crate::work::Cost;
@@ -31,6 +31,7 @@ pub struct ObjectStore {
     pub(super) guard: Option<(Guard, AtomicBool)>,
     pub(crate) shapes: Shapes,
     pub(super) in_flight: Arc<InFlight>,
+    pub(super) undoing: undo::Pending,
 }
 
 /// A write's preconditions on other keys.
@@ -256,6 +257,7 @@ impl StoreOpener {
         Ok(Arc::new(ObjectStore {
             resource: Arc::clone(resource),
             in_flight: Arc::clone(&decoder.in_flight),
+            undoing: undo::Pending::default(),
             cache: self.caches.cache(resource.key_prefix(), decoder).await?,
             backend: Arc::clone(&self.backend),
             guard: None,
@@ -287,6 +289,7 @@ impl Stores {
             stores.add(Arc::new(ObjectStore {
                 resource: Arc::clone(resource),
                 in_flight: Arc::clone(&decoder.in_flight),
+                undoing: undo::Pending::default(),
                 cache: caches.cache(resource.key_prefix(), decoder).await?,
                 backend: Arc::clone(backend),
                 guard: None,

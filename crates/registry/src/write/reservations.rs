@@ -115,7 +115,8 @@ impl Reserved<'_> {
         match failure {
             // The write may or may not be stored, so nothing is given back. A controller repairs a
             // leak later, whereas an address that was given out twice could not be repaired.
-            Some(storage::Error::ReadOnly(_)) => {}
+            Some(error @ storage::Error::ReadOnly(_))
+                if !storage::internal::may_be_sent_again(error) => {}
             Some(storage::Error::KeyExists(_)) => {
                 self.finish(|held| held.outlives_taken_name()).await;
             }

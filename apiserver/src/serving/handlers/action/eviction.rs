@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api::json::Fields as _;
 use api::status::{Cause, Details, GroupResource, Reason, Status};
 use kinds::eviction;
+use parking_lot::Mutex;
 use serde_json::Value;
-use storage::cache::Freshness;
+use storage::cache::{Freshness, ReadError};
 use validation::field::{Error, Path};
 
 use super::super::Call;
@@ -16,11 +17,11 @@ use super::done;
 use crate::serving::response::Reply;
 use registry::Subresource;
 use registry::errors;
-use registry::internal::Committing;
+use registry::internal::{Committing, undo};
 use registry::objects::{ObjectEntry, ObjectStore, metadata};
 use registry::options::DeleteOptions;
 use registry::resources::GroupVersionKind;
-use registry::write::{Deleted, UpdatedObject, WriteContext};
+use registry::write::{Deleted, UpdatedObject, WriteContext, Written};
 
 /// The field manager for updates of a PodDisruptionBudget's status.
 const FIELD_MANAGER: &str = "kube-apiserver";
@@ -84,7 +85,7 @@ async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<S
         let entry = call.entry(Freshness::Consistent).await?;
         let pod = entry.object.value(&call.resource);
         let disruption = call.count_disruption(&pod, options.dry_run).await?;
-        let is_counted = matches!(disruption, Disruption::Counted);
+        let is_counted = matches!(disruption, Disruption::Counted(_));
         match call.delete_evicted(&entry, options, is_counted).await {
             // Retry: the pod may have become ready, and so count against a budget.
             Err(status) if status.code == 409 && !is_counted && !has_conditions => {}
@@ -93,6 +94,13 @@ async fn charge_and_delete(call: &Call<'_>, options: &DeleteOptions) -> Result<S
                     && let Disruption::SparedBy(budget) = &disruption =>
             {
                 return Err(refused(eviction::Refusal::unsettled(budget)));
+            }
+            // etcd is unavailable, and the client is asked to try again.
+            Err(status) if status.code == 503 && status.retry_after_seconds().is_some() => {
+                if let Disruption::Counted(Some(charge)) = disruption {
+                    charge.refund_after_outage(&call.store, entry);
+                }
+                return Err(status);
             }
             other => return other,
         }
@@ -107,7 +115,42 @@ enum Disruption {
     /// The budget of this name lets unready pods go.
     SparedBy(String),
     /// The budget was charged, or there is none.
-    Counted,
+    Counted(Option<Box<Charge>>),
+}
+
+/// A stored charge to a budget.
+struct Charge {
+    budgets: Arc<ObjectStore>,
+    /// The budget as the charge left it.
+    budget: ObjectEntry,
+    status_before: Value,
+}
+
+impl Charge {
+    /// Gives the disruption back, unless the pod's deletion has begun or the budget has changed.
+    fn refund_after_outage(self: Box<Self>, pods: &Arc<ObjectStore>, pod: ObjectEntry) {
+        let (budgets, pods) = (Arc::clone(&self.budgets), Arc::clone(pods));
+        let charge: Arc<Self> = self.into();
+        undo::after_outage(&budgets, move || {
+            let (charge, pods, pod) = (Arc::clone(&charge), Arc::clone(&pods), Arc::clone(&pod));
+            async move { charge.refund_if_spared(&pods, &pod).await }
+        });
+    }
+
+    async fn refund_if_spared(
+        &self,
+        pods: &ObjectStore,
+        pod: &ObjectEntry,
+    ) -> Result<(), storage::Error> {
+        match pods.cache.get(pod.key.as_str(), Freshness::Consistent).await {
+            Ok(Some(live)) if live.object.metadata.deletion_timestamp.is_none() => {
+                let (budgets, budget) = (Arc::clone(&self.budgets), Arc::clone(&self.budget));
+                undo::restore_status(budgets, budget, self.status_before.clone()).await
+            }
+            Err(ReadError::Store(error)) => Err(error),
+            _ => Ok(()),
+        }
+    }
 }
 
 impl Call<'_> {
@@ -118,23 +161,24 @@ impl Call<'_> {
         }
         let served = self.server.served();
         let Some(store) = served.stores.find("policy", "poddisruptionbudgets") else {
-            return Ok(Disruption::Counted);
+            return Ok(Disruption::Counted(None));
         };
         let seen = store.cache.wait_until(Freshness::Consistent).await;
         seen.map_err(|error| errors::read(&error))?;
+        undo::finished(store).await;
         let budgets = store.peek_in(&self.namespace);
         let budgets = budgets.iter().map(|each| each.object.value(&store.resource));
         let budgets: Vec<Value> =
             budgets.filter(|budget| eviction::covers(budget, pod)).take(2).collect();
         match budgets.as_slice() {
-            [] => Ok(Disruption::Counted),
+            [] => Ok(Disruption::Counted(None)),
             [budget] if eviction::spares(budget, pod) => {
                 Ok(Disruption::SparedBy(metadata::text(budget, "name").to_owned()))
             }
             [budget] => self
                 .charge(store, metadata::text(budget, "name"), dry_run)
                 .await
-                .map(|()| Disruption::Counted),
+                .map(Disruption::Counted),
             _ => Err(Status::other(
                 "This pod has more than one PodDisruptionBudget, which the eviction subresource \
                  does not support.",
@@ -147,18 +191,22 @@ impl Call<'_> {
         store: &Arc<ObjectStore>,
         name: &str,
         dry_run: bool,
-    ) -> Result<(), Status> {
+    ) -> Result<Option<Box<Charge>>, Status> {
         let (registry, budget) = (&self.server.registry, (&*self.namespace, name));
         let mut context =
             WriteContext::internal(registry, store, FIELD_MANAGER, budget, Subresource::STATUS);
         context.options.dry_run = dry_run;
         let now = self.server.clock.timestamp().to_string();
+        let status_before = Mutex::new(Value::Null);
         let propose = |live: &Value| {
+            *status_before.lock() = live["status"].clone();
             let mut object = live.clone();
             eviction::charge(&mut object, &self.name, &now).map_err(refused)?;
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        context.update(propose).await.map(drop)
+        let Written::Stored(budget) = context.update(propose).await? else { return Ok(None) };
+        let status_before = status_before.into_inner();
+        Ok(Some(Box::new(Charge { budgets: Arc::clone(store), budget, status_before })))
     }
 
     /// Adds the `DisruptionTarget` condition and deletes the pod. If the eviction was not counted
