@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::pause::pause_after;
 use crate::watched::{WatchSet, find_all};
@@ -41,13 +42,14 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
     backends.extend(find_all(client, "discovery.k8s.io", &["endpointslices"]).unwrap_or_default());
     let (mut api_services, mut backends) = (WatchSet::new(api_services), WatchSet::new(backends));
     client.spawn(async move {
+        let disputes = Disputes::of_server();
         loop {
             let (begin, ResourceClient { store, .. }) = (Instant::now(), &api_services.clients[0]);
             let mut objects: Vec<Value> =
                 store.peek_in("").iter().map(|entry| entry.object.value(&store.resource)).collect();
             aggregator.set(&objects);
             let pause = pause_after(begin.elapsed());
-            let mut due = pass(&api_services.clients[0], &objects, &aggregator).await;
+            let mut due = pass(&api_services.clients[0], &disputes, &objects, &aggregator).await;
             objects.retain(|object| service_of(object).is_some());
             loop {
                 tokio::time::sleep(pause).await;
@@ -55,9 +57,10 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
                     biased;
                     () = api_services.changed() => break,
                     () = tokio::time::sleep_until(due.unwrap_or_else(Instant::now)), if due.is_some() => break,
+                    () = disputes.any_due() => break,
                     () = backends.changed() => {}
                 }
-                let next = pass(&api_services.clients[0], &objects, &aggregator).await;
+                let next = pass(&api_services.clients[0], &disputes, &objects, &aggregator).await;
                 due = due.into_iter().chain(next).min();
             }
         }
@@ -68,6 +71,7 @@ pub(crate) fn try_start(client: &Client, aggregator: Arc<Aggregator>) -> Result<
 /// Returns when the next server is due.
 async fn pass(
     api_services: &ResourceClient,
+    disputes: &Disputes,
     objects: &[Value],
     aggregator: &Aggregator,
 ) -> Option<Instant> {
@@ -76,7 +80,9 @@ async fn pass(
         let name = metadata::text(object, "name");
         let remote = listing.remote(name);
         let found = check(client, object, remote.map(AsRef::as_ref)).await;
-        if let Err(error) = Box::pin(update_status(api_services, name, object, &found)).await {
+        if let Err(error) =
+            Box::pin(update_status(api_services, disputes, name, object, &found)).await
+        {
             tracing::error!(
                 name,
                 error = error.message,
@@ -113,6 +119,7 @@ async fn check(client: &Client, api_service: &Value, remote: Option<&Remote>) ->
 
 async fn update_status(
     api_services: &ResourceClient,
+    disputes: &Disputes,
     name: &str,
     object: &Value,
     found: &Availability,
@@ -133,7 +140,8 @@ async fn update_status(
         }
         Ok(UpdatedObject { object, applied: false, uid: uid.clone() })
     };
-    match context.update(propose).await {
+    let wanted = (found.reason, &found.message);
+    match disputes.write(&context, wanted, context.update(propose)).await {
         Ok(_) => Ok(()),
         // Deleted or recreated meanwhile.
         Err(status) if matches!(status.code, 404 | 409) => Ok(()),

@@ -36,6 +36,9 @@ pub enum Error {
     /// Several writes of one pass failed.
     #[error("{}", Vec::from_iter(.0.iter().map(ToString::to_string)).join("; "))]
     Several(Vec<Self>),
+    /// A write was not made yet, because another writer keeps undoing it.
+    #[error("the write is held back")]
+    HeldBack,
     /// The built-in roles and bindings cannot be read.
     #[error(transparent)]
     DefaultPolicy(#[from] BootstrapError),

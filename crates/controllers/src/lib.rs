@@ -8,6 +8,7 @@
 pub mod api_service_availability;
 mod client;
 pub mod crd;
+mod disputes;
 pub mod dynamic_admission;
 mod enabled;
 mod error;

@@ -11,6 +11,7 @@ use storage::cache::{Freshness, Subscription};
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use registry::Subresource;
 use registry::objects::{Object, metadata};
@@ -45,7 +46,8 @@ impl DefaultObject {
 /// Ensures that each namespace has a `default` service account.
 pub(super) fn keep_service_accounts(client: &Client) -> Result<(), Error> {
     let object = json!({ "metadata": { "name": "default" } });
-    start(client, DefaultObject { plural: "serviceaccounts", object, reconcile: |_, _| None })
+    let default = DefaultObject { plural: "serviceaccounts", object, reconcile: |_, _| None };
+    start(client, "serviceaccount", default)
 }
 
 /// Ensures that each namespace has the root CA certificate, in PEM.
@@ -57,7 +59,8 @@ pub(super) fn publish_root_certificate(client: &Client, pem: &str) -> Result<(),
         },
         "data": { "ca.crt": pem },
     });
-    start(client, DefaultObject { plural: "configmaps", object, reconcile: with_certificate })
+    let default = DefaultObject { plural: "configmaps", object, reconcile: with_certificate };
+    start(client, "root-ca-certificate-publisher", default)
 }
 
 /// `data` must hold only the certificate; any non-empty description is accepted.
@@ -77,11 +80,12 @@ fn with_certificate(live: &Value, wanted: &Value) -> Option<Value> {
     Some(object)
 }
 
-fn start(client: &Client, default: DefaultObject) -> Result<(), Error> {
+fn start(client: &Client, name: &str, default: DefaultObject) -> Result<(), Error> {
     let controller = Controller {
         namespaces: ResourceClient::find(client, "", "namespaces")?,
         resource_client: ResourceClient::find(client, "", default.plural)?,
         default,
+        disputes: Disputes::of_optional(name),
     };
     client.spawn(controller.run());
     Ok(())
@@ -91,6 +95,7 @@ struct Controller {
     namespaces: ResourceClient,
     resource_client: ResourceClient,
     default: DefaultObject,
+    disputes: Disputes,
 }
 
 impl Controller {
@@ -123,6 +128,9 @@ impl Controller {
                     }
                     None => waiting = self.watch_again(&self.resource_client, &mut objects),
                 },
+                namespace = self.disputes.due() => {
+                    waiting.insert(namespace);
+                }
                 () = again => {}
             }
         }
@@ -165,9 +173,9 @@ impl Controller {
         let key = self.namespaces.store.resource.key("", namespace);
         let found = self.namespaces.store.cache.get(&key, Freshness::Consistent).await;
         let found = found.map_err(|error| Status::other(error.to_string()))?;
-        if found.is_none_or(|entry| entry.object.metadata.deletion_timestamp.is_some()) {
+        let Some(found) = found.filter(|it| it.object.metadata.deletion_timestamp.is_none()) else {
             return Ok(());
-        }
+        };
         let default = &self.default;
         let context = self.resource_client.context(
             FIELD_MANAGER,
@@ -176,7 +184,10 @@ impl Controller {
             Subresource::NONE,
         );
         let Some(live) = context.live().await? else {
-            return self.resource_client.create_missing(&context, &default.object).await;
+            let create = self.resource_client.create_missing(&context, &default.object);
+            // A namespace that is created again under its name gets its objects at once.
+            let namespace_uid = &found.object.metadata.uid;
+            return self.disputes.write(&context, namespace_uid, create).await.map(drop);
         };
         let live = live.object.value(&self.resource_client.store.resource);
         if (default.reconcile)(&live, &default.object).is_none() {
@@ -187,7 +198,7 @@ impl Controller {
             let object = right.unwrap_or_else(|| live.clone());
             Ok(UpdatedObject { object, applied: false, uid: None })
         };
-        context.update(propose).await.map(drop)
+        self.disputes.write(&context, (), context.update(propose)).await.map(drop)
     }
 }
 

@@ -13,6 +13,7 @@ use storage::cache::Freshness;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::watched::{WatchSet, find_all};
@@ -31,30 +32,38 @@ const KINDS_MAX: usize = 10;
 pub(super) fn start(client: &Client) -> Result<(), Error> {
     let mut watches = WatchSet::new(find_all(client, GROUP, &["validatingadmissionpolicies"])?);
     client.spawn(async move {
+        let disputes = Disputes::of_optional("validatingadmissionpolicy-status");
         let mut checked = Revision(0);
         loop {
             for policies in &watches.clients {
-                match pass(policies, checked).await {
+                match pass(policies, &disputes, checked).await {
                     Ok(revision) => checked = revision,
                     Err(error) => {
                         tracing::error!(%error, "the types of policies could not be checked");
                     }
                 }
             }
-            watches.changed().await;
+            tokio::select! {
+                () = watches.changed() => {}
+                () = disputes.any_due() => checked = Revision(0),
+            }
         }
     });
     Ok(())
 }
 
 /// Checks the policies that changed after `checked`; returns the revision that it got to.
-async fn pass(policies: &ResourceClient, checked: Revision) -> Result<Revision, Error> {
+async fn pass(
+    policies: &ResourceClient,
+    disputes: &Disputes,
+    checked: Revision,
+) -> Result<Revision, Error> {
     let list = policies.store.cache.list(Freshness::Consistent).await?;
     let mut result = Ok(());
     for entry in list.entries.iter().filter(|entry| entry.modified > checked) {
         let policy = entry.object.value(&policies.store.resource);
         if is_stale(&policy) {
-            result = result.and(write(policies, &policy).await);
+            result = result.and(write(policies, disputes, &policy).await);
         }
     }
     result?;
@@ -66,7 +75,11 @@ fn is_stale(policy: &Value) -> bool {
     policy["metadata"]["generation"].as_i64().unwrap_or(0) > observed
 }
 
-async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), Error> {
+async fn write(
+    policies: &ResourceClient,
+    disputes: &Disputes,
+    policy: &Value,
+) -> Result<(), Error> {
     let warnings = warnings(&policies.client, &policy["spec"]);
     let name = metadata::text(policy, "name");
     let mut type_checking = json!({});
@@ -86,7 +99,8 @@ async fn write(policies: &ResourceClient, policy: &Value) -> Result<(), Error> {
         },
     });
     let context = policies.context(FIELD_MANAGER, "", name, Subresource::STATUS);
-    match context.update(|live| context.applied(Some(live), &applied, true)).await {
+    let apply = context.update(|live| context.applied(Some(live), &applied, true));
+    match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => unless_rejected("validatingadmissionpolicies", name, Err(status)),

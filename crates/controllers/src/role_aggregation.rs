@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use crate::isolation::unless_rejected;
@@ -30,16 +31,21 @@ pub(super) async fn start(client: &Client) -> Result<(), Error> {
         store.resource.is_typed() && store.resource.kind.kind == "ClusterRole"
     });
     informer.catch_up();
-    let mut selectors = logged(pass(&cluster_roles).await);
+    let disputes = Disputes::of_optional("clusterrole-aggregation");
+    let mut selectors = logged(pass(&cluster_roles, &disputes).await);
     client.spawn(async move {
         loop {
-            let event = informer.next().await;
-            if selectors.as_ref().is_some_and(|selectors| !matters(&event, selectors)) {
-                continue;
+            tokio::select! {
+                event = informer.next() => {
+                    if selectors.as_ref().is_some_and(|selectors| !matters(&event, selectors)) {
+                        continue;
+                    }
+                }
+                () = disputes.any_due() => {}
             }
             while informer.next_ready().is_some() {}
             let begin = Instant::now();
-            selectors = logged(pass(&cluster_roles).await);
+            selectors = logged(pass(&cluster_roles, &disputes).await);
             tokio::time::sleep(pause_after(begin.elapsed())).await;
         }
     });
@@ -72,21 +78,26 @@ fn is_concerned(role: &ObjectEntry, selectors: &[LabelSelector]) -> bool {
 }
 
 /// Writes the aggregated roles; returns their selectors.
-async fn pass(cluster_roles: &ResourceClient) -> Result<Vec<LabelSelector>, Error> {
+async fn pass(
+    cluster_roles: &ResourceClient,
+    disputes: &Disputes,
+) -> Result<Vec<LabelSelector>, Error> {
     let list = cluster_roles.store.cache.list(Freshness::Consistent).await?;
     let rules = list.entries.iter().filter_map(aggregation_rule);
     let selectors: Vec<_> = rules.flat_map(|rule| rule.cluster_role_selectors).collect();
     let concerned = list.entries.iter().filter(|role| is_concerned(role, &selectors));
     let concerned =
         concerned.map(|role| role.object.value(&cluster_roles.store.resource)).collect();
-    let writes =
-        stale(concerned).into_iter().map(|(name, rules)| write(cluster_roles, name, rules));
+    let writes = stale(concerned)
+        .into_iter()
+        .map(|(name, rules)| write(cluster_roles, disputes, name, rules));
     futures_util::future::join_all(writes).await.into_iter().collect::<Result<(), _>>()?;
     Ok(selectors)
 }
 
 async fn write(
     cluster_roles: &ResourceClient,
+    disputes: &Disputes,
     name: String,
     rules: Vec<Value>,
 ) -> Result<(), Error> {
@@ -97,7 +108,8 @@ async fn write(
         "metadata": { "name": name },
         "rules": rules,
     });
-    match context.update(|live| context.applied(Some(live), &applied, true)).await {
+    let apply = context.update(|live| context.applied(Some(live), &applied, true));
+    match disputes.write(&context, applied.to_string(), apply).await {
         // Deleted meanwhile, or changed, which triggers another pass.
         Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
         Err(status) => unless_rejected("clusterroles", &name, Err(status)),

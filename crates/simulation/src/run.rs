@@ -110,6 +110,8 @@ pub struct Run {
     /// A pod whose binding was rejected does not fit now, maybe only because of others' attempts.
     /// It keeps its back-off, or such pods would take turns without a pause.
     is_blocked: bool,
+    /// Whether an update is left out, because it was undone again and again.
+    pub is_undone: bool,
 }
 
 impl Run {
@@ -138,6 +140,7 @@ impl Run {
         memory.deadline = plan.deadline;
         let taints = taints_ahead(cluster, &plan.writes);
         let (earlier, mut steps) = (std::mem::take(&mut memory.repeats), VecDeque::new());
+        let mut is_undone = false;
         for mut write in std::mem::take(&mut plan.writes) {
             let change = change_of(cluster, &write);
             if let Some(change) = change {
@@ -145,6 +148,7 @@ impl Run {
                 if memory.repeats.entry(change).or_insert(repeat.copied().unwrap_or_default()).count
                     >= REPEATS_MAX
                 {
+                    is_undone = true;
                     continue;
                 }
             }
@@ -180,6 +184,7 @@ impl Run {
             has_written: false,
             has_failed: false,
             is_blocked,
+            is_undone,
         }
     }
 

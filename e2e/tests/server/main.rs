@@ -14,6 +14,7 @@ mod cluster;
 mod container;
 mod custom_resources;
 mod diff;
+mod disputes;
 mod envtest;
 mod files;
 mod identity;

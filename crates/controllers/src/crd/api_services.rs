@@ -17,6 +17,7 @@ use tokio::time::Instant;
 use super::{FIELD_MANAGER, RETRY};
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use crate::pause::pause_after;
@@ -30,9 +31,12 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
     let Ok(clients) = find_all(client, "apiregistration.k8s.io", &[PLURAL]) else { return };
     let mut watches = WatchSet::new(clients);
     client.spawn(async move {
+        let disputes = Disputes::with_remedy(format!(
+            "To change the APIService of a CRD, give it the label {AUTOMANAGED}=false"
+        ));
         loop {
             let begin = Instant::now();
-            if let Err(error) = pass(&watches.clients[0]).await {
+            if let Err(error) = pass(&watches.clients[0], &disputes).await {
                 tracing::error!(
                     error = error.to_string(),
                     "the APIServices of CRDs are out of date"
@@ -44,12 +48,13 @@ pub(super) fn start(client: &Client, served: Arc<Notify>) {
             tokio::select! {
                 () = watches.changed() => {}
                 () = served.notified() => {}
+                () = disputes.any_due() => {}
             }
         }
     });
 }
 
-async fn pass(api_services: &ResourceClient) -> Result<(), Error> {
+async fn pass(api_services: &ResourceClient, disputes: &Disputes) -> Result<(), Error> {
     let ResourceClient { client, store } = api_services;
     let (mut missing, mut result) = (wanted(&client.served().resources), Ok(()));
     for entry in store.cache.peek_list().entries.iter() {
@@ -61,7 +66,7 @@ async fn pass(api_services: &ResourceClient) -> Result<(), Error> {
         if let Some((group, version)) = kept {
             let spec = api_service(name, &group, &version)["spec"].take();
             if stored["spec"] != spec {
-                let restored = Box::pin(restore(api_services, name, &spec)).await;
+                let restored = Box::pin(restore(api_services, disputes, name, &spec)).await;
                 result = result.and(unless_rejected(PLURAL, name, restored));
             }
             continue;
@@ -79,8 +84,9 @@ async fn pass(api_services: &ResourceClient) -> Result<(), Error> {
     }
     for (name, (group, version)) in missing {
         let context = api_services.context(FIELD_MANAGER, "", &name, Subresource::NONE);
-        let created =
-            api_services.create_missing(&context, &api_service(&name, &group, &version)).await;
+        let object = api_service(&name, &group, &version);
+        let create = api_services.create_missing(&context, &object);
+        let created = disputes.write(&context, (), create).await.map(drop);
         result = result.and(unless_rejected(PLURAL, &name, created));
     }
     result
@@ -103,7 +109,12 @@ pub fn take_over_from_crd(manifest: &mut Value, resources: &Resources) {
 }
 
 /// Undoes an edit.
-async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Result<(), Status> {
+async fn restore(
+    api_services: &ResourceClient,
+    disputes: &Disputes,
+    name: &str,
+    spec: &Value,
+) -> Result<(), Status> {
     let restored = |live: &Value| {
         let mut object = live.clone();
         if is_automanaged(live) {
@@ -112,7 +123,7 @@ async fn restore(api_services: &ResourceClient, name: &str, spec: &Value) -> Res
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
     let context = api_services.context(FIELD_MANAGER, "", name, Subresource::NONE);
-    context.update(restored).await.map(drop)
+    disputes.write(&context, (), context.update(restored)).await.map(drop)
 }
 
 /// The group versions of custom resources, by the name of their APIService.

@@ -21,6 +21,7 @@ use tokio::sync::Notify;
 
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::isolation::unless_rejected;
 use fills::Fills;
@@ -63,6 +64,9 @@ struct Controller {
     crds: Arc<ResourceClient>,
     known: CrdCache,
     fills: Fills,
+    /// Those about accepted names, and about the condition Established.
+    name_disputes: Disputes,
+    establish_disputes: Disputes,
     /// The running cleanups; each returns its CRD's uid.
     cleanups: FuturesUnordered<BoxFuture<'static, String>>,
     cleaning: BTreeSet<String>,
@@ -79,6 +83,8 @@ impl Controller {
             crds: Arc::new(crds),
             known: CrdCache::default(),
             fills: Fills::default(),
+            name_disputes: Disputes::of_server(),
+            establish_disputes: Disputes::of_server(),
             cleanups: FuturesUnordered::new(),
             cleaning: BTreeSet::new(),
             resets: 0,
@@ -138,7 +144,9 @@ impl Controller {
     }
 
     fn fail(&mut self, error: &Error) {
-        tracing::error!(error = error.to_string(), "the CRD controller failed, and will try again");
+        if !matches!(error, Error::HeldBack) {
+            tracing::error!(%error, "the CRD controller failed, and will try again");
+        }
         self.retry = true;
     }
 
@@ -147,7 +155,7 @@ impl Controller {
         let mut failed = Vec::new();
         while let Some(name) = self.known.next_unsettled() {
             let named = |live: &Value, now: &str| self.known.with_names(live, now);
-            match write_status(&self.crds, &name, named).await {
+            match correct_status(&self.crds, &self.known, &self.name_disputes, &name, named).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => {
                     self.fail(&error);
@@ -184,7 +192,8 @@ impl Controller {
         let now = self.now();
         let ready = |known: &CachedCrd| definition::established(&known.summary, &now).is_some();
         for name in self.known.unfinished(ready) {
-            match write_status(&self.crds, &name, definition::established).await {
+            let (disputes, change) = (&self.establish_disputes, definition::established);
+            match correct_status(&self.crds, &self.known, disputes, &name, change).await {
                 Ok(written) => self.observe(&name, written).await,
                 Err(error) => self.fail(&error),
             }
@@ -210,6 +219,20 @@ impl Controller {
     fn now(&self) -> String {
         self.crds.client.clock.timestamp().to_string()
     }
+}
+
+/// Like [`write_status`], but backs off if another writer keeps undoing the change.
+async fn correct_status(
+    crds: &ResourceClient,
+    known: &CrdCache,
+    disputes: &Disputes,
+    name: &str,
+    change: impl Fn(&Value, &str) -> Option<Value>,
+) -> Result<Option<Value>, Error> {
+    let context = crds.context(FIELD_MANAGER, "", name, Subresource::STATUS);
+    let names = known.get(name).map(|known| known.summary["spec"]["names"].to_string());
+    let write = Box::pin(write_status(crds, name, change));
+    disputes.write(&context, names, write).await?.ok_or(Error::HeldBack)
 }
 
 /// Writes the status that `change` returns for a CRD. `None` if the CRD is gone or unchanged, or

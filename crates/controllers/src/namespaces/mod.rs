@@ -13,6 +13,7 @@ use tokio::time::MissedTickBehavior;
 use self::remains::Remains;
 use crate::Client;
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::informer::{Informer, InformerEvent};
 use registry::Subresource;
@@ -39,10 +40,11 @@ pub(super) fn start(client: &Client) -> Result<(), Error> {
         let mut informer = Informer::new(&namespaces.client, is_namespaces);
         let mut due: BTreeSet<String> = informer.catch_up().iter().flat_map(terminating).collect();
         let mut waiting = BTreeSet::new();
+        let disputes = Disputes::of_optional("namespace");
         let mut retries = tokio::time::interval(RETRY);
         retries.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
-            waiting.extend(pass(&namespaces, std::mem::take(&mut due)).await);
+            waiting.extend(pass(&namespaces, &disputes, std::mem::take(&mut due)).await);
             tokio::select! {
                 event = informer.next() => due.extend(terminating(&event)),
                 _ = retries.tick(), if !waiting.is_empty() => due.append(&mut waiting),
@@ -72,14 +74,19 @@ fn terminating(event: &InformerEvent) -> Vec<String> {
 }
 
 /// Empties these namespaces; returns those to retry.
-async fn pass(namespaces: &ResourceClient, names: BTreeSet<String>) -> Vec<String> {
+async fn pass(
+    namespaces: &ResourceClient,
+    disputes: &Disputes,
+    names: BTreeSet<String>,
+) -> Vec<String> {
     let mut left = Vec::new();
     for name in names {
         // A failure in one namespace must not block the others.
-        let is_done = empty_and_finalize(namespaces, &name).await.unwrap_or_else(|error| {
-            tracing::error!(%error, name, "a namespace could not be emptied");
-            false
-        });
+        let is_done =
+            empty_and_finalize(namespaces, disputes, &name).await.unwrap_or_else(|error| {
+                tracing::error!(%error, name, "a namespace could not be emptied");
+                false
+            });
         if !is_done {
             left.push(name);
         }
@@ -99,7 +106,11 @@ async fn may_continue(namespaces: &ResourceClient, name: &str) -> bool {
 }
 
 /// Returns whether the namespace is gone, or was empty and is finalized.
-async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<bool, Error> {
+async fn empty_and_finalize(
+    namespaces: &ResourceClient,
+    disputes: &Disputes,
+    name: &str,
+) -> Result<bool, Error> {
     // The name may belong to a new namespace by now.
     if !is_terminating(namespaces, name).await? {
         return Ok(true);
@@ -109,7 +120,7 @@ async fn empty_and_finalize(namespaces: &ResourceClient, name: &str) -> Result<b
         finalize(namespaces, name).await?;
         return Ok(true);
     }
-    update_status(namespaces, name, &remains).await?;
+    update_status(namespaces, disputes, name, &remains).await?;
     Ok(false)
 }
 
@@ -174,6 +185,7 @@ async fn delete_all(
 /// Reports the remaining content in the namespace's conditions.
 async fn update_status(
     namespaces: &ResourceClient,
+    disputes: &Disputes,
     name: &str,
     remains: &Remains,
 ) -> Result<(), Error> {
@@ -183,7 +195,7 @@ async fn update_status(
         let object = remains.reported(live, &now).unwrap_or_else(|| live.clone());
         Ok(UpdatedObject { object, applied: false, uid: None })
     };
-    match context.update(propose).await {
+    match disputes.write(&context, remains, context.update(propose)).await {
         Ok(_) => Ok(()),
         Err(status) if status.code == 404 || status.code == 409 => Ok(()),
         Err(status) => Err(status.into()),

@@ -15,10 +15,10 @@ use tokio::time::Instant;
 use super::now;
 use super::queue::{Key, Queue};
 use super::writer::{Rescale, Writer};
-use crate::Client;
 use crate::informer::{Informer, InformerEvent};
 use crate::leadership::live_holder;
 use crate::pause::pause_after;
+use crate::{Client, disputes};
 
 /// How many plans may wait for the store or for a webhook at a time.
 const TASKS_MAX: usize = 512;
@@ -47,6 +47,8 @@ pub(super) struct Runner {
     /// The enabled controllers that do not stand down for a real program or another replica.
     active: Vec<usize>,
     memories: BTreeMap<Key, Memory>,
+    /// The controllers whose fight with another writer has been logged.
+    disputed: BTreeSet<usize>,
     /// Whether a pod that waits for a node may fit now, and from when on they are tried again.
     may_fit: bool,
     next_trial: Instant,
@@ -71,6 +73,7 @@ impl Runner {
             enabled,
             active: Vec::new(),
             memories: BTreeMap::new(),
+            disputed: BTreeSet::new(),
             may_fit: false,
             next_trial: Instant::now(),
         }
@@ -217,6 +220,11 @@ impl Runner {
         let memory = self.memories.get(&key).cloned().unwrap_or_default();
         let mut run = Run::new(controller, &self.cluster, id, memory, now(&self.client));
         let pause = Some(begun.elapsed()).filter(|took| *took > LONG_PLAN).map(pause_after);
+        if run.is_undone && self.disputed.insert(key.1) {
+            let object = format!("{}/{}/{}", id.resource.plural(), id.namespace, id.name);
+            let remedy = controller.names.first().map(|name| disputes::remedy_for(name));
+            disputes::warn(&object, remedy.as_deref().unwrap_or("Stop the other writer"));
+        }
         self.cluster.reserve(id, &run.plan);
         if run.is_empty() && pause.is_none() {
             self.finish(key, run);

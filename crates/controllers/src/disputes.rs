@@ -1,0 +1,220 @@
+//! Keeps a controller from fighting another writer.
+//!
+//! A controller that has to make the same write to the same object again and again is being undone.
+//! It then pauses before each repetition, for longer each time, and logs the cause once. Other objects,
+//! and other writes to that object, are not delayed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use registry::write::WriteContext;
+use tokio::time::Instant;
+
+/// How often a write is made without a pause.
+const FREE_WRITES: u32 = 5;
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+/// The longest pause. A write that lasts this long beyond its pause is forgotten.
+const PAUSE_MAX: Duration = Duration::from_secs(60);
+/// The same for an object that was deleted. Test suites do that in their clean-up, and their next
+/// test needs the object.
+const RECREATION_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// The namespace and the storage key of an object.
+type Target = (String, String);
+
+/// The writes of one controller that may be undone.
+pub(crate) struct Disputes {
+    /// What the user can do about it.
+    remedy: String,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    written: BTreeMap<Target, Repeated>,
+    /// The size of `written` at which its forgotten entries are removed.
+    sweep_at: usize,
+    /// The writes that were held back, by the end of their pause.
+    held: BTreeSet<(Instant, Target)>,
+    has_warned: bool,
+}
+
+/// The last write to an object.
+struct Repeated {
+    fingerprint: u64,
+    count: u32,
+    paused_until: Instant,
+    forgotten_at: Instant,
+}
+
+impl Disputes {
+    /// For the controller with this name in `--controllers`.
+    pub(crate) fn of_optional(controller: &str) -> Self {
+        Self::with_remedy(remedy_for(controller))
+    }
+
+    /// For a controller that every API server has.
+    pub(crate) fn of_server() -> Self {
+        Self::with_remedy("The server maintains this itself, so stop the other writer".to_owned())
+    }
+
+    pub(crate) fn with_remedy(remedy: String) -> Self {
+        Self { remedy, state: Mutex::default() }
+    }
+
+    /// Runs a write to the object of `context`, unless it is held back. `wanted` must be equal for
+    /// writes that have the same purpose, so it must not include a timestamp.
+    pub(crate) async fn write<T, E>(
+        &self,
+        context: &WriteContext<'_>,
+        wanted: impl Hash,
+        write: impl Future<Output = Result<T, E>>,
+    ) -> Result<Option<T>, E> {
+        let key = context.resource.key(context.namespace, context.name);
+        let before = context.store.cache.peek(&key);
+        let uid = before.as_ref().map(|entry| entry.object.metadata.uid.as_str());
+        let (target, fingerprint) = ((context.namespace.to_owned(), key), fingerprint(uid, wanted));
+        if self.state.lock().holds_back(&target, fingerprint) {
+            return Ok(None);
+        }
+        let written = write.await?;
+        let after = context.store.cache.peek(&target.1).map(|entry| entry.modified);
+        match before {
+            None => self.count(target, fingerprint, RECREATION_PAUSE_MAX),
+            Some(before) if Some(before.modified) != after => {
+                self.count(target, fingerprint, PAUSE_MAX);
+            }
+            Some(_unchanged) => {}
+        }
+        Ok(Some(written))
+    }
+
+    /// Waits until a write that was held back may be made, and returns its object's namespace.
+    pub(crate) async fn due(&self) -> String {
+        let first = self.state.lock().held.first().cloned();
+        let Some(first) = first else { return std::future::pending().await };
+        tokio::time::sleep_until(first.0).await;
+        self.state.lock().held.remove(&first);
+        let (_, (namespace, _)) = first;
+        namespace
+    }
+
+    /// Like [`Self::due`], for a controller whose next pass makes all writes that are due.
+    pub(crate) async fn any_due(&self) {
+        self.due().await;
+        self.state.lock().drop_ended_pauses();
+    }
+
+    fn count(&self, target: Target, fingerprint: u64, pause_max: Duration) {
+        let (mut state, now) = (self.state.lock(), Instant::now());
+        let last = state.written.get(&target);
+        let last = last.filter(|last| last.fingerprint == fingerprint && now < last.forgotten_at);
+        let count = last.map_or(1, |last| last.count.saturating_add(1));
+        if count > FREE_WRITES && !std::mem::replace(&mut state.has_warned, true) {
+            warn(&target.1, &self.remedy);
+        }
+        let pause = count.checked_sub(FREE_WRITES).map_or(Duration::ZERO, |doublings| {
+            FIRST_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(pause_max)
+        });
+        let (paused_until, forgotten_at) = (now + pause, now + pause + pause_max);
+        if state.written.len() >= state.sweep_at {
+            state.written.retain(|_, last| now < last.forgotten_at);
+            // Some controllers repeat their passes by themselves, and never call `due`.
+            state.held.retain(|(until, _)| now < *until + PAUSE_MAX);
+            state.sweep_at = 2 * state.written.len();
+        }
+        state.written.insert(target, Repeated { fingerprint, count, paused_until, forgotten_at });
+    }
+}
+
+impl State {
+    fn holds_back(&mut self, target: &Target, fingerprint: u64) -> bool {
+        let Some(last) = self.written.get(target) else { return false };
+        let held = (last.paused_until, target.clone());
+        if last.fingerprint == fingerprint && Instant::now() < last.paused_until {
+            self.held.insert(held);
+            return true;
+        }
+        self.held.remove(&held);
+        false
+    }
+
+    fn drop_ended_pauses(&mut self) {
+        let now = Instant::now();
+        self.held.retain(|(until, _)| now < *until);
+    }
+}
+
+fn fingerprint(uid: Option<&str>, wanted: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    (uid, wanted).hash(&mut hasher);
+    hasher.finish()
+}
+
+/// How to end a fight of the controller with this name in `--controllers`.
+pub(crate) fn remedy_for(controller: &str) -> String {
+    format!(
+        "If that is kube-controller-manager, run it with --leader-elect=true, which stops the \
+         built-in controllers. To turn off only this one, add -{controller} to the server's \
+         --controllers, as in --controllers=*,-{controller}"
+    )
+}
+
+pub(crate) fn warn(object: &str, remedy: &str) {
+    tracing::warn!(
+        object,
+        "another writer keeps undoing what a built-in controller writes, so the controller backs \
+         off. {remedy}"
+    );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn target(namespace: &str) -> Target {
+        (namespace.to_owned(), format!("{namespace}/a"))
+    }
+
+    /// Repeats a write as soon as it is allowed, and returns the pause before each in milliseconds.
+    async fn pauses(disputes: &Disputes, writes: usize, pause_max: Duration) -> Vec<u128> {
+        let mut pauses = Vec::new();
+        for _ in 0..writes {
+            let begin = Instant::now();
+            if disputes.state.lock().holds_back(&target("a"), 1) {
+                assert_eq!(disputes.due().await, "a");
+            }
+            pauses.push(begin.elapsed().as_millis());
+            disputes.count(target("a"), 1, pause_max);
+        }
+        pauses
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn pauses_grow_up_to_a_limit_and_end_once_a_write_lasts() {
+        let disputes = Disputes::of_server();
+        let found = pauses(&disputes, 15, PAUSE_MAX).await;
+        assert_eq!(found[..8], [0, 0, 0, 0, 0, 250, 500, 1000]);
+        assert_eq!(found[13..], [60_000; 2]);
+        tokio::time::advance(2 * PAUSE_MAX).await;
+        assert_eq!(pauses(&disputes, 5, PAUSE_MAX).await, [0; 5]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_deleted_object_is_back_within_a_second() {
+        let found = pauses(&Disputes::of_server(), 10, RECREATION_PAUSE_MAX).await;
+        assert_eq!(found[7..], [1000; 3]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn other_objects_and_other_writes_are_not_held_back() {
+        let disputes = Disputes::of_server();
+        pauses(&disputes, 10, PAUSE_MAX).await;
+        let mut state = disputes.state.lock();
+        assert!(state.holds_back(&target("a"), 1));
+        assert!(!state.holds_back(&target("b"), 1));
+        assert!(!state.holds_back(&target("a"), 2));
+    }
+}
