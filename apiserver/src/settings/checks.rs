@@ -4,6 +4,7 @@
 use std::path::Path;
 
 use api::json::Fields as _;
+use controllers::internal::may_be_endpoint;
 use features::Gate;
 use http::{HeaderValue, Uri};
 
@@ -15,6 +16,7 @@ use crate::settings::flags;
 pub(crate) fn check_flags(settings: &Settings) -> Result<(), String> {
     check_without_effect(settings)?;
     check_gates(&settings.config)?;
+    check_address_family(settings)?;
     strict_transport_security(settings)?;
     check_jwks_uri(settings)
 }
@@ -91,6 +93,22 @@ fn check_gates(config: &Config) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Pods could not reach the server through a Service of another IP family. An address that never
+/// becomes an endpoint, such as a loopback address, does no harm.
+fn check_address_family(settings: &Settings) -> Result<(), String> {
+    let config = &settings.config;
+    let bound = settings.cluster_mode.is_some().then_some(config.bind_address);
+    let address = config.advertise_address.or(bound).map(|address| address.to_canonical());
+    let address = address.filter(|address| settings.keeps_endpoints && may_be_endpoint(address));
+    match address.zip(config.service_networks.first()) {
+        Some((address, network)) if address.is_ipv4() != network.first().is_ipv4() => Err(format!(
+            "service IP family \"{network}\" must match public address family \"{address}\": \
+             change --advertise-address or the first --service-cluster-ip-range"
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// The value of the header `Strict-Transport-Security`.

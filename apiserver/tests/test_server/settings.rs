@@ -213,6 +213,38 @@ async fn without_a_reconciler_the_server_writes_no_endpoints() {
 }
 
 #[tokio::test]
+async fn the_advertised_address_must_have_the_family_of_the_first_service_range() {
+    for (range, address, other) in
+        [("10.0.0.0/24", "2001:db8::1", "fd00::/112"), ("fd00::/112", "192.0.2.1", "10.0.0.0/24")]
+    {
+        let ranges = format!("--service-cluster-ip-range={range},{other}");
+        let error = start_error(&[&ranges, &format!("--advertise-address={address}")]).await;
+        let expected =
+            format!("service IP family {range:?} must match public address family {address:?}");
+        assert!(error.contains(&expected), "{error}");
+    }
+    start(&["--advertise-address=2001:db8::1", "--endpoint-reconciler-type=none"]).await;
+    start(&["--advertise-address=::1"]).await;
+}
+
+#[tokio::test]
+async fn a_start_replaces_an_endpoint_slice_of_another_family() {
+    const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+    let folder = tempfile::tempdir().unwrap();
+    let data_dir = format!("--data-dir={}", folder.path().display());
+    let with = |flag| ["--storage-backend=sled", data_dir.as_str(), flag];
+    let (server, mut admin) = start(&with("--endpoint-reconciler-type=none")).await;
+    let stale = json!({"metadata": {"name": "kubernetes"}, "addressType": "IPv6",
+        "endpoints": [{"addresses": ["2001:db8::1"]}]});
+    assert_eq!(admin.call("POST", SLICES, &stale).await.0, 201);
+    drop(server);
+
+    let (_server, mut admin) = start(&with("--advertise-address=192.0.2.1")).await;
+    let (_, slice) = admin.get(&format!("{SLICES}/kubernetes")).await;
+    assert_eq!(slice["endpoints"][0]["addresses"], json!(["192.0.2.1"]), "{slice}");
+}
+
+#[tokio::test]
 async fn a_write_is_visible_during_the_pause_before_its_response() {
     let flags = ["--write-response-pause=1h", "--request-timeout=2h"];
     let server = TestServer::builder().flags(flags).start().await.unwrap();

@@ -8,6 +8,7 @@ pub use crate::error::Error;
 pub use crate::simulated::writer::{Rescale, Rescaled};
 pub use crate::starts::*;
 pub use crate::system_objects::endpoints::EndpointReconciler;
+pub use crate::system_objects::objects::may_be_endpoint;
 pub use crate::system_objects::start::OptionalObjects;
 use crate::{Client, Controllers};
 

@@ -328,6 +328,27 @@ mod etcd {
 
     #[test]
     #[ignore = "needs etcd"]
+    fn an_endpoint_slice_of_another_family_is_replaced() {
+        const SLICES: &str = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices";
+        let cluster = Cluster::new(false);
+        let path = format!("{SLICES}/kubernetes");
+        let server = as_kubeadm(&cluster, "server").start().unwrap();
+        let stale = json!({"metadata": {"name": "kubernetes"}, "addressType": "IPv6",
+            "endpoints": [{"addresses": ["2001:db8::1"]}]});
+        let replace = || {
+            server.target().call(&Call::of("DELETE", &path)).unwrap();
+            let create = Call::of("POST", SLICES).with_body(Body::Json(stale.clone()));
+            server.target().call(&create).unwrap().head.status
+        };
+        wait_for("the stale slice").until(replace, |status| *status == 201);
+        wait_for("the server's own slice").until(
+            || get(&server, &path),
+            |slice| slice["endpoints"][0]["addresses"] == json!(["192.0.2.7"]),
+        );
+    }
+
+    #[test]
+    #[ignore = "needs etcd"]
     fn an_unreadable_file_for_kubelets_ends_the_start() {
         let cluster = Cluster::new(false);
         for flag in ["client-certificate", "client-key", "certificate-authority"] {

@@ -6,13 +6,15 @@
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
+use registry::objects::metadata;
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::objects::{Cluster, SystemObject, endpoints, service};
 use super::server_leases::ServerLeases;
-use super::{FIELD_MANAGER, ensure, reconcile, write};
+use super::{FIELD_MANAGER, delete, ensure, has_other_family, reconcile, write};
 use crate::client::ResourceClient;
+use crate::disputes::Disputes;
 use crate::error::Error;
 use crate::{Client, leadership};
 
@@ -32,7 +34,10 @@ const RESOURCES: [(&str, &str, Option<&str>); 3] = [
 pub struct EndpointReconciler {
     client: Client,
     leases: ServerLeases,
+    /// The ClusterIP that the flags give the Service.
     service_address: IpAddr,
+    own_address: Option<IpAddr>,
+    disputes: Disputes,
 }
 
 impl EndpointReconciler {
@@ -52,12 +57,27 @@ impl EndpointReconciler {
             client: client.clone(),
             leases: ServerLeases::new(backend, cluster.endpoint()),
             service_address: cluster.service_address,
+            own_address: cluster.endpoint().map(|endpoint| endpoint.ip()),
+            disputes: Disputes::with_remedy(
+                "To maintain the endpoints of the Service kubernetes yourself, start every \
+                 server with --endpoint-reconciler-type=none"
+                    .to_owned(),
+            ),
         })
     }
 
     /// Keeps this server listed until `stopping`, and returns once it is removed. The caller limits
     /// that wait, which lasts while etcd is unavailable.
     pub async fn run_until(mut self, stopping: CancellationToken) {
+        let cluster_ip = self.cluster_ip();
+        if let Some(address) = self.own_address.filter(|it| it.is_ipv4() != cluster_ip.is_ipv4()) {
+            tracing::warn!(
+                %address,
+                %cluster_ip,
+                "this server is left out of the Service kubernetes, which has another IP family. \
+                 Set --advertise-address"
+            );
+        }
         let mut is_failing = false;
         // A pass is not cancelled, or its renewal could arrive after the deletion below.
         while !stopping.is_cancelled() {
@@ -92,6 +112,13 @@ impl EndpointReconciler {
         self.update_objects().await
     }
 
+    /// The stored Service decides, so that replicas with different flags agree on the family.
+    fn cluster_ip(&self) -> IpAddr {
+        let service = self.client.served().object("", "services", NAMESPACE, NAME);
+        let stored = service.and_then(|it| it["spec"]["clusterIP"].as_str()?.parse().ok());
+        stored.unwrap_or(self.service_address)
+    }
+
     /// Returns whether there was nothing to change.
     async fn update_objects(&self) -> Result<bool, Error> {
         let client = &self.client;
@@ -103,50 +130,69 @@ impl EndpointReconciler {
         let cached = RESOURCES
             .map(|(group, plural, _)| client.served().object(group, plural, NAMESPACE, NAME));
         let servers = self.leases.servers().await?;
-        let wanted = wanted_objects(&servers, self.service_address);
+        let wanted = wanted_objects(&servers, self.cluster_ip());
 
-        let mut was_right = true;
+        // An object that cannot be written must not block the others.
+        let (mut was_right, mut result) = (true, Ok(()));
         for ((group, plural, addresses), cached) in RESOURCES.into_iter().zip(cached) {
             // The API group may be disabled.
             let Ok(objects) = ResourceClient::find(client, group, plural) else { continue };
             let wanted = wanted.iter().find(|object| object.plural == plural);
-            let Some(cached) = cached else {
-                if let Some(wanted) = wanted {
-                    ensure(client, wanted).await?;
-                }
-                continue;
-            };
-            let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose();
-            let canonical = canonical?;
-            let corrected = |live: &Value| match wanted.zip(canonical.as_ref()) {
-                Some((wanted, canonical)) => reconcile(live, canonical, wanted.kept),
-                None => objects.canonical(&without(live, addresses?)?).ok(),
-            };
-            if corrected(&cached).is_none() {
-                continue;
+            match Box::pin(self.update_object(&objects, cached, wanted, addresses)).await {
+                Ok(is_right) => was_right &= is_right,
+                Err(error) => result = result.and(Err(error)),
             }
-            was_right = false;
-            let version = &cached["metadata"]["resourceVersion"];
-            let unless_changed = |live: &Value| {
-                if live["metadata"]["resourceVersion"] == *version { corrected(live) } else { None }
-            };
-            let context =
-                objects.context(FIELD_MANAGER, NAMESPACE, NAME, registry::Subresource::NONE);
-            write(&context, unless_changed).await?;
         }
-        Ok(was_right)
+        result.map(|()| was_right)
+    }
+
+    /// Returns whether there was nothing to change. Without `wanted`, the field `addresses` is emptied.
+    async fn update_object(
+        &self,
+        objects: &ResourceClient,
+        cached: Option<Value>,
+        wanted: Option<&SystemObject>,
+        addresses: Option<&str>,
+    ) -> Result<bool, Error> {
+        let Some(cached) = cached else {
+            if let Some(wanted) = wanted {
+                ensure(&self.client, wanted).await?;
+            }
+            return Ok(true);
+        };
+        let context = objects.context(FIELD_MANAGER, NAMESPACE, NAME, registry::Subresource::NONE);
+        let version = metadata::text(&cached, "resourceVersion");
+        if let Some(wanted) = wanted.filter(|wanted| has_other_family(&cached, wanted)) {
+            delete(&context, version.to_owned()).await?;
+            ensure(&self.client, wanted).await?;
+            return Ok(false);
+        }
+        let canonical = wanted.map(|wanted| objects.canonical(&wanted.object)).transpose()?;
+        let corrected = |live: &Value| match wanted.zip(canonical.as_ref()) {
+            Some((wanted, canonical)) => reconcile(live, canonical, wanted.kept),
+            None => objects.canonical(&without(live, addresses?)?).ok(),
+        };
+        if corrected(&cached).is_none() {
+            return Ok(true);
+        }
+        let unless_changed = |live: &Value| {
+            if metadata::text(live, "resourceVersion") == version { corrected(live) } else { None }
+        };
+        let purpose = canonical.as_ref().map(Value::to_string);
+        self.disputes.write(&context, purpose, write(&context, unless_changed)).await?;
+        Ok(false)
     }
 }
 
-/// The objects for these sorted servers; none without a server. An EndpointSlice has one address
-/// family and one port, so the first server decides both.
-fn wanted_objects(servers: &[SocketAddr], service_address: IpAddr) -> Vec<SystemObject> {
-    let Some(first) = servers.first() else { return Vec::new() };
-    let of_family = servers.iter().filter(|server| server.is_ipv4() == first.is_ipv4());
+/// The objects for those of the sorted servers that have the Service's IP family; none without such a
+/// server. An EndpointSlice has one port, which the first server decides.
+fn wanted_objects(servers: &[SocketAddr], cluster_ip: IpAddr) -> Vec<SystemObject> {
+    let of_family = servers.iter().filter(|server| server.is_ipv4() == cluster_ip.is_ipv4());
+    let Some(first) = of_family.clone().next() else { return Vec::new() };
     let mut addresses = Vec::from_iter(of_family.map(SocketAddr::ip));
     addresses.dedup();
     let mut objects = endpoints(&addresses, first.port());
-    objects.push(service(service_address, first.port()));
+    objects.push(service(cluster_ip, first.port()));
     objects
 }
 
@@ -163,9 +209,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_address_of_the_first_family_is_listed_once() {
+    fn each_address_of_the_services_family_is_listed_once() {
         let servers = ["192.0.2.1:1", "192.0.2.1:2", "192.0.2.2:3", "[2001:db8::1]:1"];
-        let objects = wanted_objects(&servers.map(|it| it.parse().unwrap()), [10, 0, 0, 1].into());
+        let servers: [SocketAddr; 4] = servers.map(|it| it.parse().unwrap());
+        let in_ipv6 = wanted_objects(&servers, "fd00::1".parse().unwrap());
+        assert_eq!(in_ipv6[0].object["subsets"][0]["addresses"], json!([{ "ip": "2001:db8::1" }]));
+        assert!(wanted_objects(&servers[..3], "fd00::1".parse().unwrap()).is_empty());
+
+        let objects = wanted_objects(&servers, [10, 0, 0, 1].into());
         let subset = &objects[0].object["subsets"][0];
         assert_eq!(subset["addresses"], json!([{ "ip": "192.0.2.1" }, { "ip": "192.0.2.2" }]));
         assert_eq!(subset["ports"][0]["port"], 1);

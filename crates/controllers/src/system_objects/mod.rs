@@ -3,7 +3,7 @@
 mod api_services;
 mod authentication;
 pub(crate) mod endpoints;
-mod objects;
+pub(crate) mod objects;
 mod server_leases;
 pub(crate) mod start;
 
@@ -22,8 +22,8 @@ use crate::error::Error;
 use crate::isolation::unless_rejected;
 use registry::Subresource;
 use registry::hooks::services::ServiceNetwork;
-use registry::write::UpdatedObject;
-use registry::write::WriteContext;
+use registry::options::DeleteOptions;
+use registry::write::{Deletion, UpdatedObject, WriteContext};
 
 const FIELD_MANAGER: &str = "kube-apiserver";
 
@@ -78,7 +78,14 @@ async fn ensure(client: &Client, required: &SystemObject) -> Result<(), Error> {
             &required.name,
             Subresource::NONE,
         );
-        if context.live().await?.is_none() {
+        let mut live = context.live().await?;
+        if let Some(stale) = live.take_if(|live| {
+            !required.kept.is_empty()
+                && has_other_family(&live.object.value(context.resource), required)
+        }) {
+            delete(&context, stale.modified.to_string()).await?;
+        }
+        if live.is_none() {
             let mut object = required.object.clone();
             object.take_member("status");
             resource_client.create_missing(&context, &object).await?;
@@ -98,6 +105,23 @@ async fn ensure(client: &Client, required: &SystemObject) -> Result<(), Error> {
         write(&context, |live| with_first_status(live, &required.object["status"])).await
     };
     unless_rejected(required.plural, &required.name, made.await)
+}
+
+/// Whether a stored EndpointSlice has another `addressType`. That field is immutable, so the slice
+/// must be replaced.
+fn has_other_family(live: &Value, required: &SystemObject) -> bool {
+    live["addressType"] != required.object["addressType"]
+}
+
+/// Deletes the object, unless it has changed since it had this resourceVersion.
+async fn delete(context: &WriteContext<'_>, resource_version: String) -> Result<(), Status> {
+    let WriteContext { registry, resource, store, namespace, name, .. } = *context;
+    let options = DeleteOptions { resource_version: Some(resource_version), ..Default::default() };
+    let (deletion, key) = (Deletion { registry, resource, store }, resource.key(namespace, name));
+    match Box::pin(deletion.delete(&key, name, &options)).await {
+        Ok(_) | Err(Status { code: 404 | 409, .. }) => Ok(()),
+        Err(status) => Err(status),
+    }
 }
 
 /// Updates the stored object if `change` returns a new one.

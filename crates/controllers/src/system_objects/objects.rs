@@ -98,7 +98,7 @@ impl Cluster {
         Self {
             service_address: info.service_address.unwrap_or(DEFAULT_ADDRESS),
             networks: info.services.networks.clone(),
-            address: info.address.filter(may_be_endpoint),
+            address: info.address.map(|address| address.to_canonical()).filter(may_be_endpoint),
             port: info.port,
             today: now.get(..10).unwrap_or_default().to_owned(),
             now,
@@ -118,14 +118,15 @@ pub fn advertised_address(given: Option<IpAddr>, bound: IpAddr) -> Option<IpAddr
     given.or_else(|| address_of(bound))
 }
 
-/// Whether an address is valid in Endpoints. For a loopback or link-local one there are no
-/// Endpoints: kube-apiserver fails to create them, logs that and continues.
-fn may_be_endpoint(address: &IpAddr) -> bool {
+/// Whether an address is valid in Endpoints. For a loopback, link-local or multicast one there
+/// are no Endpoints: kube-apiserver fails to create them, logs that and continues.
+#[must_use]
+pub fn may_be_endpoint(address: &IpAddr) -> bool {
     let is_link_local = match address {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => address.is_unicast_link_local(),
     };
-    !address.is_loopback() && !address.is_unspecified() && !is_link_local
+    !address.is_loopback() && !address.is_unspecified() && !address.is_multicast() && !is_link_local
 }
 
 /// The bind address or, if that is loopback or unspecified, the source address of the default

@@ -12,6 +12,8 @@ use std::time::Duration;
 use storage::{At, Backend, Change, Error, Key, KeyValue, Page, Revision};
 use tokio::time::Instant;
 
+use super::objects::may_be_endpoint;
+
 /// A key is this and `ADDRESS:PORT`. Its value is the Unix second of its last renewal.
 const PREFIX: &str = "server_leases/";
 const RENEWED_AFTER: Duration = Duration::from_secs(5);
@@ -90,6 +92,9 @@ impl ServerLeases {
     pub(super) async fn servers(&self) -> Result<Vec<SocketAddr>, Error> {
         let address = |lease: &KeyValue| lease.key.as_str().strip_prefix(PREFIX)?.parse().ok();
         let mut servers: Vec<SocketAddr> = self.read().await?.iter().filter_map(address).collect();
+        // An earlier version may advertise what is not valid in an endpoint.
+        servers.iter_mut().for_each(|server| server.set_ip(server.ip().to_canonical()));
+        servers.retain(|server| may_be_endpoint(&server.ip()));
         servers.sort();
         Ok(servers)
     }
