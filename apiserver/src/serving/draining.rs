@@ -1,16 +1,18 @@
 //! Graceful shutdown: rejects new requests and waits for the running ones.
 
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use api::status::Status;
 use auth::request_info::RequestInfo;
-use tokio::time::{Instant, timeout};
+use axum::body::Body;
+use parking_lot::Mutex;
+use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::task::TaskTracker;
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
-use crate::connections::Shutdown;
+use crate::connections::{Shutdown, in_chunks};
 use crate::serving::response::Failure;
 use crate::settings::config::ShutdownFlags;
 
@@ -19,6 +21,9 @@ const ELSEWHERE_SECONDS: u64 = 5;
 const AGAIN_SECONDS: u64 = 1;
 /// The minimum rate at which watches are closed.
 const WATCHES_PER_SECOND_MIN: f64 = 200.0;
+/// How long a shutdown waits for large responses of which no client reads anything. With the steps that
+/// follow, this stays below the 20 s after which envtest reports that the server did not stop.
+const UNREAD_MAX: Duration = Duration::from_secs(10);
 /// Probes, metric scrapes and other API servers are served until the listener closes.
 const SERVED_PATHS: [&str; 4] = ["/readyz", "/livez", "/healthz", "/metrics"];
 const SERVED_AGENT: &str = "kube-apiserver/";
@@ -31,6 +36,9 @@ pub struct Draining {
     /// The request timeout, which also bounds the wait for running requests.
     request_timeout: Duration,
     running: TaskTracker,
+    /// The large responses that are being sent, and when one of them last made progress.
+    sending: TaskTracker,
+    last_sent: Arc<Mutex<Instant>>,
     watches: TaskTracker,
     /// A lock-free copy of `shutdown.refusing`.
     refusing: AtomicBool,
@@ -52,6 +60,8 @@ impl Draining {
             shutdown,
             request_timeout,
             running: TaskTracker::new(),
+            sending: TaskTracker::new(),
+            last_sent: Arc::new(Mutex::new(Instant::now())),
             watches: TaskTracker::new(),
             refusing: AtomicBool::new(false),
             told: AtomicU32::new(0),
@@ -92,6 +102,17 @@ impl Draining {
             }
         }
         Ok((!info.is_long_running()).then(|| self.running.token()))
+    }
+
+    /// Makes a shutdown wait for the large response of a request, as long as its client reads it.
+    pub(crate) fn send(&self, body: Body, running: Running) -> Body {
+        let (sending, last_sent) = (self.sending.token(), Arc::clone(&self.last_sent));
+        *last_sent.lock() = Instant::now();
+        drop(running);
+        in_chunks(body, move || {
+            let _held = &sending;
+            *last_sent.lock() = Instant::now();
+        })
     }
 
     /// Registers a watch.
@@ -137,13 +158,27 @@ impl Draining {
     /// Waits until running requests and watches finish or time out.
     pub async fn drained(&self) {
         self.running.close();
+        self.sending.close();
         self.watches.close();
         // With `--shutdown-send-retry-after` this is called twice, and both calls share one time limit.
-        let waited = self.drain_start.get_or_init(Instant::now).elapsed();
-        let requests = timeout(self.request_timeout.saturating_sub(waited), self.running.wait());
+        let start = *self.drain_start.get_or_init(Instant::now);
+        let requests = timeout(self.request_timeout.saturating_sub(start.elapsed()), async {
+            self.running.wait().await;
+            self.sent_or_unread(start).await;
+        });
         let watches = timeout(self.flags.watch_grace, self.watches.wait());
         // The caller aborts anything that is still running after the timeouts.
         let _in_time = tokio::join!(requests, watches);
+    }
+
+    /// Waits until the large responses are sent, or none has been read for [`UNREAD_MAX`].
+    async fn sent_or_unread(&self, drain_start: Instant) {
+        loop {
+            let end = drain_start.max(*self.last_sent.lock()) + UNREAD_MAX;
+            if end <= Instant::now() || timeout_at(end, self.sending.wait()).await.is_ok() {
+                return;
+            }
+        }
     }
 }
 
@@ -154,7 +189,7 @@ fn is_served_to_the_last(info: &RequestInfo, user_agent: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
+    use http_body_util::BodyExt as _;
 
     use super::*;
 
@@ -197,6 +232,25 @@ mod tests {
         draining.drained().await;
         draining.drained().await;
         assert_eq!(begin.elapsed(), Duration::from_secs(60));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_large_response_delays_the_shutdown_only_while_it_is_read() {
+        const PAUSE: Duration = Duration::from_secs(7);
+        for reads in [0, 3] {
+            let draining = draining(ShutdownFlags::default());
+            let running = draining.enter(&info(PODS), "").unwrap().unwrap();
+            let mut body = draining.send(vec![0_u8; 200_000].into(), running);
+            let client = async {
+                for _ in 0..reads {
+                    tokio::time::sleep(PAUSE).await;
+                    body.frame().await.unwrap().unwrap();
+                }
+            };
+            let begin = Instant::now();
+            tokio::join!(draining.drained(), client);
+            assert_eq!(begin.elapsed(), PAUSE * reads + UNREAD_MAX);
+        }
     }
 
     #[tokio::test(start_paused = true)]

@@ -10,10 +10,11 @@ use http_body_util::BodyExt as _;
 use hyper::body::Body as _;
 use tokio::time::Instant;
 
+use super::cut_off::count_if_cut_off;
 use crate::connections::in_chunks;
 use crate::serving::request::Record;
 use crate::serving::request::seats::Seats;
-use crate::serving::response::{self, Failure, Reply, Unfinished};
+use crate::serving::response::{self, EndsBy, Failure, Reply, Unfinished};
 use crate::serving::server::Server;
 use crate::telemetry::audit::{Ending, Next, Part, Trail};
 use crate::telemetry::metrics::{Answer, Endpoint, Metrics};
@@ -165,6 +166,10 @@ fn record_metrics(
         body_bytes,
         bytes: response.body().size_hint().exact(),
     };
+    if let Some(EndsBy(deadline)) = response.extensions_mut().remove() {
+        let (body, metrics) = (std::mem::take(response.body_mut()), Arc::clone(&server.metrics));
+        *response.body_mut() = count_if_cut_off(body, deadline, metrics, Arc::clone(endpoint));
+    }
     if is_unfinished(response) {
         let metrics = Arc::clone(&server.metrics);
         let mut sending = Sending { metrics, endpoint: Arc::clone(endpoint), answer, since };

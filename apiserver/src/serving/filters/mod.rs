@@ -6,6 +6,7 @@ mod authentication;
 mod changed_crd;
 mod commit;
 mod completion;
+mod cut_off;
 mod deadline;
 mod dispatch;
 mod faults;
@@ -106,9 +107,10 @@ async fn serve(server: &Arc<Server>, received: Received) -> Response<Body> {
     } else {
         completing.await
     };
-    if waits_for_client(&response) {
-        // A shutdown must wait until a large response has been sent.
-        response = response.map(|body| response::with_guard(body, running));
+    if waits_for_client(&response)
+        && let Some(running) = running
+    {
+        response = response.map(|body| server.draining.send(body, running));
     }
     if let Some(log) = log {
         log.write(&record, &response);

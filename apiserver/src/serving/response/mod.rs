@@ -26,7 +26,7 @@ use crate::serving::request::Record;
 use codec::accept::Accepted;
 use codec::{MediaType, json, protobuf, yaml};
 use registry::internal::work::Cost;
-pub(crate) use streamed::{Chunked, Unfinished, stream_if_large};
+pub(crate) use streamed::{Chunked, EndsBy, Unfinished, stream_if_large};
 
 /// The size limit on each string in a filter's rejection.
 const REJECTION_BYTES_MAX: usize = 4096;

@@ -6,6 +6,8 @@ use std::sync::Arc;
 
 use axum::body::Body;
 use bytes::Bytes;
+use codec::MediaType;
+use http::Version;
 use registry::internal::work::{self, Cost};
 use tokio::time::Instant;
 
@@ -24,6 +26,10 @@ const SPARE_BYTES: usize = 32 * 1024;
 /// Marks a response whose body is still being made. Its request keeps its seats until the body ends.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Unfinished;
+
+/// Marks a response whose body must be polled to its end, which has to happen before this deadline.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct EndsBy(pub(crate) Option<Instant>);
 
 /// The source of a response body.
 pub(crate) trait Chunked: Send + 'static {
@@ -46,8 +52,13 @@ pub(crate) async fn stream_if_large(
 ) -> Reply {
     let record = &request.record;
     let mut first = buffers::take(source.expected_bytes().min(CHUNK_BYTES + SPARE_BYTES));
-    source.fill(&mut first, CHUNK_BYTES).await;
-    if first.len() <= CHUNK_BYTES {
+    // HTTP/1.0 marks the end of a stream only by closing, and a part of a YAML list is valid YAML. So
+    // only a length tells such a client that it has all items.
+    let needs_length =
+        request.parts.version == Version::HTTP_10 && content_type == MediaType::Yaml.name();
+    let first_bytes = if needs_length { usize::MAX } else { CHUNK_BYTES };
+    source.fill(&mut first, first_bytes).await;
+    if first.len() <= first_bytes {
         return Reply::Raw(Box::new(with_body(
             record,
             200,
@@ -65,6 +76,7 @@ pub(crate) async fn stream_if_large(
     });
     let mut response = with_body(record, 200, content_type, Body::from_stream(chunks));
     response.extensions_mut().insert(Unfinished);
+    response.extensions_mut().insert(EndsBy(request.deadline));
     response.extensions_mut().insert(LargeBody);
     Reply::Raw(Box::new(if record.accepts_gzip() { marked_as_gzip(response) } else { response }))
 }

@@ -70,6 +70,7 @@ const CHANGES: &[(&str, &str, Before)] = &[
     ("1.34", "apiserver_resource_objects", Absent),
     ("1.34", "apiserver_resource_size_estimate_bytes", Absent),
     ("1.34", "apiserver_storage_events_received_total", RESOURCE),
+    ("1.34", "apiserver_terminated_watchers_total", RESOURCE),
     (
         "1.34",
         LEGACY_OBJECTS,

@@ -19,6 +19,7 @@ use super::per_thread::PerThread;
 use super::{float, releases};
 
 const REJECTED: u16 = 429;
+const TIMED_OUT: u16 = 504;
 const TOTAL: &str = "apiserver_request_total";
 const TERMINATIONS: &str = "apiserver_request_terminations_total";
 /// Which resources an unavailable aggregated server has is not known, so the names in its requests
@@ -234,6 +235,13 @@ impl RequestMetrics {
         if let Some(bytes) = answer.body_bytes.filter(|_| endpoint.has_body_size()) {
             series.body_sizes.get().observe(float(bytes as u64));
         }
+    }
+
+    /// Records a response that was cut off after its head. As in kube-apiserver, the request is also in
+    /// the total, with the code of that head.
+    pub(crate) fn cut_off(&self, endpoint: &Endpoint) {
+        self.endpoint(endpoint).codes(&self.families, endpoint, TIMED_OUT).terminations.get().inc();
+        self.families.counter("apiserver_request_aborts_total", endpoint.info_labels()).get().inc();
     }
 
     /// Records a request that ended before it was authorized. Its timeout is only a termination, as

@@ -162,6 +162,13 @@ const SERVER: &[Metric] = &[
          resource, scope and component. Not all requests are tracked this way.",
     ),
     Metric::new(
+        "apiserver_request_aborts_total",
+        Counter,
+        Alpha,
+        &["group", "resource", "scope", "subresource", "verb", "version"],
+        "Number of responses that were cut off after they had begun",
+    ),
+    Metric::new(
         "apiserver_request_body_size_bytes",
         Histogram(BODY_BOUNDS),
         Alpha,
@@ -231,6 +238,13 @@ const SERVER: &[Metric] = &[
         Stable,
         &["storage_cluster_id"],
         "Size of the storage database file physically allocated in bytes.",
+    ),
+    Metric::new(
+        "apiserver_terminated_watchers_total",
+        Counter,
+        Alpha,
+        RESOURCE,
+        "Number of watches that were ended because their client read too slowly",
     ),
     Metric::new(
         "apiserver_tls_handshake_errors_total",
@@ -452,6 +466,8 @@ mod tests {
             "apiserver_authentication_config_controller_automatic_reload_last_timestamp_seconds",
             "apiserver_authentication_config_controller_automatic_reloads_total",
             "apiserver_init_events_total",
+            "apiserver_request_aborts_total",
+            "apiserver_terminated_watchers_total",
             "apiserver_validation_declarative_validation_panics_total",
         ];
         for metric in SERVER.iter().filter(|metric| !later.contains(&metric.name)) {

@@ -256,11 +256,18 @@ async fn a_list_keeps_its_seats_and_is_counted_when_its_last_chunk_is_sent() {
     assert_eq!((executing(), sent()), (0.0, body.len() as f64));
 
     // A shutdown waits for a list, and its deadline ends it with an error.
-    let path = format!("{SECRETS}?timeout=10s");
+    let path = format!("{SECRETS}?timeout=5s");
     let unread = send(&ready, request("user", "GET", &path, &Value::Null)).await;
     assert!(unread.extensions().get::<LargeBody>().is_some());
-    let drained = || timeout(Duration::from_secs(10), ready.server.draining.drained());
+    let drained = || timeout(Duration::from_secs(6), ready.server.draining.drained());
+    let cut_off = || {
+        let terminated = sum("apiserver_request_terminations_total", r#"code="504""#);
+        (terminated, sum("apiserver_request_aborts_total", r#"verb="LIST""#))
+    };
+    assert_eq!(cut_off(), (0.0, 0.0));
     assert!(drained().await.is_err());
+    assert_eq!(cut_off(), (1.0, 1.0));
     assert!(unread.into_body().collect().await.is_err());
+    assert_eq!(cut_off(), (1.0, 1.0));
     assert!(drained().await.is_ok());
 }

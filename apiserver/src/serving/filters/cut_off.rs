@@ -1,0 +1,63 @@
+//! Counts a streamed list that is cut off, by its deadline or because its client left.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use axum::body::Body;
+use futures_util::{StreamExt as _, stream};
+use tokio::time::Instant;
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::telemetry::metrics::{Endpoint, Metrics};
+
+struct Outcome {
+    metrics: Arc<Metrics>,
+    endpoint: Arc<Endpoint>,
+    is_settled: AtomicBool,
+}
+
+impl Outcome {
+    fn complete(&self) {
+        self.is_settled.store(true, Ordering::Relaxed);
+    }
+
+    fn cut_off(&self) {
+        if !self.is_settled.swap(true, Ordering::Relaxed) {
+            self.metrics.requests.cut_off(&self.endpoint);
+        }
+    }
+}
+
+impl Drop for Outcome {
+    fn drop(&mut self) {
+        self.cut_off();
+    }
+}
+
+/// Counts the response as terminated, unless `body` is read to its end before the deadline.
+pub(super) fn count_if_cut_off(
+    body: Body,
+    deadline: Option<Instant>,
+    metrics: Arc<Metrics>,
+    endpoint: Arc<Endpoint>,
+) -> Body {
+    let outcome = Arc::new(Outcome { metrics, endpoint, is_settled: AtomicBool::new(false) });
+    // The body of a client that has stopped reading is not polled, so the deadline needs a task.
+    let timer = deadline.map(|deadline| {
+        let outcome = Arc::downgrade(&outcome);
+        AbortOnDropHandle::new(tokio::spawn(async move {
+            tokio::time::sleep_until(deadline).await;
+            if let Some(outcome) = outcome.upgrade() {
+                outcome.cut_off();
+            }
+        }))
+    });
+    let state = (body.into_data_stream(), outcome, timer);
+    Body::from_stream(stream::try_unfold(state, |(mut chunks, outcome, timer)| async move {
+        let chunk = chunks.next().await.transpose()?;
+        if chunk.is_none() {
+            outcome.complete();
+        }
+        Ok::<_, axum::Error>(chunk.map(|chunk| (chunk, (chunks, outcome, timer))))
+    }))
+}
