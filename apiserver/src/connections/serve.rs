@@ -29,7 +29,7 @@ use tower_http::sensitive_headers::SetSensitiveRequestHeadersLayer;
 use super::client_chain::ClientChain;
 use super::corked::cork;
 use super::head_timer::HeadTimer;
-use super::long_head::ExplainLongHead;
+use super::rejected_head::ExplainRejectedHead;
 use super::request_body::{Arriving, arriving};
 use super::write_timeout::{Patience, WriteTimeout};
 use super::{ConnectionInfo, Shutdown, Tls, limits, stall_timeout};
@@ -171,7 +171,7 @@ async fn requests<IO>(
     let layers = SetSensitiveRequestHeadersLayer::new(SENSITIVE_HEADERS);
     let service = TowerToHyperService::new(layers.layer(service));
     let (stream, cork) = cork(stream);
-    let stream = ExplainLongHead::new(stream);
+    let stream = ExplainRejectedHead::new(stream);
     let serving = builder.serve_connection_with_upgrades(TokioIo::new(stream), service);
     tokio::pin!(serving);
     let timed_out = when_woken(async {

@@ -20,6 +20,7 @@ mod manifests;
 mod owner_permissions;
 mod panics;
 mod pod_security_metrics;
+mod raw_requests;
 mod remote;
 mod reserved_keys;
 mod selectors;

@@ -1,4 +1,5 @@
-//! Tells an HTTP/1 client why its URL or its headers are too long.
+//! Tells an HTTP/1 client that its URL or its headers are too long, or that its URL has a character
+//! that must be escaped.
 //!
 //! hyper rejects such a request by itself, with an empty body that kubectl prints as an empty error.
 //! It has no hook for that response, so this stream replaces it as it is written.
@@ -16,31 +17,40 @@ use super::limits::HEAD_BYTES_MAX;
 /// The longest path and query that the crate `http` can hold.
 const URL_BYTES_MAX: usize = 65_534;
 
+/// What the crate `http` rejects in a query. Go accepts these unescaped.
+const MUST_BE_ESCAPED: &[u8] = b"\"<>";
+
+const BAD_REQUEST: &str = "HTTP/1.1 400 Bad Request\r\n";
 const URL_TOO_LONG: &str = "HTTP/1.1 414 URI Too Long\r\n";
 const HEAD_TOO_LARGE: &str = "HTTP/1.1 431 Request Header Fields Too Large\r\n";
 /// What follows hyper's status line. Responses of handlers have other headers first.
 const HYPERS_HEADERS: &[u8] = b"connection: close\r\ncontent-length: 0\r\ndate: ";
 
-/// A connection on which hyper's 414 and 431 get a Status.
-pub(super) struct ExplainLongHead<IO> {
+/// A connection on which hyper's 414, 431 and some of its 400s get a Status.
+pub(super) struct ExplainRejectedHead<IO> {
     stream: IO,
-    /// The bytes read since the last write. After a short request, nothing is replaced.
+    /// The bytes read since the last write.
     unanswered_bytes: usize,
+    /// A character that must be escaped, if those bytes begin with a request line that has one.
+    unescaped: Option<u8>,
     /// What is left to write of the replacement.
     replacement: Bytes,
 }
 
-impl<IO: AsyncWrite + Unpin> ExplainLongHead<IO> {
+impl<IO: AsyncWrite + Unpin> ExplainRejectedHead<IO> {
     pub(super) fn new(stream: IO) -> Self {
-        Self { stream, unanswered_bytes: 0, replacement: Bytes::new() }
+        Self { stream, unanswered_bytes: 0, unescaped: None, replacement: Bytes::new() }
     }
 
     /// Whether these bytes are hyper's rejection. The next flush then writes the replacement.
     fn replaces(&mut self, written: &[u8]) -> bool {
-        if std::mem::take(&mut self.unanswered_bytes) <= URL_BYTES_MAX {
+        let is_long = std::mem::take(&mut self.unanswered_bytes) > URL_BYTES_MAX;
+        let unescaped = self.unescaped.take();
+        // After any other request, such bytes could be part of a proxied response.
+        if !is_long && unescaped.is_none() {
             return false;
         }
-        self.replacement = replacement(written).unwrap_or_default().into();
+        self.replacement = replacement(written, unescaped).unwrap_or_default().into();
         !self.replacement.is_empty()
     }
 
@@ -55,31 +65,50 @@ impl<IO: AsyncWrite + Unpin> ExplainLongHead<IO> {
     }
 }
 
-fn replacement(written: &[u8]) -> Option<String> {
+/// The first character that must be escaped in the URL, if `bytes` begin with a request line.
+fn unescaped_in_url(bytes: &[u8]) -> Option<u8> {
+    let method_bytes = bytes.iter().take_while(|byte| byte.is_ascii_uppercase()).count();
+    let url = bytes[method_bytes..].strip_prefix(b" /")?;
+    let mut url = url.iter().copied().take_while(|byte| !byte.is_ascii_whitespace());
+    let mut is_query = false;
+    url.find(|byte| {
+        is_query |= *byte == b'?';
+        // In a path, a quotation mark is accepted and a backtick is not.
+        if is_query { MUST_BE_ESCAPED.contains(byte) } else { b"<>`".contains(byte) }
+    })
+}
+
+fn replacement(written: &[u8], unescaped: Option<u8>) -> Option<String> {
     let is_hypers = |line: &str| {
         written.strip_prefix(line.as_bytes()).is_some_and(|rest| rest.starts_with(HYPERS_HEADERS))
     };
-    let (line, code, what, limit) = if is_hypers(URL_TOO_LONG) {
-        (URL_TOO_LONG, 414, "URL is", URL_BYTES_MAX)
-    } else if is_hypers(HEAD_TOO_LARGE) {
-        (HEAD_TOO_LARGE, 431, "URL and headers are", HEAD_BYTES_MAX)
-    } else {
-        return None;
+    let too_long = |what: &str, limit: usize| {
+        format!(
+            "the request's {what} longer than the limit of {limit} bytes. The command of exec is \
+             part of the URL, so pass a long script on standard input: kubectl exec -i POD -- sh < FILE"
+        )
     };
-    let message = format!(
-        "the request's {what} longer than the limit of {limit} bytes. The command of exec is part \
-         of the URL, so pass a long script on standard input: kubectl exec -i POD -- sh < FILE"
-    );
+    let (line, code, reason, message) = if is_hypers(URL_TOO_LONG) {
+        (URL_TOO_LONG, 414, "RequestEntityTooLarge", too_long("URL is", URL_BYTES_MAX))
+    } else if is_hypers(HEAD_TOO_LARGE) {
+        let message = too_long("URL and headers are", HEAD_BYTES_MAX);
+        (HEAD_TOO_LARGE, 431, "RequestEntityTooLarge", message)
+    } else {
+        let byte = unescaped.filter(|_| is_hypers(BAD_REQUEST))?;
+        let character = char::from(byte);
+        let message = format!("the URL has the character {character}: write it as %{byte:02X}");
+        (BAD_REQUEST, 400, "BadRequest", message)
+    };
     let status = json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
-        "message": message, "reason": "RequestEntityTooLarge", "code": code,
+        "message": message, "reason": reason, "code": code,
     });
     let body = status.to_string();
     let headers = "connection: close\r\ncontent-type: application/json\r\n";
     Some(format!("{line}{headers}content-length: {}\r\n\r\n{body}", body.len()))
 }
 
-impl<IO: AsyncRead + Unpin> AsyncRead for ExplainLongHead<IO> {
+impl<IO: AsyncRead + Unpin> AsyncRead for ExplainRejectedHead<IO> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -87,13 +116,16 @@ impl<IO: AsyncRead + Unpin> AsyncRead for ExplainLongHead<IO> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(context, buffer);
-        self.unanswered_bytes =
-            self.unanswered_bytes.saturating_add(buffer.filled().len() - before);
+        let bytes = &buffer.filled()[before..];
+        if self.unanswered_bytes == 0 {
+            self.unescaped = unescaped_in_url(bytes);
+        }
+        self.unanswered_bytes = self.unanswered_bytes.saturating_add(bytes.len());
         read
     }
 }
 
-impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainLongHead<IO> {
+impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainRejectedHead<IO> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -117,7 +149,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ExplainLongHead<IO> {
         {
             return Poll::Ready(Ok(only.len()));
         }
-        self.unanswered_bytes = 0;
+        (self.unanswered_bytes, self.unescaped) = (0, None);
         Pin::new(&mut self.stream).poll_write_vectored(context, slices)
     }
 
