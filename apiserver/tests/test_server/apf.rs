@@ -216,3 +216,37 @@ fn the_bootstrap_objects_are_those_of_the_release() {
         [(0, true), (0, false)]
     );
 }
+
+#[test]
+fn a_text_report_says_on_standard_error_whose_configuration_it_used() {
+    let run = |arguments: &str| {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_apiserver"));
+        command.current_dir(root()).env("KUBECONFIG", "never-read").arg("apf");
+        let output = command.args(arguments.split(' ')).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+        assert!(!String::from_utf8(output.stdout).unwrap().contains("Using the"));
+        String::from_utf8(output.stderr).unwrap()
+    };
+    let log = format!("--audit {DATA}/one-level-p3.audit.jsonl.gz");
+    for command in [
+        "explain --as a /api",
+        "lint manifests/jail-a-client.yaml",
+        &format!("simulate {log}"),
+        &format!("top {log}"),
+    ] {
+        let note = run(command);
+        assert!(note.starts_with("Using the built-in default FlowSchemas"), "{note}");
+        assert!(note.contains("KUBECONFIG is set") && note.contains("--kubeconfig"), "{note}");
+        assert_eq!(run(&format!("{command} -o json")), "");
+    }
+}
+
+#[test]
+fn metrics_without_priority_levels_get_a_warning() {
+    const REQUESTS: &str = "apiserver_request_total{code=\"200\"} 1\n";
+    for (metrics, is_off) in [(REQUESTS.to_owned(), true), (format!("{REQUESTS}{METRICS}"), false)]
+    {
+        let (code, text) = apf("explain --as a /api --metrics -", metrics);
+        assert_eq!((code, text.contains("Fairness is off")), (0, is_off), "{text}");
+    }
+}

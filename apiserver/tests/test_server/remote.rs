@@ -46,7 +46,7 @@ impl axum::serve::Listener for Tls {
     }
 }
 
-/// The contexts `prod`, `plugin` and `no-metrics` have no `global-default`, and `gone` has no cluster.
+/// The contexts `prod`, `plugin`, `no-metrics` and `off` have no `global-default`, and `gone` has no cluster.
 struct Gateway {
     kubeconfig: NamedTempFile,
     _runtime: Runtime,
@@ -65,7 +65,8 @@ impl Gateway {
         let router = Router::new()
             .route(&format!("{group}/flowschemas"), get(schemas.to_string()))
             .route(&format!("{group}/prioritylevelconfigurations"), get(levels.to_string()))
-            .route("/clusters/prod/metrics", get(METRICS));
+            .route("/clusters/prod/metrics", get(METRICS))
+            .route("/clusters/off/metrics", get("apiserver_request_total{code=\"200\"} 1\n"));
         let runtime = Runtime::new().unwrap();
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
@@ -84,6 +85,7 @@ impl Gateway {
             ("prod", "clusters/prod", "token"),
             ("plugin", "clusters/prod", "plugin"),
             ("no-metrics", "clusters/test/", "token"),
+            ("off", "clusters/off", "token"),
             ("gone", "", "token"),
         ];
         let plugin = json!({"apiVersion": "client.authentication.k8s.io/v1", "command": "sh",
@@ -114,6 +116,9 @@ fn a_context_gives_the_objects_and_the_seats() {
     let Some(gateway) = Gateway::start() else { return };
     for (flags, code, expected) in [
         ("prod", 0, "level catch-all (nominal seats: 50)"),
+        ("prod", 0, "Using the FlowSchemas and priority levels of context prod at https://"),
+        ("off", 2, "API Priority and Fairness is off"),
+        ("off --seats 450", 0, "Warning: API Priority and Fairness is off"),
         ("plugin", 0, "level catch-all (nominal seats: 50)"),
         ("no-metrics --seats 450", 0, "level catch-all (nominal seats: 10)"),
         ("no-metrics", 2, "cannot read the seats from /metrics: give --seats"),

@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use features::Release;
-use insight::{Configuration, Metrics, Objects, Server};
+use insight::{Configuration, Metrics, MetricsError, Objects, Server};
 
 use super::error::Error;
 use super::objects;
+use super::source::{APF_IS_OFF, Base, Source, shows_apf_off};
 use crate::program::commands::inputs::Inputs;
 use crate::program::remote::{self, Context, Kubectl};
 use crate::system::manifests::files::{self, STDIN};
@@ -58,6 +59,33 @@ pub(super) struct Cluster {
     pub(super) new: Option<Configuration>,
     pub(super) metrics: Metrics,
     pub(super) server: Server,
+    pub(super) source: Source,
+}
+
+/// What the output of `/metrics` says.
+#[derive(Default)]
+struct Scrape {
+    metrics: Metrics,
+    is_apf_off: bool,
+}
+
+impl Scrape {
+    fn parse(text: &str) -> Result<Self, MetricsError> {
+        let is_apf_off = shows_apf_off(text);
+        let metrics = match Metrics::parse(text) {
+            Err(MetricsError::Empty) if is_apf_off => Metrics::default(),
+            parsed => parsed?,
+        };
+        Ok(Self { metrics, is_apf_off })
+    }
+}
+
+/// What was read from a cluster.
+struct Fetched {
+    objects: Objects,
+    base: Base,
+    /// `None` if it cannot be read, or a file takes its place.
+    scrape: Option<Scrape>,
 }
 
 fn duration(text: &str) -> Result<Duration, String> {
@@ -87,12 +115,16 @@ impl Flags {
         if paths.filter(|path| **path == Path::new(STDIN)).count() > 1 {
             return Err(Error::Usage("only one file can be standard input"));
         }
-        let metrics = self.metrics.as_ref().map(|path| metrics(path, stdin)).transpose()?;
-        let (remote, scraped) = self.is_remote().then(|| self.fetch()).transpose()?.unzip();
-        let metrics = metrics.or(scraped.flatten());
+        let saved = self.metrics.as_ref().map(|path| read_scrape(path, stdin)).transpose()?;
         let release = self.emulated_version;
-        let (metrics, default) =
-            (metrics.unwrap_or_default().in_release(release), Server::default());
+        let (remote, scraped, base) = match self.is_remote().then(|| self.fetch()).transpose()? {
+            Some(Fetched { objects, base, scrape }) => (Some(objects), scrape, base),
+            None if self.base.is_empty() => (None, None, Base::BuiltIn(release)),
+            None => (None, None, Base::Files(self.base.clone())),
+        };
+        let Scrape { metrics, is_apf_off } = saved.or(scraped).unwrap_or_default();
+        let source = Source { base, has_manifests: !self.filename.is_empty(), is_apf_off };
+        let (metrics, default) = (metrics.in_release(release), Server::default());
         let server = Server {
             seats: self.seats.or(metrics.seats()).unwrap_or(default.seats).min(SEATS_MAX),
             request_timeout: self.request_timeout.unwrap_or(default.request_timeout),
@@ -110,11 +142,11 @@ impl Flags {
             ));
         }
         let new = load(&self.filename)?.map(|it| Configuration::new(base.with(&it), server));
-        Ok(Cluster { base: Configuration::new(base, server), new, metrics, server })
+        Ok(Cluster { base: Configuration::new(base, server), new, metrics, server, source })
     }
 
-    /// The objects of `--context`, and its metrics unless a file takes their place.
-    fn fetch(&self) -> Result<(Objects, Option<Metrics>), Error> {
+    /// Reads the cluster of `--context` or `--kubeconfig`.
+    fn fetch(&self) -> Result<Fetched, Error> {
         let kubectl =
             Kubectl { kubeconfig: self.kubeconfig.clone(), context: self.context.clone() };
         let flag = if self.context.is_some() { "--context" } else { "--kubeconfig" };
@@ -127,23 +159,26 @@ impl Flags {
         let schemas = get(remote::SCHEMAS).map_err(failed)?;
         let levels = get(remote::LEVELS).map_err(failed)?;
         let objects = remote::objects(&schemas, &levels).map_err(|why| failed(why.to_string()))?;
+        let base = Base::Context { name: context.name.clone(), server: context.server.to_string() };
         if self.metrics.is_some() {
-            return Ok((objects, None));
+            return Ok(Fetched { objects, base, scrape: None });
         }
-        let metrics = get(remote::METRICS).ok().and_then(|text| Metrics::parse(&text).ok());
+        let scrape = get(remote::METRICS).ok().and_then(|text| Scrape::parse(&text).ok());
         // The default of 600 would pass for the cluster's own number.
-        if self.seats.is_none() && metrics.as_ref().and_then(Metrics::seats).is_none() {
-            return Err(failed(
-                "cannot read the seats from /metrics: give --seats or --metrics".into(),
-            ));
+        if self.seats.is_none() && scrape.as_ref().and_then(|it| it.metrics.seats()).is_none() {
+            return Err(failed(if scrape.is_some_and(|it| it.is_apf_off) {
+                format!("{APF_IS_OFF}. To see what would happen if it were on, give --seats")
+            } else {
+                "cannot read the seats from /metrics: give --seats or --metrics".to_owned()
+            }));
         }
-        Ok((objects, metrics))
+        Ok(Fetched { objects, base, scrape })
     }
 }
 
-fn metrics(path: &Path, stdin: &mut dyn Read) -> Result<Metrics, Error> {
+fn read_scrape(path: &Path, stdin: &mut dyn Read) -> Result<Scrape, Error> {
     let name = path.display();
     let bytes = files::read(path, stdin).map_err(|why| Error::in_file(&name, None, &why))?;
     let text = api::text::with_line_feeds(api::text::decode_lossy(&bytes));
-    Metrics::parse(&text).map_err(|why| Error::in_file(&name, None, &why))
+    Scrape::parse(&text).map_err(|why| Error::in_file(&name, None, &why))
 }

@@ -43,12 +43,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         (None, [], false) if as_group.is_empty() => None,
         _ => return Err(Error::Usage(USAGE)),
     };
-    let Cluster { base, new, metrics, .. } = cluster.read(&logs.audit, stdin)?;
+    let Cluster { base, new, metrics, source, .. } = cluster.read(&logs.audit, stdin)?;
     let text = if let Some(request) = request {
         output.render(&explain::request(new.as_ref().unwrap_or(&base), &metrics, &request), *all)
     } else {
         let trace = logs.read(&[], None, &metrics, stdin)?;
         output.render(&explain::log(&trace, &base, new.as_ref()), *all)
     };
+    source.print(*output == Output::Text);
     Ok(Findings { text, ok: true })
 }

@@ -9,6 +9,7 @@ mod logs;
 mod objects;
 mod progress;
 mod simulate;
+mod source;
 mod suggest;
 mod top;
 pub(crate) mod view;

@@ -80,12 +80,13 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         Form::Json => Output::Json.render(&report, arguments.all),
         Form::Html => insight::page::forecast(&report),
     };
+    cluster.source.print(arguments.output == Form::Text);
     Ok(Findings { text, ok: report.passes() })
 }
 
 /// Adds other seats and removed objects to the new configuration.
 fn with_what_ifs(mut cluster: Cluster, arguments: &Arguments) -> Result<Cluster, Error> {
-    let Cluster { base, new, metrics, server } = &mut cluster;
+    let Cluster { base, new, metrics, server, .. } = &mut cluster;
     let mut new_seats = arguments.new_seats;
     if let Some(measured) = base.other_seats_in(metrics) {
         if new_seats.replace(server.seats).is_some() {

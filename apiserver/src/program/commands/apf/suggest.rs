@@ -53,6 +53,7 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
         Form::Yaml => manifests(&suggestion, *all),
         Form::Json => Output::Json.render(&suggestion, *all),
     };
+    cluster.source.print(false);
     Ok(Findings { text, ok: true })
 }
 

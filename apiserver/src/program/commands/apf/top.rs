@@ -44,5 +44,6 @@ pub(super) fn run(arguments: &Arguments, stdin: &mut dyn Read) -> Result<Finding
     (query.by, query.order, query.after, query.before) = (by, sort_by, after, before);
     let configuration = cluster.new.as_ref().unwrap_or(&cluster.base);
     let top = top::log(&logs.read(&cluster, stdin)?, configuration, &cluster.metrics, &query)?;
+    cluster.source.print(output == Output::Text);
     Ok(Findings { text: output.render(&top, all), ok: true })
 }

@@ -1,0 +1,70 @@
+//! Says whose configuration a report is about. It goes to standard error, so the report stays as it is.
+
+use std::io::{self, IsTerminal as _, Write as _};
+use std::path::PathBuf;
+
+use api::text::printable;
+use features::Release;
+
+pub(super) const APF_IS_OFF: &str = "API Priority and Fairness is off in this cluster: its metrics \
+    have no priority level, as with --enable-priority-and-fairness=false";
+
+/// Where the base configuration comes from.
+pub(super) enum Base {
+    BuiltIn(Release),
+    Files(Vec<PathBuf>),
+    Context { name: String, server: String },
+}
+
+pub(super) struct Source {
+    pub(super) base: Base,
+    pub(super) has_manifests: bool,
+    pub(super) is_apf_off: bool,
+}
+
+impl Source {
+    /// A program that reads another format than text may read standard error with it, so it gets only
+    /// the warning.
+    pub(super) fn print(&self, is_text: bool) {
+        let mut stderr = io::stderr();
+        if is_text || stderr.is_terminal() {
+            drop(writeln!(stderr, "{}", printable(&self.describe())));
+        }
+        if self.is_apf_off {
+            let effect = "This report shows what would happen if it were on.";
+            drop(writeln!(stderr, "Warning: {APF_IS_OFF}. {effect}"));
+        }
+    }
+
+    fn describe(&self) -> String {
+        const OBJECTS: &str = "FlowSchemas and priority levels";
+        let on_top = if self.has_manifests { ", with your manifests on top" } else { "" };
+        match &self.base {
+            Base::BuiltIn(release) => {
+                let has_variable = std::env::var_os("KUBECONFIG").is_some_and(|it| !it.is_empty());
+                let why = if has_variable { ", although KUBECONFIG is set" } else { "" };
+                format!(
+                    "Using the built-in default {OBJECTS} of Kubernetes {release}{on_top}. No \
+                     cluster was read{why}: for your cluster's own, pass --context NAME, \
+                     --kubeconfig FILE or --base FILE."
+                )
+            }
+            Base::Files(paths) => {
+                let paths = Vec::from_iter(paths.iter().map(|path| path.display().to_string()));
+                format!("Using the {OBJECTS} in {}{on_top}.", paths.join(", "))
+            }
+            Base::Context { name, server } => {
+                format!("Using the {OBJECTS} of context {name} at {server}{on_top}.")
+            }
+        }
+    }
+}
+
+/// Whether a scrape is that of a server without flow control. With it, a server reports the seats of
+/// each level from its start.
+pub(super) fn shows_apf_off(metrics: &str) -> bool {
+    let has = |name: &str| metrics.lines().any(|line| line.starts_with(name));
+    let seats = ["nominal_limit_seats", "upper_limit_seats", "request_concurrency_limit"];
+    has("apiserver_request_total")
+        && !seats.iter().any(|name| has(&format!("apiserver_flowcontrol_{name}")))
+}
