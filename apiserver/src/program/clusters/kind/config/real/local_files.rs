@@ -39,6 +39,9 @@ const KEYS: [&str; 2] = ["service-account-key-file", "service-account-signing-ke
 /// Where kubeadm writes the kubeconfigs of a node, which end in `.conf`.
 const KUBEADM_DIRECTORY: &str = "/etc/kubernetes";
 
+/// Every container has these.
+const DEVICES: [&str; 2] = ["/dev", "/proc"];
+
 pub(super) struct LocalFiles<'a> {
     mounts: &'a mut Mounts,
     /// kubeadm's `certificatesDir`.
@@ -52,6 +55,8 @@ pub(super) struct LocalFiles<'a> {
     pub(super) mounted: Flags,
     /// The files that a node has only through its mounts: the user's, by their path in the container.
     pub(super) needed: BTreeMap<PathBuf, String>,
+    /// Each flag with a file that the container has only if something else than the mounts provides it.
+    pub(super) unseen: Vec<(String, FileError)>,
     /// The certificate and the key that stand in for all others.
     stand_ins: [String; 2],
 }
@@ -67,6 +72,7 @@ impl<'a> LocalFiles<'a> {
             copies: Vec::new(),
             mounted: Vec::new(),
             needed: BTreeMap::new(),
+            unseen: Vec::new(),
             stand_ins: Default::default(),
         };
         let generated = rcgen::generate_simple_self_signed(["stand-in".to_owned()])?;
@@ -177,6 +183,7 @@ impl<'a> LocalFiles<'a> {
         format: Format,
     ) -> Result<Option<String>, Error> {
         let Some(mounted) = self.locate(path).map_err(|error| in_flag(flag, error))? else {
+            self.note_if_unseen(flag, path);
             return self.stand_in(name, format);
         };
         if name == "load" && mounted.is_dir() {
@@ -189,8 +196,7 @@ impl<'a> LocalFiles<'a> {
         }
         let users = mounted.to_str().ok_or_else(|| Error::Path(mounted.clone()))?.to_owned();
         self.mounted.push((flag.to_owned(), users.clone()));
-        let is_of_image = TRUST_STORES.iter().any(|store| path.starts_with(store));
-        if mounted.is_file() && !is_of_image && !self.is_of_kubeadm(path) {
+        if mounted.is_file() && !self.is_on_every_node(path) {
             self.needed.insert(path.to_owned(), users.clone());
         }
         if format == Format::Plain {
@@ -269,6 +275,20 @@ impl<'a> LocalFiles<'a> {
                 .is_err_and(|error| error.kind() == ErrorKind::PermissionDenied)
         };
         Ok((is_readable_now && !is_forbidden()).then_some(place.path))
+    }
+
+    fn note_if_unseen(&mut self, flag: &str, path: &Path) {
+        let error = match self.mounts.in_container(path) {
+            Err(FileError::NoVolume(_)) if DEVICES.iter().any(|it| path.starts_with(it)) => return,
+            Err(FileError::NoMount(on_node)) if self.is_on_every_node(&on_node) => return,
+            Err(error @ (FileError::NoVolume(_) | FileError::NoMount(_))) => error,
+            _ => return,
+        };
+        self.unseen.push((format!("--{flag}"), error));
+    }
+
+    fn is_on_every_node(&self, path: &Path) -> bool {
+        TRUST_STORES.iter().any(|store| path.starts_with(store)) || self.is_of_kubeadm(path)
     }
 
     fn is_of_kubeadm(&self, path: &Path) -> bool {

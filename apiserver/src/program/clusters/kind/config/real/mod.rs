@@ -32,12 +32,12 @@ use crate::program::clusters::topology::Role;
 use crate::program::command_line::kind_config::Request;
 use crate::system::manifests::files;
 
-type Warnings = BTreeSet<&'static str>;
+type Warnings = BTreeSet<String>;
 
 /// Returns the text of the file, and prints warnings to standard error.
 pub(crate) fn run(request: &Request) -> Result<String, Error> {
     let (text, warnings) = rewrite(request)?;
-    warnings.into_iter().for_each(notes::print);
+    warnings.iter().for_each(|warning| notes::print(warning));
     Ok(text)
 }
 
@@ -110,8 +110,9 @@ fn check_planes(file: &Value, planes: &[usize], format: &str) -> Result<Warnings
         let checked = server_on(node)?.check()?;
         // kind copies the first node's keys to the others.
         if position == 0 {
-            warnings.extend(checked.warning);
+            warnings.extend(checked.warning.map(str::to_owned));
         }
+        warnings.extend(checked.unseen);
         // Another image may have the files itself.
         for &other in planes.iter().filter(|&&other| have_same("image", other, node)) {
             let mut mounts = server_on(other)?.mounts;

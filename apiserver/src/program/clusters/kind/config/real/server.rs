@@ -6,10 +6,11 @@ use std::path::PathBuf;
 use features::Release;
 use serde_json::Value;
 
+use super::super::error::FileError;
 use super::super::file::Config;
 use super::super::flags::{FRONT_PROXY, KEYS};
 use super::super::generated::Generator;
-use super::super::kubeadm::{self, CLUSTER, Document, Flags, V1BETA4};
+use super::super::kubeadm::{self, CLUSTER, Document, Flags, INIT, JOIN, V1BETA4};
 use super::super::mounts::Mounts;
 use super::super::{ConfigError, KEYS_DIRECTORY, Warnings, configure, or};
 use super::local_files::LocalFiles;
@@ -45,6 +46,8 @@ pub(super) struct Server {
     services: String,
     /// Whether etcd is the user's own, and so may have objects before the first start.
     has_external_etcd: bool,
+    /// Whether `patches.directory` is set, whose patches may add volumes.
+    has_pod_patches: bool,
 }
 
 /// What the check of a server that would start has found.
@@ -52,6 +55,8 @@ pub(super) struct Checked {
     /// As [`LocalFiles::needed`].
     pub(super) needed: BTreeMap<PathBuf, String>,
     pub(super) warning: Option<&'static str>,
+    /// A warning for each file that the container may lack.
+    pub(super) unseen: Vec<String>,
 }
 
 impl Server {
@@ -75,7 +80,10 @@ impl Server {
             Generator { config: &config, cluster: "kind", release: release.unwrap_or_default() };
         // They say what a simulated cluster lacks.
         let mut warnings = Warnings::default();
-        let mut cluster: Document = configure(&generator, &mut warnings)?[first].take(CLUSTER);
+        let mut nodes = configure(&generator, &mut warnings)?;
+        let mut cluster: Document = nodes[first].take(CLUSTER);
+        let own = nodes[node].take(if node == first { INIT } else { JOIN });
+        let has_pod_patches = !own.patched["patches"]["directory"].is_null();
         let volumes = cluster.patched["apiServer"]["extraVolumes"].as_array().cloned();
         let keys = PathBuf::from(or(cluster.text("certificatesDir")?, KEYS_DIRECTORY));
         let services = or(cluster.text("networking.serviceSubnet")?, "10.96.0.0/12");
@@ -94,7 +102,7 @@ impl Server {
                 flags::upstream::name(name).map_or_else(|| name.replace('_', "-"), str::to_owned);
         }
         let volumes = volumes.unwrap_or_default();
-        Ok(Self { flags, volumes, mounts, keys, services, has_external_etcd })
+        Ok(Self { flags, volumes, mounts, keys, services, has_external_etcd, has_pod_patches })
     }
 
     /// The value that a flag has from the file, or else from kubeadm.
@@ -140,6 +148,20 @@ impl Server {
         })?;
         let mut files = LocalFiles::new(&mut self.mounts, &self.keys)?;
         let local = files.translate(&flags)?;
+        // kubeadm also mounts the directories of an external etcd's certificates.
+        let has_other_volumes = self.has_pod_patches || self.has_external_etcd;
+        let mut unseen = Vec::new();
+        for (flag, error) in std::mem::take(&mut files.unseen) {
+            if matches!(error, FileError::NoVolume(_)) && !has_other_volumes {
+                return Err(Error::File(format!(
+                    "{flag}: {error}, so its container cannot see it"
+                )));
+            }
+            unseen.push(format!(
+                "Warning: {flag}: {error}. The server will not start unless something else puts \
+                 that file there."
+            ));
+        }
 
         // Whether a manifest is accepted depends on the stored objects, the other manifests
         // and admission.
@@ -151,7 +173,8 @@ impl Server {
         offline::check_files(parse(&local)?, applies_manifests)
             .map_err(|error| Error::File(files.in_users_terms(error.to_string())))?;
         let may_mismatch = token_keys::may_mismatch(&flags, &files.mounted, &self.keys);
-        Ok(Checked { needed: files.needed, warning: may_mismatch.then_some(token_keys::WARNING) })
+        let warning = may_mismatch.then_some(token_keys::WARNING);
+        Ok(Checked { needed: files.needed, warning, unseen })
     }
 
     /// kubeadm's flags, and those of the file in their place.

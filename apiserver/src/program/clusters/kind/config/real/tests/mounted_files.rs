@@ -74,6 +74,38 @@ fn a_broken_or_missing_file_is_rejected_and_one_of_the_node_is_accepted() {
 }
 
 #[test]
+fn a_file_that_is_in_no_volume_is_rejected() {
+    let folder = Folder::new();
+    let with = |flags: &str| mounting(&folder, flags);
+    for (flag, others) in READ {
+        let body = with(&format!("{flag}: /node/a, {others}"));
+        folder.fails(&body, "", &format!("--{flag}: /node/a is in none of apiServer.extraVolumes"));
+    }
+    folder.write("files/k", kubeconfig("https://a.invalid", "/node/ca"), 0o600);
+    let body = with("authentication-token-webhook-config-file: /in/k");
+    folder.fails(&body, "", "/node/ca is in none of apiServer.extraVolumes");
+    assert_accepted(&folder, &with("token-auth-file: /dev/null"), "");
+}
+
+#[test]
+fn a_file_that_only_the_image_or_a_pod_patch_could_provide_gets_a_warning() {
+    let folder = Folder::new();
+    let flags = "extraArgs: {token-auth-file: /in/tokens}";
+    let volume = "extraVolumes: [{name: a, hostPath: /node, mountPath: /in}]";
+    let patch = "kubeadmConfigPatches: ['{kind: InitConfiguration, patches: {directory: /p}}']";
+    for (server, node, expected) in [
+        (format!("{flags}, {volume}"), "", "/node/tokens is in none of the extraMounts"),
+        (flags.to_owned(), patch, "/in/tokens is in none of apiServer.extraVolumes"),
+    ] {
+        let body = format!("{HEAD}{}nodes: [{{{IMAGE}, {node}}}]", with_server(&server));
+        let mut file = Config::first_document(body.as_bytes()).unwrap().0;
+        let binary = folder.path("static");
+        let warnings = add_server(&mut file, Path::new(&binary), &Flags::new()).unwrap();
+        assert!(warnings.iter().any(|warning| warning.contains(expected)), "{warnings:?}");
+    }
+}
+
+#[test]
 fn a_certificate_is_checked_with_its_key_if_both_are_mounted() {
     let folder = Folder::new();
     let both = mounting(&folder, "tls-cert-file: /in/crt, tls-private-key-file: /in/key");
